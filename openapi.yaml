@@ -5881,6 +5881,13 @@ paths:
       summary: Raw facts about a service and its database
       description: The leader judges from them which guarantees hold. The route ignores Concordat-Database, writes nothing,
         does not queue behind work, and answers within 4 s. Libraries before 0.6.0 lack it.
+      parameters:
+      - name: Concordat-Probe
+        in: header
+        description: URLs of nodes and other participants, separated by spaces. A service that has a secret sends GET to all
+          of them at once, without a token or secret, and waits 2 s. A service without a secret ignores the header.
+        schema:
+          type: string
       security:
       - {}
       - participantSecret: []
@@ -7447,6 +7454,12 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/CheckedGuarantee'
+        advice:
+          type: array
+          description: Risks that break no guarantee, so the verdict of each is holds. Accepted advice is left out. Nodes
+            before 0.7.0 give none.
+          items:
+            $ref: '#/components/schemas/CheckFinding'
     CheckedGuarantee:
       type: object
       required:
@@ -7518,9 +7531,12 @@ components:
         One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
         other-group, unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush,
         sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, forgotten-branch,
-        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, no-archive, archiver-fails,
-        commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, short-recheck, no-spot-checks, no-relay,
-        old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret or participant-without-tls.
+        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive, archiver-fails,
+        commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
+        short-recheck, no-spot-checks, no-relay,
+        old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret, participant-without-tls,
+        file-refused, not-pinned, paused, owners-not-enforced, not-renewed, unreachable-node, unreachable-peer, shared-pooler
+        or shared-database-id.
         Later versions may add values.
       x-known-values:
       - no-facts
@@ -7554,12 +7570,14 @@ components:
       - database-problem
       - waits
       - saga-needs-help
+      - cannot-reach-nodes
       - no-archive
       - archiver-fails
       - commit-blocks-cuts
       - no-restore-point
       - old-restore-point
       - not-in-restore-point
+      - no-backup
       - short-recheck
       - no-spot-checks
       - no-relay
@@ -7571,6 +7589,15 @@ components:
       - no-tls
       - no-secret
       - participant-without-tls
+      - file-refused
+      - not-pinned
+      - paused
+      - owners-not-enforced
+      - not-renewed
+      - unreachable-node
+      - unreachable-peer
+      - shared-pooler
+      - shared-database-id
     NodeFacts:
       type: object
       required:
@@ -7589,6 +7616,15 @@ components:
         lacks_tls:
           type: boolean
           description: A listener that other machines reach takes connections without TLS.
+        enforces_owners:
+          type: boolean
+          description: The setting api.enforce_owners. Nodes before 0.7.0 lack this field and the following ones.
+        has_refused_file:
+          type: boolean
+          description: The node has rejected its access file or its secret file.
+        has_recent_backup:
+          type: boolean
+          description: The node has served a backup since it started, and within check.restore_point_age.
     LevelRequest:
       type: object
       additionalProperties: false
@@ -9885,6 +9921,26 @@ components:
             groups:
               type: integer
               description: The number of groups that the service takes part in.
+        failed_registrations:
+          type: array
+          description: The registrations or renewals whose last attempt failed at all nodes.
+          items:
+            type: object
+            required: [status, error]
+            properties:
+              status:
+                type: integer
+                description: The HTTP status of a refusal, or else of any answer. It is 0 if no node has answered.
+              error:
+                type: string
+        unreachable:
+          type: object
+          description: The error for each URL of Concordat-Probe that gave no answer, or a status of 500 or more.
+          additionalProperties:
+            type: string
+        shares_pooler:
+          type: boolean
+          description: At its start, the service found that decisions share the sessions of a pooler with requests.
         database:
           $ref: '#/components/schemas/DatabaseFacts'
         problem:

@@ -148,6 +148,7 @@ http::ApiOptions Node::make_api_options() {
     api_options.connections = [this] { return server_->statistics().connections_open; };
     api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
     api_options.check.ask = std::bind_front(&http::ParticipantCaller::ask, caller_);
+    api_options.check.has_refused_file = [this] { return credentials_->refused() > 0; };
     api_options.probe.changed = log_leader_probe;
     api_options.refused = [this](const auto& request) { return request_refused(request); };
     return api_options;

@@ -36,6 +36,10 @@ std::string subjects_of(const Json& finding) {
                                        more == 0 ? "" : fmt::format(" and {} more", more));
 }
 
+void print_finding(const Json& finding, std::string_view label) {
+fmt::print("\n{}{}\n  cause:  {}{}\n  remedy: {}\n", cell(finding, "condition"), label, subjects_of(finding), cell(finding, "cause"), cell(finding, "remedy"));
+}
+
 /// A silent service makes six guarantees unknown. Its finding is printed once.
 void print_check(const Json& check) {
     std::vector<Row> rows{{"GUARANTEE", "VERDICT", "DETAIL"}};
@@ -57,8 +61,9 @@ void print_check(const Json& check) {
     }
     fmt::print("{}", format_table(rows));
     for (const Json& finding : findings) {
-        fmt::print("\n{}\n  cause:  {}{}\n  remedy: {}\n", cell(finding, "condition"),
-                   subjects_of(finding), cell(finding, "cause"), cell(finding, "remedy"));
+        print_finding(finding, "");
+}
+for (const Json& advice : items(check, "advice")) { print_finding(advice, " (advice)");
     }
 }
 

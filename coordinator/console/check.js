@@ -9,7 +9,7 @@ import { moment } from "./time.js";
 const INTERVAL = 60_000;
 
 /** @type {Record<string, import("./dom.js").Tone>} */
-const TONES = { holds: "good", accepted: "idle", unknown: "warn", fails: "bad" };
+const TONES = { holds: "good", accepted: "idle", advice: "warn", unknown: "warn", fails: "bad" };
 
 /** @param {any} one */
 function explained({ condition, verdict, subjects, cause, remedy }) {
@@ -30,9 +30,11 @@ function rowOf({ name, verdict, detail, findings }, seen) {
 export async function show(place, live) {
   const result = element("div", {}, note(t("checking")));
   const read = async () => {
-    const { guarantees, checked_at: at } = await ask("v1/check", { signal: live.signal });
+    const { guarantees, advice = [], checked_at: at } = await ask("v1/check", { signal: live.signal });
     const seen = new Set();
     draw(result, table(t("check"), [t("guarantee"), t("state"), t("findings")], guarantees.map((/** @type {any} */ one) => rowOf(one, seen))),
+      advice.length > 0 && [element("h2", {}, t("checkAdvice")),
+        element("div", { class: "findings" }, advice.map((/** @type {any} */ one) => explained({ ...one, verdict: "advice" })))],
       note(t("checkedAt", { time: moment(at) }), " ", element("code", {}, "concordat check")));
   };
   place.replaceChildren(element("h1", {}, t("check")), result, element("p", {}, asking(t("checkAgain"), read)));

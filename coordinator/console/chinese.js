@@ -377,6 +377,7 @@ export const chinese = {
   // Check
   check: "检查",
   checking: "领导者正在询问每个服务。",
+  checkAdvice: "建议",
   checkAgain: "重新检查",
   checkedAt: "检查时间：{time}。对应的命令：",
   guarantee: "保证",

@@ -376,6 +376,7 @@ export const english = {
   // Check
   check: "Check",
   checking: "The leader asks every service.",
+  checkAdvice: "Advice",
   checkAgain: "Check again",
   checkedAt: "Checked at {time}. The same on the command line:",
   guarantee: "Guarantee",

@@ -42,6 +42,7 @@ concordat_add_library(
             calls/http_requests.cpp
             calls/participant_caller.cpp
             calls/participant_questions.cpp
+            check/advice_rules.cpp
             check/check_routes.cpp
             check/facts.cpp
             check/group_rules.cpp

@@ -96,7 +96,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		IsHolder: p.protocol.tracker.HasXID, Ask: p.questions.Ask,
 	}
 	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
-	p.facts = &participant.Facts{DB: p.protocol.db, Service: options.facts()}
+	p.facts = &participant.Facts{DB: p.protocol.db, Service: options.facts(), Client: shared.NewHTTPClient(options.TLS)}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TokenFile: options.TokenFile, TLS: options.TLS, Propagator: options.Propagator,

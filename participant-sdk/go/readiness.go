@@ -115,6 +115,7 @@ func (p *Participants[Tx]) warnOfPooler(ctx context.Context) {
 	defer cancel()
 	isApart := p.hasSecondPool || p.lender != nil && p.lender.Spare() > 0
 	if isApart && p.mysqlDecisions == nil && adapters.SharesPooler(ctx, p.decisions.Query, p.protocol.pool, p.lender) {
+		p.facts.SharesPooler.Store(true)
 		p.options.Log.Warn("concordat: decisions share the sessions of a pooler with requests, " +
 			"so requests that wait for a prepared row can block its commit: give WithDecisionPool a direct connection")
 	}

@@ -45,7 +45,7 @@ func (p *Participants[Tx]) answerFacts(request *http.Request) (status int, answe
 	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
 		return p.answerCall(request.Context(), &participant.Call{Operation: "facts"}, err)
 	}
-	return http.StatusOK, p.facts.Answer()
+	return http.StatusOK, p.facts.Answer(request, p.registrations)
 }
 
 // answerCall carries a call out, unless reading it has failed with err.

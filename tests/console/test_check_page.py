@@ -18,3 +18,7 @@ def test_a_failure_shows_its_cause_as_text_until_it_is_mended(tmp_path, look):
         service.facts["database"]["unsafe_tables"] = []
         page.get_by_role("button", name="Check again").click()
         expect(row).to_contain_text("holds")
+        service.facts["shares_pooler"] = True
+        page.get_by_role("button", name="Check again").click()
+        expect(page.get_by_role("heading", name="Advice")).to_be_visible()
+        expect(page.get_by_text("shared-pooler")).to_be_visible()

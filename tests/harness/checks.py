@@ -53,6 +53,7 @@ class Check:
         self.guarantees = json.loads(done.stdout)["guarantees"] if done.stdout else []
         if done.stdout:
             SPECIFICATION.check_answer("GET", "/v1/check", 200, done.stdout)
+        self.advice = {one["condition"]: one for one in json.loads(done.stdout or "{}").get("advice", [])}
         self.verdicts = {one["name"]: one["verdict"] for one in self.guarantees}
         everything = [finding for one in self.guarantees for finding in one["findings"]]
         self.findings = {one["condition"]: one for one in everything if one["verdict"] != "accepted"}

@@ -173,8 +173,10 @@ def test_readiness_says_what_is_wrong_and_what_to_type(language: Language, postg
 
 def test_it_warns_if_decisions_share_a_pooler(language: Language, postgres: PostgresCluster, new_database: Callable[..., str], tmp_path: Path) -> None:
     with PgBouncer(postgres, "transaction") as pooler:
-        service, _ = start(language, pooler.url(new_database()) + WITHOUT_NAMED_STATEMENTS.get(language.name, ""), tmp_path)
+        service, url = start(language, pooler.url(new_database()) + WITHOUT_NAMED_STATEMENTS.get(language.name, ""), tmp_path)
         wait_until(lambda: "sessions of a pooler" in service.log_text(), "the warning", explain=service.log_tail)
+        service.wait_for_url(f"{url}/v1/branches/facts")
+        wait_until(lambda: call("GET", f"{url}/v1/branches/facts").member("shares_pooler"), "the facts say so, too")
         service.kill()
 
 

@@ -1,6 +1,7 @@
 """Services with a secret and a token file. They are strict, and take part in two groups."""
 
 import contextlib
+import socket
 from collections import defaultdict
 
 import pytest
@@ -60,6 +61,25 @@ def test_facts_need_the_secret(guarded):
         assert service == {"library": store.name.partition("/")[0], "strict": True, "has_secret": True, "groups": 2}
 
     stage.play(guarded, "facts_need_the_secret", scene)
+
+
+def test_facts_name_the_urls_that_the_service_cannot_reach(guarded):
+    def scene(store):
+        credentials = set()
+
+        def respond(_method, path, headers, _body):
+            credentials.add(headers.get("Authorization"))
+            return int(path[1:]), {}
+
+        with Stub(respond) as peer, socket.create_server(("127.0.0.1", 0)) as silent:
+            failing = {f"{peer.url}/0", f"{peer.url}/502", f"http://127.0.0.1:{silent.getsockname()[1]}/a", "http://["}
+            probes = " ".join([f"{peer.url}/200", f"{peer.url}/404", *failing])
+            headers = {"Authorization": f"Bearer {SECRET}", "Concordat-Probe": probes}
+            found = facts(store, lambda one: "database" in one and set(one["unreachable"]) == failing, headers)
+        assert "502" in found["unreachable"][f"{peer.url}/502"]
+        assert credentials == {None}
+
+    stage.play(guarded, "facts_name_the_urls_that_the_service_cannot_reach", scene)
 
 
 def test_a_new_token_needs_no_restart(guarded, heard):

@@ -8,6 +8,7 @@ import stage
 from stack import SOURCE, call, free_ports, wait_until
 from stage import new_id, repeat
 from stub import Stub
+from test_facts import facts
 from use_stories import FIRST
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -128,5 +129,15 @@ def test_a_service_registers_with_the_ids_that_its_database_has(newcomers, node)
         wait_until(lambda: [one.headers.get(HEADER) for one in requests[-3:]] == [own] * 3, "it keeps trying")
         log = store.service.log_tail(1000)
         assert (log.count("the database has no id"), log.count("it has a holder")) == (1, 1), log
+
+        [failure] = [one for one in facts(store)["failed_registrations"] if "it has a holder" in one["error"]]
+        assert failure["status"] == 409
+        repeat(
+            lambda: call("GET", f"{store.url}/readyz"),
+            lambda answer: answer.status != 200 and "it has a holder" in answer.text,
+        )
+        node.scripts[store.participant] = lambda _: (200, {})
+        facts(store, lambda found: failure not in found.get("failed_registrations", []))
+        store.service.wait_for_url(f"{store.url}/readyz")
 
     stage.play(newcomers, "a_service_registers_with_the_ids_that_its_database_has", scene)

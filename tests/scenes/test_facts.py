@@ -7,6 +7,7 @@ from branch_process import CONTRACT
 from mysql_server import SCHEMA
 from stack import call
 from stage import new_id, repeat
+from stub import Stub
 from test_decisions import full_pool
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -33,6 +34,14 @@ def test_facts_are_served_whatever_database_the_request_names(play):
         assert found["service"] == {"library": library, "strict": False, "has_secret": False, "groups": 1}
         assert (database["server"], database["name"], database["problem"]) == (store.kind, store.database, None)
         assert database["prepared"]["old"] is not None
+
+
+@pytest.mark.sample("databases")
+def test_a_service_without_a_secret_sends_no_probes(play):
+    @play
+    def _(store):
+        with Stub(lambda *_: (502, {})) as peer:
+            assert facts(store, headers={"Concordat-Probe": f"{peer.url}/livez"})["unreachable"] == {}
 
 
 @pytest.mark.sample("databases")

@@ -61,6 +61,7 @@ void read_server_settings(const Json& settings, DatabaseFacts& facts) {
 DatabaseFacts database_facts_in(const Json& told) {
     DatabaseFacts facts;
     facts.is_postgres = told.at("server").get<std::string>() == "postgresql";
+    facts.name = told.contains("name") ? fact_text(told.at("name")) : "";
     facts.ids = fact_texts(told.at("ids"));
     facts.system = fact_text(told.at("system"));
     facts.timeline = told.at("timeline").is_null() ? 0 : fact_number(told.at("timeline"));
@@ -104,6 +105,22 @@ bool is_partial(const Json& told) {
            told.at("unsafe_tables").is_null() || prepared.is_null() || prepared.at("old").is_null();
 }
 
+void read_connections(const Json& told, ServiceFacts& facts) {
+    facts.shares_pooler = told.value("shares_pooler", false);
+    if (const auto failed = told.find("failed_registrations"); failed != told.end()) {
+        for (const Json& one : *failed) {
+            if (facts.failed_registrations.size() < longest_list) {
+                facts.failed_registrations.push_back({fact_number(one.at("status")), fact_text(one.at("error"))});
+            }
+        }
+    }
+    if (const auto unreachable = told.find("unreachable"); unreachable != told.end()) {
+        for (const auto& probe : unreachable->items()) {
+            facts.unreachable[probe.key()] = fact_text(probe.value());
+        }
+    }
+}
+
 ServiceFacts service_facts_in(const Json& told) {
     const Json& service = told.at("service");
     ServiceFacts facts{.is_strict = service.at("strict").get<bool>(),
@@ -111,6 +128,7 @@ ServiceFacts service_facts_in(const Json& told) {
                        .groups = fact_number(service.at("groups")),
                        .missing_tables = {},
                        .database = {}};
+    read_connections(told, facts);
     if (told.contains("database")) {
         const Json& database = told.at("database");
         facts.missing_tables = fact_texts(database.at("missing_tables"));
@@ -121,13 +139,13 @@ ServiceFacts service_facts_in(const Json& told) {
         } else {
             facts.database =
                 std::unexpected(Silence{"the service may not read all of Concordat's tables",
-                                        "Grant its role the rights that the manual lists"});
+                                        "Grant the privileges with concordat schema apply --database URL --grant service=ROLE"});
         }
     } else if (told.contains("problem")) {
         facts.database = std::unexpected(
             Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
                     "Check that its database answers, and that no commit waits for a standby. If "
-                    "the function is missing, run concordat schema apply"});
+                    "the function is missing, run concordat schema apply --database URL"});
     } else {
         facts.database = std::unexpected(Silence{"the service has a store that it cannot examine",
                                                  "Check that store yourself, and accept no-facts"});
@@ -137,7 +155,7 @@ ServiceFacts service_facts_in(const Json& told) {
 
 NodeFacts node_facts_in(const Json& told) {
     return {told.at("has_fsync").get<bool>(), told.at("has_access_file").get<bool>(),
-            told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>()};
+            told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(), told.value("enforces_owners", true), told.value("has_refused_file", false), told.value("has_recent_backup", true)};
 }
 
 template <class Facts>
@@ -148,11 +166,7 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
                                        "Start it, and let the leader reach its URL"});
     }
     const std::string status = "it answers with status " + std::to_string(answer->status);
-    if (answer->status == 401) {
-        return std::unexpected(
-            Silence{status, "Give the service its secret: concordat participant secret NAME"});
-    }
-    if (answer->status >= 500 && answer->status != 501) {
+    if (answer->status == 401 || (answer->status >= 500 && answer->status != 501)) {
         return std::unexpected(Silence{status, "Read its log, or that of its gateway"});
     }
     if (answer->status != 200) {
@@ -167,8 +181,8 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
 
 } // namespace
 
-std::string DatabaseFacts::setting(std::string_view name) const {
-    const auto found = settings.find(name);
+std::string DatabaseFacts::setting(std::string_view key) const {
+    const auto found = settings.find(key);
     return found == settings.end() ? "" : found->second;
 }
 
@@ -177,11 +191,15 @@ Silence silence_of_missing_tables() {
             "Follow the remedy of missing-tables"};
 }
 
+std::string secret_command(const core::ParticipantName& name) {
+    return "concordat participant secret " + name.value() + " --group-secret-file FILE";
+}
+
 std::string json_of(const NodeFacts& facts) {
     return Json{{"has_fsync", facts.has_fsync},
                 {"has_access_file", facts.has_access_file},
                 {"is_on_loopback", facts.is_on_loopback},
-                {"lacks_tls", facts.lacks_tls}}
+                {"lacks_tls", facts.lacks_tls},{"enforces_owners", facts.enforces_owners},{"has_refused_file", facts.has_refused_file},{"has_recent_backup", facts.has_recent_backup}}
         .dump();
 }
 
@@ -189,7 +207,11 @@ std::expected<NodeFacts, Silence> read_node_facts(const transport::Client::Resul
     return facts_from(answer, node_facts_in, "Upgrade the node");
 }
 
-std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client::Result& answer) {
+std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client::Result& answer, const core::ParticipantName& name) {
+    if (answer && answer->status == 401) {
+        return std::unexpected(Silence{"it rejects the leader's secret with status 401",
+            "With the nodes' participants.secret_file as FILE, give the service the output of " + secret_command(name)});
+    }
     return facts_from(answer, service_facts_in,
                       "Upgrade its library, and let its gateway pass GET /v1/branches/facts");
 }

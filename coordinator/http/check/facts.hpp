@@ -23,6 +23,10 @@ struct NodeFacts {
     bool has_access_file = false;
     bool is_on_loopback = true; ///< no other machine reaches its API
     bool lacks_tls = false;     ///< a listener off loopback takes plain connections
+    // Nodes of 0.6.0 lack the following facts. The defaults cause no finding.
+    bool enforces_owners = true;
+    bool has_refused_file = false; ///< its access file or secret file is missing or invalid
+    bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
 };
 
 struct OldBranch {
@@ -46,6 +50,7 @@ struct OutboxFacts {
 
 struct DatabaseFacts {
     bool is_postgres = false; ///< else MySQL or MariaDB
+    std::string name;
     std::vector<std::string> ids;
     std::string system;         ///< PostgreSQL's system identifier; empty: not known
     std::uint64_t timeline = 0; ///< rises with each fail-over or restore; 0: not known
@@ -62,7 +67,7 @@ struct DatabaseFacts {
     std::optional<OutboxFacts> outbox;
 
     /// Empty if the server has no such setting.
-    [[nodiscard]] std::string setting(std::string_view name) const;
+    [[nodiscard]] std::string setting(std::string_view key) const;
 };
 
 /// Why facts are missing.
@@ -71,21 +76,33 @@ struct Silence {
     std::string remedy;
 };
 
+struct RegistrationFailure {
+    std::uint64_t status = 0; ///< of HTTP; 0 if no node has answered
+    std::string error;
+};
+
 struct ServiceFacts {
     bool is_strict = false;
     bool has_secret = false;
     std::uint64_t groups = 1;
     std::vector<std::string> missing_tables; ///< of Concordat; known even without `database`
     std::expected<DatabaseFacts, Silence> database;
+    // Libraries of 0.6.0 lack the following facts.
+    bool shares_pooler = false;
+    std::vector<RegistrationFailure> failed_registrations{};
+    std::map<std::string, std::string> unreachable{}; ///< the error of each failed probe, by its URL
 };
 
 /// Why facts are missing if their tables are.
 [[nodiscard]] Silence silence_of_missing_tables();
 
+/// The command that prints the secret of a participant.
+[[nodiscard]] std::string secret_command(const core::ParticipantName& name);
+
 [[nodiscard]] std::string json_of(const NodeFacts& facts);
 [[nodiscard]] std::expected<NodeFacts, Silence>
 read_node_facts(const transport::Client::Result& answer);
 [[nodiscard]] std::expected<ServiceFacts, Silence>
-read_service_facts(const transport::Client::Result& answer);
+read_service_facts(const transport::Client::Result& answer, const core::ParticipantName& name);
 
 } // namespace concordat::http::check

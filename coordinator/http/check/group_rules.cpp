@@ -10,6 +10,11 @@
 namespace concordat::http::check {
 namespace {
 
+/// `text`, followed by the command that makes a restore point.
+std::string with_point_command(std::string_view text) {
+    return fmt::format("{}, with one --database for each participant: concordat restore-point nightly --state FILE --database NAME=URL", text);
+}
+
 std::chrono::seconds age_of(const Observations& seen, core::WallTime at) {
     return std::chrono::floor<std::chrono::seconds>(seen.at - at);
 }
@@ -32,7 +37,15 @@ void judge_node(core::NodeId id, const std::expected<NodeFacts, Silence>& facts,
         report.add(Guarantee::only_known_callers,
                    {Condition::no_access_file, Verdict::fails, subjects,
                     "every caller may do everything",
-                    "Create tokens with concordat access token, and set api.access_file"});
+                    "Set api.access_file to a file that has, for each caller, the output of concordat access token NAME --role ROLE --token-file FILE"});
+    }
+    if (!facts->has_access_file && facts->is_on_loopback) {
+        report.line(Guarantee::only_known_callers).detail = "Callers on loopback need no token";
+    }
+    if (facts->has_refused_file) {
+        report.add(Guarantee::only_known_callers, {Condition::file_refused, Verdict::fails, subjects,
+            "the node has rejected its access file or secret file, so revoked credentials may still be valid",
+            "Correct the file that the event file_refused in the node's log names. No restart is needed"});
     }
     if (facts->lacks_tls) {
         report.add(Guarantee::only_known_callers,
@@ -60,7 +73,7 @@ void judge_members(const ClusterView& view, Report& report) {
                     fmt::format("{} of {} voters work, so the loss of one stops the group", working,
                                 voters),
                     voters < 3 ? "Run at least three nodes. List them in node.members, set "
-                                 "log.peer_listen, restart, and run concordat member add"
+                                 "log.peer_listen, restart, and run concordat member add ID --yes --reason TEXT"
                                : "Bring the others back. concordat cluster status says why they "
                                  "are out"});
     }
@@ -81,7 +94,7 @@ void judge_members(const ClusterView& view, Report& report) {
                     fmt::format("the group is below level {}, so it cannot tell its own branches "
                                 "and databases from others",
                                 core::level_of_0_6),
-                    "Upgrade all nodes, and run concordat cluster raise-level"});
+                    "Upgrade all nodes, and run concordat cluster raise-level --yes --reason upgraded"});
     }
 }
 
@@ -100,17 +113,7 @@ void judge_losses(const Observations& seen, const Options& options, Report& repo
         }
     }
     const std::string reach = rough(age_of(seen, seen.registry.recheck_since));
-    if (seen.registry.recheck_is_short) {
-        report.add(Guarantee::losses_are_found,
-                   {Condition::short_recheck,
-                    Verdict::fails,
-                    {},
-                    "a recheck reaches back only " + reach + ", not a day",
-                    "Raise transactions.finished_retained and transactions.finished_size on all "
-                    "nodes to a day's transactions. The reach then grows"});
-    } else {
-        report.line(Guarantee::losses_are_found).detail = "A recheck reaches back a day";
-    }
+report.line(Guarantee::losses_are_found).detail = "A recheck reaches back " + (seen.registry.recheck_is_short ? "only " + reach : "a day");
     if (!options.has_spot_checks) {
         report.add(Guarantee::losses_are_found,
                    {Condition::no_spot_checks,
@@ -165,7 +168,7 @@ void judge_waits(const Observations& seen, Report& report) {
                                         view.xid.value()),
                             "concordat txn get " + view.xid.value() +
                                 " shows why. Let the service and its database work again. If the "
-                                "commit is lost, see concordat participant recheck"});
+                                "commit is lost, run concordat participant recheck " + branch.participant.value()});
             }
         }
     }
@@ -188,14 +191,29 @@ void judge_place_in_point(const Service& service, const core::RestorePoint& poin
                    {Condition::new_timeline, Verdict::unknown, names,
                     "its server has failed over or was restored since the last restore point, so "
                     "commits may be lost",
-                    "Run concordat participant recheck NAME, and then concordat restore-point"});
+                    with_point_command("Run concordat participant recheck " + names.front() + ". Then make a restore point")});
     }
     if (place == point.databases.end()) {
         report.add(Guarantee::can_be_restored,
                    {Condition::not_in_restore_point, Verdict::fails, names,
                     "the last restore point lacks its database, or was made on another server",
-                    "Take a base backup of its server, and run concordat restore-point with it"});
+                    with_point_command("Take a base backup of its server. Then make a restore point")});
     }
+}
+
+/// For clusters without PostgreSQL. A node remembers a backup only until it restarts, so the lack of one is no proof of a failure.
+void judge_backup(const Observations& seen, Report& report) {
+    const auto is_silent = [](const Service& one) { return !one.facts || !one.facts->database; };
+    if (std::ranges::any_of(seen.services, is_silent)) {
+        return; // It may use PostgreSQL, and the guarantee is unknown already.
+    }
+    if (std::ranges::any_of(seen.nodes, [](const auto& node) { return node.second && node.second->has_recent_backup; })) {
+        report.line(Guarantee::can_be_restored).detail = "Backups of databases are not checked";
+        return;
+    }
+    report.add(Guarantee::can_be_restored, {Condition::no_backup, Verdict::unknown, {},
+        "no node has served a recent backup of the cluster since it started",
+        "Run this regularly: concordat cluster save FILE"});
 }
 
 /// Only PostgreSQL has restore points.
@@ -207,6 +225,7 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
         }
     }
     if (on_postgres.empty()) {
+judge_backup(seen, report);
         return;
     }
     if (!seen.restore_point) {
@@ -214,7 +233,7 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
                                                 Verdict::fails,
                                                 {},
                                                 "the group knows no restore point",
-                                                "Run concordat restore-point regularly"});
+                                                with_point_command("Make restore points regularly")});
         return;
     }
     const core::RestorePoint& point = *seen.restore_point;
@@ -225,7 +244,7 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
                     Verdict::fails,
                     {},
                     "the " + age,
-                    "Run concordat restore-point more often, or raise check.restore_point_age"});
+                    with_point_command("Raise check.restore_point_age, or make restore points more often")});
     } else {
         report.line(Guarantee::can_be_restored).detail =
             "The " + age + ". Base backups are not checked";
@@ -262,7 +281,7 @@ Report judge(const Observations& seen, const Options& options) {
                     {"group " + group},
                     "it has another list of groups. Without any list it runs the other groups' "
                     "requests again",
-                    "Repeat the last concordat group add, at a node with the longest list"});
+                    "At a node with the longest list, repeat the last concordat group add NAME URL"});
     }
     judge_losses(seen, options, report);
     judge_waits(seen, report);
@@ -276,6 +295,7 @@ Report judge(const Observations& seen, const Options& options) {
     report.line(Guarantee::one_outcome).detail =
         fmt::format("Participants: {}", participants) +
         (plain == 0 ? "" : fmt::format(". Plain services, which are not checked: {}", plain));
+    give_advice(seen, report);
     report.accept(options.accepted);
     return report;
 }

@@ -48,6 +48,36 @@ std::vector<Service> services_in(const core::ParticipantsReply& registry) {
     return services;
 }
 
+/// The nodes come first, because probe_list() may have to leave out the last probes.
+std::vector<Probe> probes_of(const std::vector<std::string>& nodes, const std::vector<Service>& services) {
+    std::vector<Probe> probes;
+    probes.reserve(nodes.size() + services.size());
+    for (const std::string& node : nodes) {
+        probes.push_back({node.substr(0, node.rfind("/v1/g/")) + "/livez", nullptr});
+    }
+    for (const Service& service : services) {
+        const core::ParticipantDefinition& definition = service.participants.front().second;
+        const std::string& url = definition.base_url;
+        if (!definition.awaited) {
+            // Gateways pass this path on, and every library answers it with 404 at no cost.
+            probes.push_back({url.substr(0, url.find_last_not_of('/') + 1) + "/v1/branches/probe", &service});
+        }
+    }
+    return probes;
+}
+
+/// The value of the header Concordat-Probe. Many servers reject more than 8 KiB of headers.
+std::string probe_list(const std::vector<Probe>& probes, const Service& asked) {
+    constexpr std::size_t longest_header = 4000;
+    std::string list;
+    for (const Probe& probe : probes) {
+        if (probe.peer != &asked && list.size() + probe.url.size() < longest_header) {
+            list += (list.empty() ? "" : " ") + probe.url;
+        }
+    }
+    return list;
+}
+
 } // namespace
 
 /// One check. All its members run on the first io thread. Each open question keeps it alive.
@@ -188,6 +218,9 @@ private:
 
     void ask_services() {
         seen_.services = services_in(seen_.registry);
+        if (const auto nodes = inspector_->coordinators_ ? inspector_->coordinators_() : nullptr) {
+            seen_.probes = probes_of(*nodes, seen_.services);
+        }
         for (Service& service : seen_.services) {
             const auto& [name, definition] = service.participants.front();
             if (definition.awaited) {
@@ -196,10 +229,11 @@ private:
                             "Start it with this group's nodes: see concordat txn waits"});
                 continue;
             }
-            options_.ask(
-                name, definition, request_for_facts("/v1/branches/facts"),
+auto request = request_for_facts("/v1/branches/facts");
+request.headers.add("Concordat-Probe", probe_list(seen_.probes, service));
+options_.ask(name, definition, std::move(request),
                 open_question<transport::Client::Result>([this, &service](const auto& answer) {
-                    service.facts = read_service_facts(answer);
+                    service.facts = read_service_facts(answer, service.participants.front().first);
                     if (service.facts && service.facts->database) {
                         look_up(service.facts->database->old_branches);
                     }
@@ -230,6 +264,7 @@ private:
 Inspector::Inspector(Gateway& gateway, transport::IoThreads& threads, const ApiOptions& options)
     : gateway_(gateway),
       threads_(threads),
+      coordinators_(options.coordinators),
       has_access_file_(!options.access.is_open()),
       options_(options.check),
       members_(threads, options_for_members(options)),
@@ -280,8 +315,16 @@ Options Inspector::options() const {
     return options_;
 }
 
+void Inspector::note_backup() {
+    const std::lock_guard lock(mutex_);
+    last_backup_ = std::chrono::steady_clock::now();
+}
+
 NodeFacts Inspector::own_facts() const {
-    NodeFacts facts = options().node;
+    const std::lock_guard lock(mutex_);
+    NodeFacts facts = options_.node;
+    facts.has_refused_file = options_.has_refused_file();
+    facts.has_recent_backup = last_backup_ && std::chrono::steady_clock::now() - *last_backup_ <= options_.restore_point_age;
     facts.has_access_file = has_access_file_;
     return facts;
 }

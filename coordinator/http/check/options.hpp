@@ -18,6 +18,8 @@ struct Options {
     Accepted accepted;
     NodeFacts node; ///< the API knows whether there is an access file
     bool has_spot_checks = true;
+    /// Whether the node has rejected its access file or its secret file.
+    std::function<bool()> has_refused_file = [] { return false; };
     /// Sends a request to a participant, with its secret.
     std::function<void(const core::ParticipantName&, const core::ParticipantDefinition&,
                        transport::OutboundRequest, transport::Client::Callback)>

@@ -19,6 +19,19 @@ void append_finding(std::string& out, const Finding& finding) {
     writer.end();
 }
 
+void merge_finding(std::vector<Finding>& findings, Finding finding) {
+    const auto same = std::ranges::find_if(findings, [&finding](const Finding& other) {
+        return other.condition == finding.condition && other.cause == finding.cause &&
+               other.remedy == finding.remedy;
+    });
+    if (same == findings.end()) {
+        findings.push_back(std::move(finding));
+    } else {
+        same->subjects.insert(same->subjects.end(), finding.subjects.begin(),
+                              finding.subjects.end());
+    }
+}
+
 } // namespace
 
 std::expected<Accepted, std::string> parse_accepted(std::string_view names) {
@@ -44,20 +57,15 @@ Verdict Line::verdict() const {
 }
 
 void Report::add(Guarantee guarantee, Finding finding) {
-    std::vector<Finding>& findings = line(guarantee).findings;
-    const auto same = std::ranges::find_if(findings, [&finding](const Finding& other) {
-        return other.condition == finding.condition && other.cause == finding.cause &&
-               other.remedy == finding.remedy;
-    });
-    if (same == findings.end()) {
-        findings.push_back(std::move(finding));
-    } else {
-        same->subjects.insert(same->subjects.end(), finding.subjects.begin(),
-                              finding.subjects.end());
-    }
+merge_finding(line(guarantee).findings, std::move(finding));
+}
+
+void Report::advise(Condition condition, std::vector<std::string> subjects, std::string cause, std::string remedy) {
+merge_finding(advice_, {condition, Verdict::holds, std::move(subjects), std::move(cause), std::move(remedy)});
 }
 
 void Report::accept(const Accepted& names) {
+std::erase_if(advice_, [&names](const Finding& one) { return names.contains(vocabulary::name_of(one.condition)); });
     for (const Guarantee guarantee : vocabulary::all<Guarantee>) {
         for (Finding& finding : line(guarantee).findings) {
             if (names.contains(vocabulary::name_of(guarantee)) ||
@@ -102,6 +110,7 @@ std::string Report::json() const {
                     [&out](const Finding& finding) { append_finding(out, finding); });
         item.end();
     });
+append_list(out, writer, "advice", advice_, [&out](const Finding& one) { append_finding(out, one); });
     writer.end();
     return out;
 }

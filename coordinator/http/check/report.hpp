@@ -67,6 +67,7 @@ enum class Condition : std::uint8_t {
     database_problem,
     waits,
     saga_needs_help,
+    cannot_reach_nodes,
     // Can be restored.
     no_archive,
     archiver_fails,
@@ -74,8 +75,9 @@ enum class Condition : std::uint8_t {
     no_restore_point,
     old_restore_point,
     not_in_restore_point,
+    no_backup,
     // Losses are found.
-    short_recheck,
+    short_recheck, ///< only nodes of 0.6.0 report it, but settings may still accept it
     no_spot_checks,
     // Events arrive.
     no_relay,
@@ -88,6 +90,16 @@ enum class Condition : std::uint8_t {
     no_tls,
     no_secret,
     participant_without_tls,
+    file_refused,
+    // Advice.
+    not_pinned,
+    paused,
+    owners_not_enforced,
+    not_renewed,
+    unreachable_node,
+    unreachable_peer,
+    shared_pooler,
+    shared_database_id,
 };
 
 /// From best to worst.
@@ -102,7 +114,7 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<48> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<59> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -132,13 +144,13 @@ inline constexpr Spellings<48> spellings<http::check::Condition>{"no-facts",
                                                                  "prepared-slots",
                                                                  "database-problem",
                                                                  "waits",
-                                                                 "saga-needs-help",
+                                                                 "saga-needs-help","cannot-reach-nodes",
                                                                  "no-archive",
                                                                  "archiver-fails",
                                                                  "commit-blocks-cuts",
                                                                  "no-restore-point",
                                                                  "old-restore-point",
-                                                                 "not-in-restore-point",
+                                                                 "not-in-restore-point","no-backup",
                                                                  "short-recheck",
                                                                  "no-spot-checks",
                                                                  "no-relay",
@@ -149,7 +161,7 @@ inline constexpr Spellings<48> spellings<http::check::Condition>{"no-facts",
                                                                  "no-access-file",
                                                                  "no-tls",
                                                                  "no-secret",
-                                                                 "participant-without-tls"};
+                                                                 "participant-without-tls","file-refused","not-pinned","paused","owners-not-enforced","not-renewed","unreachable-node","unreachable-peer","shared-pooler","shared-database-id"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};
@@ -168,7 +180,7 @@ struct Finding {
     Verdict verdict = Verdict::fails;
     std::vector<std::string> subjects; ///< participants or nodes; none for the whole group
     std::string cause;                 ///< may quote a service
-    std::string remedy;                ///< never quotes a service, because people paste it
+    std::string remedy;                ///< has no free text of a service, because people paste it
 };
 
 struct Line {
@@ -183,6 +195,9 @@ public:
 
     /// Equal findings about several subjects become one.
     void add(Guarantee guarantee, Finding finding);
+    /// Advice belongs to no guarantee, and changes no verdict.
+    void advise(Condition condition, std::vector<std::string> subjects, std::string cause, std::string remedy);
+    /// Marks the findings with these names as accepted, and drops such advice.
     void accept(const Accepted& names);
     [[nodiscard]] Line& line(Guarantee guarantee);
     [[nodiscard]] const Line& line(Guarantee guarantee) const;
@@ -194,6 +209,7 @@ public:
 
 private:
     std::array<Line, vocabulary::all<Guarantee>.size()> lines_{};
+    std::vector<Finding> advice_;
 };
 
 } // namespace concordat::http::check

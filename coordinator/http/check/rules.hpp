@@ -32,6 +32,12 @@ struct Service {
     [[nodiscard]] std::vector<std::string> names() const;
 };
 
+/// A URL that services request, to show that they could ask there for an outcome.
+struct Probe {
+    std::string url;
+    const Service* peer = nullptr; ///< null for a node
+};
+
 struct Observations {
     core::WallTime at;
     ClusterView cluster;
@@ -40,6 +46,7 @@ struct Observations {
     std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
     core::ParticipantsReply registry{};
     std::vector<Service> services{}; ///< without plain services
+    std::vector<Probe> probes{}; ///< they point into `services`
     core::WaitsReply waits{};
     core::TransactionPage committing{};   ///< that began at least `late_commit` ago
     core::TransactionPage needing_help{}; ///< sagas
@@ -52,6 +59,12 @@ struct Observations {
 
 /// The part of judge() that concerns one service and its database.
 void judge_service(const Observations& seen, const Service& service, Report& report);
+
+/// The part of judge() that gives advice.
+void give_advice(const Observations& seen, Report& report);
+
+/// True if no node has answered, the token is invalid, or the address is not that of a node.
+[[nodiscard]] bool is_cut_off(const RegistrationFailure& failure);
 
 /// "90s", "5m", "26h", "3d": rounded down, for sentences.
 [[nodiscard]] std::string rough(std::chrono::seconds span);

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cctype>
 #include <map>
 
 namespace concordat::http::check {
@@ -18,6 +19,14 @@ namespace {
 constexpr std::chrono::minutes old_event{5};
 /// A branch may end between its service's answer and the look at the group.
 constexpr std::chrono::seconds time_to_end_a_branch{10};
+
+/// People paste remedies into a shell, so a value from a service must have no special character.
+std::string shell_word_or(const std::string& value, const char* placeholder) {
+    const auto is_harmless = [](char c) {
+        return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view(":/._-").contains(c);
+    };
+    return !value.empty() && std::ranges::all_of(value, is_harmless) ? value : placeholder;
+}
 
 class ServiceJudge {
 public:
@@ -35,15 +44,16 @@ public:
             fails(Guarantee::one_outcome, Condition::not_strict,
                   "the service runs without strict, so it only logs work that may escape its "
                   "transaction",
-                  "Set the option strict of its library");
+                  "Set the option strict of its library, or SERVICE_STRICT=true for a C++ service");
         }
         if (service_.facts->groups > seen_.groups) {
             fails(Guarantee::one_outcome, Condition::unlisted_groups,
                   fmt::format("the service works for {} groups, and this group knows of {}. A "
                               "repeated request can run twice, and a cut can show half of one",
                               service_.facts->groups, seen_.groups),
-                  "Run concordat group add for each of the other groups");
+                  "For each of the other groups, run concordat group add NAME URL");
         }
+        judge_registrations();
         judge_tables();
         if (!service_.facts->database) {
             lacks_facts(service_.facts->database.error());
@@ -95,8 +105,16 @@ private:
         if (service_.facts && !service_.facts->has_secret) {
             fails(Guarantee::only_known_callers, Condition::no_secret,
                   "any client that reaches the service can commit and abort its branches",
-                  "Set participants.secret_file at the nodes. Then give the service the result of "
-                  "concordat participant secret NAME");
+                  "Set participants.secret_file at the nodes. With that file as FILE, give the service the output of " + secret_command(service_.participants.front().first));
+        }
+    }
+
+    void judge_registrations() {
+        const auto& failures = service_.facts->failed_registrations;
+        if (const auto one = std::ranges::find_if(failures, is_cut_off); one != failures.end()) {
+            fails(Guarantee::nothing_in_doubt, Condition::cannot_reach_nodes,
+                "its requests to the nodes fail, so it may be unable to ask for outcomes: " + one->error,
+                "Correct the nodes' addresses, the CA or the token in the service's settings. It tries again every five seconds");
         }
     }
 
@@ -114,7 +132,7 @@ private:
                 fmt::format("dropped from its database: {}", fmt::join(tables, ", ")),
                 "Make the migration tool ignore concordat_*, and restore the tables from a backup. "
                 "Without their rows, work can repeat and events are lost. Then run concordat "
-                "schema apply. It creates the rest on MySQL, and says how on PostgreSQL");
+                "schema apply --database URL. It creates the rest on MySQL, and says how on PostgreSQL");
         }
     }
 
@@ -122,15 +140,14 @@ private:
         for (const auto& [name, definition] : service_.participants) {
             const std::string expected = core::to_text(definition.database);
             const std::string pin =
-                "concordat participant set " + name.value() + " --url URL --database ID";
+                fmt::format("concordat participant set {} --url {} --database {}", name.value(), shell_word_or(definition.base_url, "URL"), shell_word_or(database.ids.empty() ? "" : database.ids.front(), "ID"));
             if (definition.database == core::DatabaseId{} && !seen_.cluster.stamp.empty()) {
                 report_.add(Guarantee::one_outcome,
                             {Condition::no_database_id,
                              Verdict::fails,
                              {name.value()},
                              "the group does not know its database, so calls can reach another",
-                             "Restart the service, so that it registers itself. Or run " + pin +
-                                 " with the id in its table concordat_identity"});
+                             "Restart the service, so that it registers itself. Or run " + pin});
             } else if (definition.database != core::DatabaseId{} &&
                        std::ranges::count(database.ids, expected) == 0) {
                 report_.add(Guarantee::one_outcome,
@@ -148,7 +165,7 @@ private:
             fails(Guarantee::one_outcome, Condition::alarms,
                   fmt::format("rows in its table concordat_alarm: {} ({})", database.alarms,
                               fmt::join(database.alarm_kinds, ", ")),
-                  "Compare the books for each xid in that table, repair them, and delete its row");
+                  "Reconcile your data for each xid in that table, and delete its row");
         }
     }
 
@@ -279,8 +296,7 @@ private:
                                  rough(branch.age)),
                      fmt::format(
                          "Let the service reach the group that began it, or restore that group. "
-                         "As a last resort, learn the outcome from the other participants, and "
-                         "give it to concordat txn resolve {} --branch {}:{} --force",
+                         "As a last resort, learn the outcome from the other participants, and add --commit or --abort to concordat txn resolve {} --branch {}:{} --force --yes --reason TEXT",
                          xid, service_.names().front(), branch.number)});
             } else if (core::is_finished(known->state) &&
                        seen_.at - known->finished_at.value_or(core::WallTime{}) >
@@ -315,7 +331,7 @@ private:
             unknown(
                 Guarantee::events_arrive, Condition::no_outbox_facts,
                 {"the service may not read its outbox",
-                 "Grant its role SELECT on the tables whose names begin with concordat_outbox"});
+                 "Grant the privileges with concordat schema apply --database URL --grant service=ROLE"});
             return;
         }
         const OutboxFacts& outbox = *database.outbox;
@@ -326,17 +342,17 @@ private:
         } else if (outbox.oldest && *outbox.oldest >= old_event) {
             fails(Guarantee::events_arrive, Condition::old_events,
                   "an event has waited in its outbox for " + rough(*outbox.oldest),
-                  "concordat outbox status shows what the relay waits for");
+                  "concordat outbox status --relay URL shows what the relay waits for");
         }
         if (outbox.parked > 0) {
             fails(Guarantee::events_arrive, Condition::parked_events,
                   fmt::format("keys whose events wait behind a rejected one: {}", outbox.parked),
-                  "List them with concordat outbox parked. Then use outbox replay or outbox skip");
+                  "List them with concordat outbox parked --relay URL. Then use outbox replay or outbox skip");
         }
         if (outbox.dead > 0) {
             fails(Guarantee::events_arrive, Condition::dead_events,
                   fmt::format("events that were given up: {}", outbox.dead),
-                  "List them with concordat outbox dead. Then use outbox replay, or delete them "
+                  "List them with concordat outbox dead --relay URL. Then use outbox replay, or delete them "
                   "from concordat_outbox_dead");
         }
         const bool is_in_use = outbox.oldest || outbox.relays > 0;
@@ -365,6 +381,10 @@ std::vector<std::string> Service::names() const {
         all.push_back(name.value());
     }
     return all;
+}
+
+bool is_cut_off(const RegistrationFailure& failure) {
+    return failure.status == 0 || failure.status == 401 || failure.status == 404;
 }
 
 void judge_service(const Observations& seen, const Service& service, Report& report) {

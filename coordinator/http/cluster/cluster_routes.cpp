@@ -190,6 +190,7 @@ void send_state(Api& api, const ExchangePtr& exchange) {
         exchange->caller.name,
         [api = api.shared_from_this(), exchange](std::expected<std::ifstream, std::string> file) {
             if (file) {
+                api->inspector->note_backup();
                 api->download(*exchange, std::move(*file));
             } else {
                 api->refuse(*exchange,

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -21,7 +22,7 @@ using check::Guarantee;
 using check::Verdict;
 
 struct Seen {
-    Guarantee guarantee{};
+    std::optional<Guarantee> guarantee; ///< nothing for advice
     check::Finding finding;
     std::vector<std::string> groups{};
 };
@@ -29,6 +30,10 @@ struct Seen {
 template <class Word>
 Word word_in(const nlohmann::json& object, const char* name, Word otherwise) {
     return vocabulary::word_from<Word>(object.at(name).get<std::string>()).value_or(otherwise);
+}
+
+check::Finding finding_in(const nlohmann::json& finding) {
+return {word_in(finding, "condition", Condition::no_node_facts), word_in(finding, "verdict", Verdict::unknown), finding.at("subjects").get<std::vector<std::string>>(), finding.value("cause", ""), finding.value("remedy", "")};
 }
 
 /// Groups ask a service at different moments, so the ages in their causes may differ.
@@ -62,12 +67,12 @@ public:
             }
             for (const nlohmann::json& finding : line.at("findings")) {
                 add(group, {guarantee,
-                            {word_in(finding, "condition", Condition::no_node_facts),
-                             word_in(finding, "verdict", Verdict::unknown),
-                             finding.at("subjects").get<std::vector<std::string>>(),
-                             finding.value("cause", ""), finding.value("remedy", "")}});
+                            finding_in(finding)});
             }
         }
+for (const nlohmann::json& advice : document.value("advice", nlohmann::json::array())) {
+add(group, {std::nullopt, finding_in(advice)});
+}
         ++heard_;
     } catch (const nlohmann::json::exception&) {
         lacks(group, "its report is unreadable");
@@ -85,7 +90,8 @@ public:
                 finding.verdict = heard_ == groups_ ? Verdict::fails : Verdict::unknown;
             }
             finding.cause = prefix_for(seen.groups) + finding.cause;
-            report_.add(seen.guarantee, std::move(finding));
+            if (seen.guarantee) { report_.add(*seen.guarantee, std::move(finding)); } else {
+report_.advise(finding.condition, std::move(finding.subjects), std::move(finding.cause), std::move(finding.remedy)); }
         }
         for (const auto& [guarantee, details] : details_) {
             std::string& whole = report_.line(guarantee).detail;

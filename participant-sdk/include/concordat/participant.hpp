@@ -86,6 +86,13 @@ struct ParticipantOptions {
     std::string secret_file{};
     /// How many groups the participant takes part in, for `concordat check`. Service sets it.
     std::size_t groups = 1;
+    struct FailedRegistration {
+        int status = 0; ///< of HTTP; 0 if no node has answered
+        std::string error;
+    };
+    /// Lists the registrations whose last attempt failed, for `concordat check`. It is called from a
+    /// thread of the SDK, and must not block or throw. Service sets it.
+    std::function<std::vector<FailedRegistration>()> failed_registrations{};
 };
 
 /// Since start, except the gauges.

@@ -5,20 +5,55 @@
 
 #include <concordat/strict.hpp>
 
+#include <sstream>
 #include <utility>
 
 namespace concordat::participant {
 
-Facts::Facts(Resource& resource, const ParticipantOptions& options)
-    : resource_(resource),
+namespace {
+
+constexpr std::chrono::seconds time_for_probes{2};
+
+void append_failures(std::string& body, const std::vector<ParticipantOptions::FailedRegistration>& failures) {
+    body += '[';
+    for (const auto& failure : failures) {
+        body += &failure == &failures.front() ? "" : ",";
+        wire::ObjectWriter one(body);
+        one.number("status", static_cast<std::uint64_t>(failure.status));
+        one.text("error", failure.error);
+        one.end();
+    }
+    body += ']';
+}
+
+void append_errors(std::string& body, const std::map<std::string, std::string>& errors) {
+    body += '{';
+    for (const auto& [url, error] : errors) {
+        body += url == errors.begin()->first ? "" : ",";
+        wire::append_json_string(body, url);
+        body += ':';
+        wire::append_json_string(body, error);
+    }
+    body += '}';
+}
+
+} // namespace
+
+Facts::Facts(Resource& resource, Outbound& outbound, const ParticipantOptions& options)
+    : resource_(resource), outbound_(outbound),
       options_(options),
       reader_("facts-read", 1, 1),
       requests_("facts", 1, options.max_queued) {}
 
-bool Facts::ask(std::function<void(std::string)> answer) {
+bool Facts::ask(std::string probes, std::function<void(std::string)> answer) {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(3);
     return requests_.submit(
-        [this, deadline, answer = std::move(answer)] { answer(body_of(read_until(deadline))); });
+        [this, deadline, probes = std::move(probes), answer = std::move(answer)] {
+start_read();
+// A request that has waited behind another has no time left for probes.
+const bool has_time = std::chrono::steady_clock::now() + time_for_probes <= deadline;
+const Errors unreachable = has_time ? probe(probes) : Errors{};
+answer(body_of(read_until(deadline), unreachable)); });
 }
 
 void Facts::stop() {
@@ -26,14 +61,36 @@ void Facts::stop() {
     reader_.stop();
 }
 
-Facts::OfDatabase Facts::read_until(std::chrono::steady_clock::time_point deadline) {
+Facts::Errors Facts::probe(const std::string& urls) {
+    if (options_.secret_file.empty()) {
+        return {}; // Any caller could use the service to explore its network.
+    }
+    std::vector<OutboundCall> calls;
+    std::istringstream list(urls);
+    for (std::string url; list >> url;) {
+        calls.push_back({.base_url = url, .method = "GET", .target = {}, .headers = {}, .body = {}});
+    }
+    const auto replies = outbound_.exchange(calls, time_for_probes);
+    Errors errors;
+    for (std::size_t index = 0; index < replies.size(); ++index) {
+        if (const OutboundResult& reply = replies[index]; !reply || reply->status >= 500) {
+            errors[calls[index].base_url] = reply ? "it answered " + std::to_string(reply->status) : reply.error();
+        }
+    }
+    return errors;
+}
+
+void Facts::start_read() {
     if (!read_.valid() || read_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
         std::packaged_task<OfDatabase()> read([this] { return resource_.database_facts(); });
         auto result = read.get_future();
-        if (!reader_.submit(std::move(read))) {
-            return std::unexpected(store::later("the service is stopping"));
-        }
-        read_ = std::move(result);
+read_ = reader_.submit(std::move(read)) ? result.share() : std::shared_future<OfDatabase>();
+    }
+}
+
+Facts::OfDatabase Facts::read_until(std::chrono::steady_clock::time_point deadline) {
+    if (!read_.valid()) {
+        return std::unexpected(store::later("the service is stopping"));
     }
     if (read_.wait_until(deadline) != std::future_status::ready) {
         return std::unexpected(store::later(
@@ -42,7 +99,7 @@ Facts::OfDatabase Facts::read_until(std::chrono::steady_clock::time_point deadli
     return read_.get();
 }
 
-std::string Facts::body_of(const OfDatabase& database) const {
+std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable) const {
     std::string body;
     wire::ObjectWriter answer(body);
     answer.number("status", 200);
@@ -53,6 +110,12 @@ std::string Facts::body_of(const OfDatabase& database) const {
     service.boolean("has_secret", !options_.secret_file.empty());
     service.number("groups", options_.groups);
     service.end();
+    if (options_.failed_registrations) {
+        answer.key("failed_registrations");
+        append_failures(body, options_.failed_registrations());
+    }
+    answer.key("unreachable");
+    append_errors(body, unreachable);
     if (!database) {
         answer.text("problem", database.error().reason);
     } else if (!database->empty()) {

@@ -7,6 +7,7 @@
 //
 // Threading: any thread. Errors: they are the member "problem" of the answer.
 
+#include "participant-sdk/src/participant/outbound.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
 #include <concordat/participant.hpp>
@@ -15,25 +16,31 @@
 #include <expected>
 #include <functional>
 #include <future>
+#include <map>
 #include <string>
 
 namespace concordat::participant {
 
 class Facts {
 public:
-    /// Both must outlive it.
-    Facts(Resource& resource, const ParticipantOptions& options);
+    /// The arguments must outlive it.
+    Facts(Resource& resource, Outbound& outbound, const ParticipantOptions& options);
 
     /// Calls `answer` with the body within 3 s. False: too many requests wait, or it has stopped.
-    [[nodiscard]] bool ask(std::function<void(std::string)> answer);
+    /// `probes` is the header Concordat-Probe: the URLs of nodes and peers, separated by spaces.
+    [[nodiscard]] bool ask(std::string probes, std::function<void(std::string)> answer);
     void stop();
 
 private:
     using OfDatabase = std::expected<std::string, NotDone>;
+    using Errors = std::map<std::string, std::string>; ///< by URL
+    void start_read();
+    [[nodiscard]] Errors probe(const std::string& urls);
     [[nodiscard]] OfDatabase read_until(std::chrono::steady_clock::time_point deadline);
-    [[nodiscard]] std::string body_of(const OfDatabase& database) const;
+    [[nodiscard]] std::string body_of(const OfDatabase& database, const Errors& unreachable) const;
 
     Resource& resource_;
+    Outbound& outbound_;
     const ParticipantOptions& options_;
     std::shared_future<OfDatabase> read_; ///< only the thread of `requests_` uses it
     WorkerPool reader_;

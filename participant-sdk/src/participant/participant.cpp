@@ -173,7 +173,7 @@ public:
             run_ballot(route, request, std::move(answer));
             return;
         case BranchRoute::Kind::facts:
-            if (!facts_.ask(
+            if (!facts_.ask(std::string(header_of(request, "concordat-probe")),
                     [answer](std::string body) { answer(response_of(200, std::move(body))); })) {
                 answer(response_of(operations_.overloaded()));
             }
@@ -459,7 +459,7 @@ private:
     participant::Operations operations_;
     participant::DatabaseCheck database_{*resource_};
     participant::WorkerPool id_reader_{"database-id", 1, options_.max_queued};
-    participant::Facts facts_{*resource_, options_};
+    participant::Facts facts_{*resource_, *outbound_, options_};
     std::jthread recovery_thread_;
 };
 

@@ -74,6 +74,7 @@ bool Registration::attempt(const std::stop_token& stop) {
     }
     std::string failure;
     std::string refusal;
+    int status = 0; // of the refusal, or else of any answer
     bool is_known = is_registered_;
     for (const std::string& coordinator : coordinators_) {
         if (stop.stop_requested()) {
@@ -99,11 +100,14 @@ bool Registration::attempt(const std::stop_token& stop) {
             wire::log(
                 {LogLevel::warning, "service_removed",
                  "an operator has removed " + name_ + ": restart the service to register it"});
+set_problem({});
             return false;
         }
         failure = coordinator + " answers " + std::to_string(reply->status) + ": " + error.detail;
+        status = is_refusal(reply->status) || refusal.empty() ? reply->status : status;
         refusal = is_refusal(reply->status) ? failure : refusal;
         if (error.code == "database-mismatch") {
+is_known = false;
             break; // the leader has answered, and would ask the other database again for each node
         }
         if (reply->status == 403 && !is_known) { // an operator may have registered the service
@@ -112,24 +116,36 @@ bool Registration::attempt(const std::stop_token& stop) {
         }
     }
     timeout_ = later_timeout;
-    set_problem(is_known || refusal.empty() ? "" : "the service is not registered: " + refusal);
-    if (const std::string& why = refusal.empty() ? failure : refusal; why != logged_) {
-        logged_ = why;
-        const std::string detail = "SERVICE_COORDINATORS or --coordinator: " + why;
-        if (is_registered_) {
-            wire::log({LogLevel::warning, "service_not_renewed", detail});
-        } else if (refusal.empty() || is_known) {
-            wire::log({LogLevel::warning, "service_not_registered", detail});
-        } else {
-            wire::log({LogLevel::error, "service_not_registered", detail});
-        }
-    }
-    return true;
+const bool is_ready = is_known || refusal.empty();
+const std::string& why = refusal.empty() ? failure : refusal;
+set_problem(is_ready ? "" : "the service is not registered: " + why, {{status, why}});
+log_failure(why, is_ready);
+return true;
 }
 
-void Registration::set_problem(std::string problem) {
+void Registration::log_failure(const std::string& why, bool is_ready) {
+    if (std::exchange(logged_, why) == why) {
+        return;
+    }
+    const std::string detail = "SERVICE_COORDINATORS or --coordinator: " + why;
+    if (!is_ready) {
+        wire::log({LogLevel::error, "service_not_registered", detail});
+    } else if (is_registered_) {
+        wire::log({LogLevel::warning, "service_not_renewed", detail});
+    } else {
+        wire::log({LogLevel::warning, "service_not_registered", detail});
+    }
+}
+
+void Registration::set_problem(std::string problem, Failure failure) {
     const std::lock_guard lock(mutex_);
     problem_ = std::move(problem);
+    failure_ = std::move(failure);
+}
+
+Registration::Failure Registration::last_failure() const {
+    const std::lock_guard lock(mutex_);
+    return failure_;
 }
 
 std::string Registration::problem() const {

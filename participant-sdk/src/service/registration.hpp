@@ -5,21 +5,23 @@
 // The first registration replaces what the group has. Later checks are renewals: they register the
 // service only with a group that does not know it, and never undo what an operator has done.
 //
-// Readiness: a service is not ready while the group refuses its first registration. It is ready if
-// the group is down, because a load balancer must then pass on the ballots of its peers.
+// Readiness: a service is not ready while the group refuses its first registration, or another
+// database has its name. It is ready if the group is down, because a load balancer must then pass on the ballots of its peers.
 //
-// Threading: attempt() from one thread, problem() from any. Errors are logged, each one once.
+// Threading: attempt() from one thread, the other members from any. Errors are logged, each one once.
 
 #include "participant-sdk/base/wire/token_source.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 
 #include <concordat/client.hpp>
+#include <concordat/participant.hpp>
 
 #include <chrono>
 #include <expected>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -43,11 +45,15 @@ public:
     [[nodiscard]] bool attempt(const std::stop_token& stop = {});
     /// Why the service is not ready; empty if it is.
     [[nodiscard]] std::string problem() const;
+    using Failure = std::optional<ParticipantOptions::FailedRegistration>;
+    /// Why the last attempt failed, even if the service is ready.
+    [[nodiscard]] Failure last_failure() const;
 
 private:
     participant::OutboundResult ask(const std::string& coordinator, const std::string& method);
     [[nodiscard]] bool read_ids();
-    void set_problem(std::string problem);
+    void set_problem(std::string problem, Failure failure = {});
+    void log_failure(const std::string& why, bool is_ready);
 
     const std::string name_;
     const std::string url_;
@@ -61,6 +67,7 @@ private:
     std::string logged_;
     mutable std::mutex mutex_;
     std::string problem_ = "the service is not registered yet";
+    Failure failure_;
 };
 
 } // namespace concordat::service

@@ -238,7 +238,10 @@ class Participants {
     this.#started = this.#installationProblem().then(async (problem) => {
       if (problem) log.error(`concordat: ${problem}`);
       if (!("sharesPooler" in database)) return;
-      const probe = database.sharesPooler().then((isShared) => isShared && log.warn(`concordat: ${SHARED_POOLER}`));
+      const probe = database.sharesPooler().then((isShared) => {
+        this.#facts.sharesPooler = isShared;
+        if (isShared) log.warn(`concordat: ${SHARED_POOLER}`);
+      });
       await settlesWithin(probe, POOLER_WAIT); // readiness reports the problems of the database
     });
   }
@@ -286,7 +289,8 @@ class Participants {
       this.#protocol.log.error(`concordat: ${describe(error)}`);
       return reply(500, describe(error));
     }
-    if (!batches) return this.#facts.answer();
+    if (!batches)
+      return this.#facts.answer(String(headers["concordat-probe"] ?? ""), this.#recovery.failedRegistrations());
     return (await this.#protocol.identity.rejection(headers)) ?? batches.serve(body);
   }
 

@@ -8,10 +8,11 @@ import socket
 
 import manual
 import pytest
+import yaml
 from certificates import Certificates
 from checks import DATABASE, SOUND_FACTS, Check, ReportingService, check_until, concordat
 from plain_service import PlainService
-from stack import Cluster, call, metric, register_participant, wait_until
+from stack import SOURCE, Cluster, call, metric, register_participant, wait_until
 
 PAGE = "docs/operating/check.md"
 SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node"}
@@ -61,6 +62,7 @@ def test_a_failure_is_printed_with_cause_and_remedy_until_it_is_accepted(start, 
     done = concordat(group.urls, "check")
     assert done.returncode == 1
     printed = re.sub(r"is \d+s old", "is 9h old", done.stdout.replace("accepted  no-spare-node", "holds"))
+    printed = printed.replace("Callers on loopback need no token", "")
     assert printed.split() == manual.block(PAGE, "GUARANTEE").split()
     for name in ("fsync", "survives-crash"):
         check = Check(group.urls, "--accept", name)
@@ -153,7 +155,15 @@ def test_an_open_node_is_named_until_it_has_tokens_and_tls(start, tmp_path):
     certificates = Certificates(tmp_path / "tls")
     settings = certificates.settings() | {"api.access_file": tmp_path / "callers"}
     restart(group, *(word for key, value in settings.items() for word in ("--set", f"{key}={value}")))
-    check_until([f"https://127.0.0.1:{port}"], [], "--ca", certificates.authority, "--token-file", tmp_path / "token")
+    urls, options = [f"https://127.0.0.1:{port}"], ("--ca", certificates.authority, "--token-file", tmp_path / "token")
+    assert set(check_until(urls, [], *options).advice) == {"owners-not-enforced"}
+    restart(group, "--set", "api.enforce_owners=true")
+    assert not check_until(urls, [], *options).advice
+    callers = (tmp_path / "callers").read_text()
+    (tmp_path / "callers").write_text("tokn viewer ann\n")
+    assert check_until(urls, ["file-refused"], *options).verdicts["only-known-callers"] == "fails"
+    (tmp_path / "callers").write_text(callers)
+    check_until(urls, [], *options)
 
 
 def test_a_service_off_loopback_needs_a_secret_and_tls(start, service, tmp_path):
@@ -173,12 +183,13 @@ def test_a_service_off_loopback_needs_a_secret_and_tls(start, service, tmp_path)
     assert safe.questions[-1]["Authorization"] == f"Bearer {secret.strip()}"
 
 
-def test_a_short_memory_and_missing_spot_checks_are_named(start):
+def test_missing_spot_checks_fail_but_the_short_recheck_of_a_busy_cluster_does_not(start):
     group = start(**{"transactions.finished_retained": "2", "participants.recheck_after": "0s"})
     for number in range(8):
         submit(group, f"order-{number}", "stock")
-    check = check_until(group.urls, ["short-recheck", "no-spot-checks"])
-    assert "reaches back only" in check.findings["short-recheck"]["cause"]
+    check = check_until(group.urls, ["no-spot-checks"])
+    assert "reaches back only" in check.text
+    check_until(group.urls, [], "--accept", "short-recheck,no-spot-checks")
 
 
 def test_a_fail_over_leaves_the_outcomes_unknown_until_the_next_restore_point(start, service):
@@ -228,3 +239,75 @@ def test_a_step_in_doubt_is_named_until_an_operator_answers(start):
         answer = {"step": "send", "done": True, "reason": "in the outbox"}
         assert call("POST", f"{group.urls[0]}/v1/transactions/letter/answer", answer).status == 200
         assert "Plain services, which are not checked: 1" in json.dumps(check_until(group.urls, []).guarantees)
+
+
+def follow(group, finding, **placeholders):
+    """Runs the command at the end of a remedy."""
+    words = finding["remedy"].rpartition("concordat ")[2].split()
+    done = concordat(group.urls, *(placeholders.get(word, word) for word in words))
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_pause_and_a_missing_pin_are_advice_with_a_command(start, service):
+    group = start()
+    url, headers = f"{group.urls[0]}/v1/participants/order", {"Concordat-Database": DATABASE}
+    assert call("PUT", url, {"base_url": service.url}, headers=headers).status in (200, 201)
+    done = concordat(group.urls, "check")
+    assert done.returncode == 0
+    assert manual.block(PAGE, "(advice)").strip() in done.stdout
+    assert concordat(group.urls, "participant", "pause", "stock", "--reason", "tested").returncode == 0
+    assert set(check_until(group.urls, [], "--accept", "not-pinned").advice) == {"paused"}
+    for advice in Check(group.urls).advice.values():
+        follow(group, advice)
+    assert not check_until(group.urls, []).advice
+
+
+def test_a_failed_registration_fails_the_check_only_if_the_service_is_cut_off(start, service):
+    group = start()
+    for status in (0, 401, 404):
+        service.facts["failed_registrations"] = [{"status": status, "error": "as scripted"}]
+        assert not check_until(group.urls, ["cannot-reach-nodes"]).advice
+    for status in (403, 409, 503):
+        service.facts["failed_registrations"] = [{"status": status, "error": "as scripted"}]
+        assert "as scripted" in check_until(group.urls, []).advice["not-renewed"]["cause"]
+
+
+def test_failed_probes_a_pooler_and_a_copied_database_are_advice(start, service):
+    group = start(**{"check.accept": "no-spare-node,not-in-restore-point"})
+    with ReportingService() as peer:
+        register_participant(group, "order", peer.url, database=DATABASE)
+        assert not check_until(group.urls, []).advice
+        probes = service.questions[-1]["Concordat-Probe"].split()
+        assert probes == [f"{group.urls[0]}/livez", f"{peer.url}/v1/branches/probe"]
+        service.facts |= {"unreachable": dict.fromkeys(probes, "no route"), "shares_pooler": True}
+        peer.facts["database"]["name"] = "copy"
+        advice = check_until(group.urls, []).advice
+    assert set(advice) == {"unreachable-node", "unreachable-peer", "shared-pooler", "shared-database-id"}
+    assert advice["unreachable-peer"]["subjects"] == ["stock"]
+    assert "cannot reach order" in advice["unreachable-peer"]["cause"]
+
+
+def test_a_cluster_without_postgresql_needs_a_recent_backup(tmp_path):
+    with Cluster(1, tmp_path, SETTINGS) as group:
+        group.start()
+        check = check_until(group.urls, ["no-backup"])
+        assert check.verdicts["can-be-restored"] == "unknown"
+        follow(group, check.findings["no-backup"], FILE=tmp_path / "backup")
+        check_until(group.urls, [])
+        restart(group, "--set", "check.restore_point_age=1ms")
+        follow(group, check_until(group.urls, ["no-backup"]).findings["no-backup"], FILE=tmp_path / "backup")
+        check_until(group.urls, ["no-backup"])
+
+
+def test_a_remedy_has_no_database_id_that_a_shell_would_interpret(start, service):
+    service.facts["database"]["ids"] = ["a; b"]
+    remedy = check_until(start().urls, ["other-database"]).findings["other-database"]["remedy"]
+    assert remedy.endswith(f"--url {service.url} --database ID")
+
+
+def test_the_manual_lists_every_condition():
+    schemas = yaml.load((SOURCE / "openapi.yaml").read_text(encoding="utf-8"), yaml.CSafeLoader)["components"][
+        "schemas"
+    ]
+    page = (SOURCE / PAGE).read_text(encoding="utf-8")
+    assert [name for name in schemas["CheckCondition"]["x-known-values"] if f"`{name}`" not in page] == []

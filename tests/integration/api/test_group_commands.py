@@ -217,6 +217,8 @@ def test_the_check_covers_all_groups(groups):
         assert "knows of 2" in Check(groups["b"].urls).findings["unlisted-groups"]["cause"]
         groups.add("c")
         assert "unlisted-groups" not in Check(groups["b"].urls).findings
+        service.facts["shares_pooler"] = True
+        assert "shared-pooler" in Check(groups["b"].urls).advice
 
         xid = call("PUT", f"{groups.url('a')}/v1/transactions/{stem_for('cab')}", {"mode": "interactive"}).json["xid"]
         for old, is_forgotten in ((xid, False), ("lost-1._b", True)):

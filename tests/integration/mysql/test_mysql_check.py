@@ -9,7 +9,7 @@ from mysql_branches import Database, new_name
 from mysql_server import PASSWORD, UNSYNCED, MysqlServer
 from stack import Cluster, register_participant
 
-SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,not-strict"}
+SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,not-strict,no-backup"}
 SEMI_SYNC = {
     "mariadb": ("master", "slave", ()),
     "mysql": ("source", "replica", ("--plugin-load-add=semisync_source.so", "--plugin-load-add=semisync_replica.so")),

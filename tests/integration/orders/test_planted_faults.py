@@ -4,6 +4,7 @@ A fault is a generator. It plants the fault, yields the conditions, gets their f
 """
 
 import contextlib
+import re
 import shlex
 import subprocess
 
@@ -16,6 +17,7 @@ from relay_process import Relay
 from shop import Order, Shop
 from stack import Cluster, call, program, register_participant, wait_until
 from standby import Standby
+from stub import Stub
 
 
 class Installation:
@@ -178,7 +180,7 @@ def branch_of_a_lost_group(on):
     [(usual,)] = on.postgres.execute("inventory", "SELECT pg_get_functiondef('concordat_old_branches'::regproc)")
     on.postgres.execute("inventory", usual.replace("interval '60 s'", "interval '0 s'"))
     [finding] = yield ["forgotten-branch"]
-    on.run(*shlex.split(finding["remedy"].rpartition("concordat ")[2]), "--abort", "--yes", "--reason", "lost")
+    on.run(*shlex.split(finding["remedy"].rpartition("concordat ")[2]), "--abort")
     check_until(on.group.urls, [])
     on.postgres.execute("inventory", usual)
 
@@ -199,14 +201,14 @@ def another_database(on):
     on.run("participant", "set", "inventory", "--url", on.shop.inventory_url, "--database", "0123456789abcdef")
     [finding] = yield ["other-database"]
     command = finding["remedy"].rpartition("concordat ")[2]
-    on.run(*shlex.split(command.replace("ID", on.database_id()).replace("URL", on.shop.inventory_url)))
+    on.run(*shlex.split(command))
 
 
 def name_without_a_database(on):
     register_participant(on.group, "by-hand", on.shop.inventory_url)
     [finding] = yield ["no-database-id"]
     assert finding["subjects"] == ["by-hand"]
-    on.run("participant", "set", "by-hand", "--url", on.shop.inventory_url, "--database", on.database_id())
+    on.run(*shlex.split(finding["remedy"].rpartition("concordat ")[2]))
     check_until(on.group.urls, [])
     on.run("participant", "remove", "by-hand", "--yes", "--reason", "tested")
 
@@ -215,6 +217,20 @@ def stopped_service(on):
     on.shop.inventory.kill()
     yield ["no-facts"]
     on.shop.inventory.start()
+
+
+def service_with_a_wrong_address_of_the_nodes(on):
+    service = on.shop.inventory
+    usual = service.command
+    with Stub(lambda *_: (0, {})) as nowhere:
+        service.kill()
+        service.command = [re.sub("|".join(on.group.urls), nowhere.url, str(word)) for word in usual]
+        service.start()
+        [finding] = yield ["cannot-reach-nodes"]
+        assert (finding["subjects"], nowhere.url in finding["cause"]) == (["inventory"], True)
+        service.kill()
+    service.command = usual
+    service.start()
 
 
 def stopped_node(on):
@@ -253,6 +269,7 @@ FAULTS = [
     another_database,
     name_without_a_database,
     stopped_service,
+    service_with_a_wrong_address_of_the_nodes,
     stopped_node,
     follower_without_fsync,
 ]

@@ -49,7 +49,7 @@ protected:
                               [this] { return ids; }};
 };
 
-TEST_F(ServiceRegistration, only_a_refusal_of_the_first_registration_takes_readiness_away) {
+TEST_F(ServiceRegistration, a_refusal_of_the_first_registration_takes_readiness_away) {
     EXPECT_NE(registration.problem(), "");
     EXPECT_FALSE(is_ready_after({401, 0}));
     EXPECT_FALSE(is_ready_after({503, 404}));
@@ -61,6 +61,25 @@ TEST_F(ServiceRegistration, only_a_refusal_of_the_first_registration_takes_readi
     EXPECT_TRUE(is_ready_after({401, 404}));
     EXPECT_TRUE(is_ready_after({400, 400})) << "nodes before 0.5.0";
     EXPECT_EQ(last_call, "PUT /v1/participants/orders?renew=true");
+}
+
+TEST_F(ServiceRegistration, a_lost_name_takes_readiness_away_until_it_is_regained) {
+    EXPECT_TRUE(is_ready_after({200}));
+    body = R"({"code":"database-mismatch","effect":"none"})";
+    EXPECT_FALSE(is_ready_after({409}));
+    EXPECT_TRUE(is_ready_after({200}));
+}
+
+TEST_F(ServiceRegistration, keeps_the_most_telling_status_of_a_failed_attempt) {
+    const auto status_after = [this](std::deque<int> answers) {
+        EXPECT_TRUE(is_ready_after(std::move(answers)));
+        const auto failure = registration.last_failure();
+        return failure ? failure->status : -1;
+    };
+    EXPECT_EQ(status_after({0, 0}), 0);
+    EXPECT_EQ(status_after({503, 0}), 503);
+    EXPECT_EQ(status_after({0, 200}), -1);
+    EXPECT_EQ(status_after({401, 503}), 401);
 }
 
 TEST_F(ServiceRegistration, a_removal_ends_the_renewals) {

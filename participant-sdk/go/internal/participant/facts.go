@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -14,6 +15,7 @@ import (
 
 const (
 	factsTimeout = 3 * time.Second
+	probeTimeout = 2 * time.Second
 	factsAreLate = "the database has not answered within 3 s: check the server and its connections"
 	factsMissing = "concordat_facts() is missing or not granted: run `concordat schema apply`, " +
 		"and GRANT EXECUTE to the service's user"
@@ -30,8 +32,10 @@ type ServiceFacts struct {
 // Facts answers GET /v1/branches/facts, from which `concordat check` judges a service and its database. Requests share
 // the read that is under way, so a silent database costs one connection for decisions.
 type Facts struct {
-	DB      Database
-	Service ServiceFacts
+	DB           Database
+	Service      ServiceFacts
+	Client       shared.HTTPClient // for probes
+	SharesPooler atomic.Bool
 
 	mutex sync.Mutex
 	open  *factsRead // nil while no read is under way
@@ -47,6 +51,10 @@ type factsAnswer struct {
 	Service  ServiceFacts    `json:"service"`
 	Database json.RawMessage `json:"database,omitempty"`
 	Problem  string          `json:"problem,omitempty"`
+
+	FailedRegistrations []*failedRegistration `json:"failed_registrations,omitempty"`
+	Unreachable         map[string]string     `json:"unreachable"`
+	SharesPooler        bool                  `json:"shares_pooler"`
 }
 
 // AsksForFacts also accepts a path whose prefix the application has removed.
@@ -56,15 +64,49 @@ func AsksForFacts(request *http.Request) bool {
 }
 
 // Answer returns the body within factsTimeout.
-func (f *Facts) Answer() string {
+func (f *Facts) Answer(request *http.Request, registrations []*Registration) string {
 	answer, read := factsAnswer{Problem: factsAreLate}, f.share()
+	late := time.After(factsTimeout)
+	unreachable := f.probe(request.Context(), strings.Fields(request.Header.Get("Concordat-Probe")))
 	select {
 	case <-read.done:
 		answer = read.answer
-	case <-time.After(factsTimeout):
+	case <-late:
 	}
 	answer.Status, answer.Service = http.StatusOK, f.Service
+	answer.Unreachable, answer.SharesPooler = unreachable, f.SharesPooler.Load()
+	for _, one := range registrations {
+		if failure := one.failure.Load(); failure != nil {
+			answer.FailedRegistrations = append(answer.FailedRegistrations, failure)
+		}
+	}
 	return shared.MustJSON(answer)
+}
+
+// probe requests the URLs of nodes and peers at once, and returns the errors by URL.
+func (f *Facts) probe(ctx context.Context, urls []string) map[string]string {
+	failures := map[string]string{}
+	if !f.Service.HasSecret { // any caller could use the service to explore its network
+		return failures
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	responses := make([]shared.HTTPResponse, len(urls))
+	var probes sync.WaitGroup
+	for index, url := range urls {
+		probes.Add(1)
+		go func() {
+			defer probes.Done()
+			responses[index] = f.Client.Request(ctx, http.MethodGet, url, http.Header{}, nil)
+		}()
+	}
+	probes.Wait()
+	for index, response := range responses {
+		if response.Status == 0 || response.Status >= http.StatusInternalServerError {
+			failures[urls[index]] = response.Description
+		}
+	}
+	return failures
 }
 
 func (f *Facts) share() *factsRead {

@@ -23,8 +23,14 @@ type Registration struct {
 	token               *shared.Token
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	Problem                 atomic.Value
+	failure                 atomic.Pointer[failedRegistration] // of the last attempt
 	isRegistered, isRemoved bool
 	pause, roundsLeft       int
+}
+
+type failedRegistration struct {
+	Status int    `json:"status"` // of the refusal, or else of any answer
+	Error  string `json:"error"`
 }
 
 type requestFunc func(ctx context.Context, method, address string, header http.Header, body []byte) shared.HTTPResponse
@@ -58,7 +64,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 	if err != nil {
 		return err
 	}
-	why, refusal, isKnown := "", "", r.isRegistered
+	status, why, refusal, isKnown := 0, "", "", r.isRegistered
 	verb, query := "registers", ""
 	if r.isRegistered {
 		verb, query = "renews", "?renew=true"
@@ -69,22 +75,30 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 		if response.Accepted() {
 			r.isRegistered = true
 			r.Problem.Store("")
+			r.failure.Store(nil)
 			return nil
 		}
 		var problem struct{ Code, Title, Detail string }
 		response.Decode(&problem)
 		if r.isRegistered && problem.Code == "participant-not-found" {
 			r.isRemoved = true
+			r.Problem.Store("")
+			r.failure.Store(nil)
 			return errors.New("an operator has removed " + r.name + ": restart the service to register it")
 		}
 		why = cmp.Or(problem.Detail, problem.Title, response.Description)
 		if shared.IsRefusal(response.Status) {
-			refusal = fmt.Sprintf("%s answers %d: %s", coordinator, response.Status, why)
+			status, refusal = response.Status, fmt.Sprintf("%s answers %d: %s", coordinator, response.Status, why)
+		}
+		status = cmp.Or(status, response.Status)
+		if problem.Code == "database-mismatch" { // another database has the name
+			isKnown = false
 		}
 		if response.Status == http.StatusForbidden && !isKnown { // an operator may have registered the participant
 			isKnown = request(ctx, "GET", address, r.token.Header(), nil).Accepted()
 		}
 	}
+	r.failure.Store(&failedRegistration{Status: status, Error: cmp.Or(refusal, why)})
 	if refusal == "" || isKnown {
 		r.Problem.Store("")
 	} else {

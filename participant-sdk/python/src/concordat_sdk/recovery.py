@@ -40,6 +40,7 @@ class Recovery:
         self._runtime = runtime
         self._serves = serves
         self._registrations: dict[str, Registration] = {}
+        runtime._facts.registrations = self._registrations
         self._add_registrations()
         self._ages_ms: dict[str, list[int]] = {}  # of the branches in doubt, by their kind
         self._troubles: dict[str, dict[str, str]] = {}  # that have been logged, by kind and subject
@@ -80,7 +81,8 @@ class Recovery:
 
     async def _run_beside_requests(self) -> None:
         if not forks.is_master():
-            await poolers.warn_if_shared(self._runtime.database.store, self._runtime.connections)
+            runtime = self._runtime
+            runtime._facts.shares_pooler = await poolers.warn_if_shared(runtime.database.store, runtime.connections)
         await self._repeat(self.poll_reservations)
 
     async def stop(self) -> None:

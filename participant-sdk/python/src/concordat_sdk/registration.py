@@ -38,6 +38,7 @@ class Registration:
     def __init__(self, name: str, url: str, coordinators: list[str], token: str | Token | None) -> None:
         # Why the service is not ready. None while the group is down, because ballots must still reach the service.
         self.problem: str | None = f"{name} is not registered yet"
+        self._failure: dict[str, object] | None = None  # of the last attempt, for the facts
         self._name = name
         self._body = json.dumps({"base_url": url})
         self._coordinators = coordinators
@@ -59,22 +60,27 @@ class Registration:
     async def attempt(self, request: Callable[..., Awaitable[Response]]) -> None:
         """Registers or renews at the first coordinator that accepts it. Raises an error if none does."""
         why = refusal = ""
+        status = 0  # of the refusal, or else of any answer
         is_known = self._is_registered
         headers = {**self._token.header(), **database_header(self._ids)}
         for coordinator in self._coordinators:
             url = f"{coordinator}/v1/participants/{self._name}"
             response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
             if 200 <= response.status < 300:
-                self._is_registered, self.problem = True, None
+                self._is_registered, self.problem, self._failure = True, None, None
                 return
             if self._is_registered and response.body.get("code") == "participant-not-found":
-                self._is_removed = True
+                self._is_removed, self.problem, self._failure = True, None, None
                 raise LookupError(f"an operator has removed {self._name}: restart the service to register it")
             why = response.body.get("detail") or response.body.get("title") or response.why
             if 0 < response.status < 500 and response.status not in (408, 429):
-                refusal = f"{coordinator} answers {response.status}: {why}"
+                status, refusal = response.status, f"{coordinator} answers {response.status}: {why}"
+            status = status or response.status
+            if response.body.get("code") == "database-mismatch":  # another database has the name
+                is_known = False
             if response.status == 403 and not is_known:  # an operator may have registered the participant
                 is_known = (await request("GET", url, self._token.header())).status == 200
         self.problem = f"{self._name} is not registered: {refusal}" if refusal and not is_known else None
+        self._failure = {"status": status, "error": str(refusal or why)}
         verb = "renews" if self._is_registered else "registers"
         raise ConnectionError(f"no coordinator {verb} this participant: {refusal or why}")

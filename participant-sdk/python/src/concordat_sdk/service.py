@@ -223,7 +223,7 @@ class Service(Generic[Tx]):
 
     async def _serve_facts(self, headers: Mapping[str, str], *, in_loop: bool = False) -> Reply:
         rejected = secret.check_secret(self._settings.secret_file, headers.get("authorization", ""))
-        return rejected or await self._runtime._facts.answer(in_loop=in_loop)
+        return rejected or await self._runtime._facts.answer(headers.get("concordat-probe", ""), in_loop=in_loop)
 
     def _doubts_database(self, incoming: Incoming, headers: Mapping[str, str]) -> bool:
         wanted = headers.get(HEADER.lower(), "")

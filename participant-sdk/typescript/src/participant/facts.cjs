@@ -1,6 +1,7 @@
 // Answers GET /v1/branches/facts, from which `concordat check` judges a service and its database.
 const { outsideBranch } = require("../shared/context.cjs");
 const { explain, isPermanent, summarize } = require("../shared/failures.cjs");
+const { request } = require("../shared/http_calls.cjs");
 const { untraced } = require("../shared/tracing.cjs");
 const { settlesWithin } = require("../shared/waiting.cjs");
 
@@ -9,6 +10,7 @@ const { settlesWithin } = require("../shared/waiting.cjs");
 
 const ROUTE = /(?:^|\/branches)\/facts$/;
 const LONGEST_WAIT = 3000;
+const PROBE_WAIT = 2000;
 const LATE = { problem: "the database has not answered within 3 s: check the server and its connections" };
 const MISSING =
   "concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to the service's user";
@@ -18,13 +20,16 @@ const asksForFacts = (method, path) => method === "GET" && ROUTE.test(path.split
 
 /** Requests share the read that is under way, so a silent database costs one connection for decisions. */
 class Facts {
+  sharesPooler = false;
+  #tls;
   #database;
   #service;
   /** @type {Promise<object> | undefined} */
   #open;
 
   /** @param {Database} database @param {ParticipantOptions} options */
-  constructor(database, { strict, secretFile, groups }) {
+  constructor(database, { strict, secretFile, groups, tls }) {
+    this.#tls = tls;
     this.#database = database;
     const hasSecret = (secretFile ?? undefined) !== undefined;
     this.#service = {
@@ -35,11 +40,42 @@ class Facts {
     };
   }
 
-  /** Never rejects. @returns {Promise<Reply>} */
-  async answer() {
+  /**
+   * Never rejects.
+   * @param {string} probes the header Concordat-Probe: the URLs of nodes and peers, separated by spaces
+   * @param {object[]} failedRegistrations
+   * @returns {Promise<Reply>}
+   */
+  async answer(probes, failedRegistrations) {
+    const unreachable = outsideBranch(() => untraced(() => this.#probe(probes)));
     const read = (this.#open ??= outsideBranch(() => untraced(this.#read)).finally(() => (this.#open = undefined)));
     const found = (await settlesWithin(read, LONGEST_WAIT)) ? await read : LATE;
-    return { status: 200, body: JSON.stringify({ status: 200, service: this.#service, ...found }) };
+    const connections = {
+      failed_registrations: failedRegistrations,
+      unreachable: await unreachable,
+      shares_pooler: this.sharesPooler,
+    };
+    return { status: 200, body: JSON.stringify({ status: 200, service: this.#service, ...connections, ...found }) };
+  }
+
+  /** Returns the errors by URL. @param {string} urls */
+  async #probe(urls) {
+    /** @type {Record<string, string>} */
+    const errors = {};
+    if (!this.#service.has_secret) return errors; // any caller could use the service to explore its network
+    const probes = urls
+      .split(" ")
+      .filter(Boolean)
+      .map(async (url) => {
+        try {
+          const { status, why } = await request("GET", url, { timeout: PROBE_WAIT, tls: this.#tls });
+          if (status === 0 || status >= 500) errors[url] = why;
+        } catch (invalid) {
+          errors[url] = String(invalid); // another service has registered this URL
+        }
+      });
+    await Promise.all(probes);
+    return errors;
   }
 
   #read = async () => {

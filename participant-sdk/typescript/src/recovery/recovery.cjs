@@ -88,6 +88,10 @@ class Recovery {
     return [...this.#registrations.values()].find((one) => one.problem)?.problem;
   }
 
+  failedRegistrations() {
+    return [...this.#registrations.values()].flatMap((one) => one.failure ?? []);
+  }
+
   #addRegistrations() {
     if (!this.#options.url) return;
     const { functions } = this.#protocol;

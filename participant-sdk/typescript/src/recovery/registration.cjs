@@ -32,6 +32,8 @@ class Registration {
    * @type {string | undefined}
    */
   problem;
+  /** Why the last attempt failed, for the facts. @type {{ status: number, error: string } | undefined} */
+  failure;
   #name;
   #options;
   #coordinators;
@@ -63,25 +65,32 @@ class Registration {
     const body = JSON.stringify({ base_url: this.#options.url });
     let why = "";
     let refusal = "";
+    let status = 0; // of the refusal, or else of any answer
     let isKnown = this.#isRegistered;
     for (const coordinator of this.#coordinators) {
       const url = `${coordinator}/v1/participants/${this.#name}`;
       const response = await request("PUT", this.#isRegistered ? `${url}?renew=true` : url, headers, body);
       if (response.status >= 200 && response.status < 300) {
         this.#isRegistered = true;
-        this.problem = undefined;
+        this.problem = this.failure = undefined;
         return;
       }
       if (this.#isRegistered && response.body.code === "participant-not-found") {
         this.#isRemoved = true;
+        this.problem = this.failure = undefined;
         throw new Error(`an operator has removed ${this.#name}: restart the service to register it`);
       }
       why = response.body.detail ?? response.body.title ?? response.why;
-      if (response.status > 0 && response.status < 500 && response.status !== 408 && response.status !== 429)
+      if (response.status > 0 && response.status < 500 && response.status !== 408 && response.status !== 429) {
+        status = response.status;
         refusal = `${coordinator} answers ${response.status}: ${why}`;
+      }
+      status ||= response.status;
+      if (response.body.code === "database-mismatch") isKnown = false; // another database has the name
       // an operator may have registered the participant
       if (response.status === 403 && !isKnown) isKnown = (await request("GET", url, headers)).status === 200;
     }
+    this.failure = { status, error: String(refusal || why) };
     this.problem = refusal && !isKnown ? `${this.#name} is not registered: ${refusal}` : undefined;
     throw new Error(
       `no coordinator ${this.#isRegistered ? "renews" : "registers"} this participant: ${refusal || why}`,

@@ -14,8 +14,11 @@ from concordat_sdk.calls import Reply
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import error_code, message
 from concordat_sdk.options import Settings
+from concordat_sdk.registration import Registration
 
 SECONDS = 3
+PROBE_SECONDS = 2
+NO_ANSWER = "it does not answer"
 LATE = {"problem": f"the database has not answered within {SECONDS} s: check the server and its connections"}
 MISSING = (
     "concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to the service's user"
@@ -38,26 +41,51 @@ class Facts:
             "has_secret": settings.secret_file is not None,
             "groups": len(settings.groups) or 1,
         }
+        self.shares_pooler = False
+        self.registrations: dict[str, Registration] = {}  # recovery provides them
+        self._tls = settings.tls
         self._scheduler = scheduler
         self._read = read
         self._lock = threading.Lock()
         self._asked: Any = None
         self._job: Any = None  # a loop keeps only weak references
 
-    async def answer(self, *, in_loop: bool = False) -> Reply:
-        """Returns within SECONDS. With `in_loop`, a blocking service waits in the running event loop."""
+    async def answer(self, probes: str, *, in_loop: bool = False) -> Reply:
+        """Returns within SECONDS. With `in_loop`, a blocking service waits in the running event loop.
+
+        `probes` is the header Concordat-Probe: the URLs of nodes and peers, separated by spaces.
+        """
         with self._lock:
             if self._asked is None or self._asked.done():
                 future = self._scheduler._future()
                 self._job = contextvars.Context().run(self._scheduler.spawn, functools.partial(self._fulfil, future))
                 self._asked = future
             asked = self._asked
+        # Without a secret, any caller could use the service to explore its network.
+        errors = {url: self._scheduler._future() for url in probes.split() if self._service["has_secret"]}
+        for url, error in errors.items():
+            contextvars.Context().run(self._scheduler.spawn, functools.partial(self._probe, url, error))
+        awaited = [asked, *errors.values()]
         if in_loop:
-            await asyncio.wait([asyncio.wrap_future(asked)], timeout=SECONDS)
+            await asyncio.wait([asyncio.wrap_future(one) for one in awaited], timeout=SECONDS)
         else:
-            await self._scheduler.wait_for_all([asked], SECONDS)
+            await self._scheduler.wait_for_all(awaited, SECONDS)
         found = asked.result() if asked.done() else LATE
-        return Reply(200, json.dumps({"status": 200, "service": self._service, **found}))
+        connections = {
+            "failed_registrations": [failure for one in list(self.registrations.values()) if (failure := one._failure)],
+            "unreachable": {
+                url: why for url, one in errors.items() if (why := one.result() if one.done() else NO_ANSWER)
+            },
+            "shares_pooler": self.shares_pooler,
+        }
+        return Reply(200, json.dumps({"status": 200, "service": self._service, **connections, **found}))
+
+    async def _probe(self, url: str, error: Any) -> None:
+        try:
+            response = await self._scheduler.request("GET", url, {}, None, timeout=PROBE_SECONDS, tls=self._tls)
+            error.set_result(None if 0 < response.status < 500 else response.why)
+        except ValueError as invalid:  # another service has registered this URL
+            error.set_result(message(invalid))
 
     async def _fulfil(self, future: Any) -> None:
         found: dict[str, Any] = LATE

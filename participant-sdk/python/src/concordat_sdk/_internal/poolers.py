@@ -17,17 +17,18 @@ WARNING = (
 )
 
 
-async def warn_if_shared(store: Adapter, decisions: DecisionConnections) -> None:
-    """Two connections reach the same server process only through one pool of a pooler."""
+async def warn_if_shared(store: Adapter, decisions: DecisionConnections) -> bool:
+    """True if it has warned. Two connections reach the same server process only through one pool of a pooler."""
     with contextlib.suppress(Exception):  # readiness reports the problems of the database
         if store.is_mysql() or (other := await store.open_decision_connection()) is None:
-            return
+            return False
         try:
             of_requests = set()
             for _ in range(ROUNDS):
                 of_requests.add(await resolved(other.query(SESSION, ())))
                 if await decisions.query(SESSION, ()) in of_requests:
                     logging.getLogger("concordat").warning(WARNING)
-                    return
+                    return True
         finally:
             await resolved(other.close())
+    return False

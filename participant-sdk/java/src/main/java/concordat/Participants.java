@@ -210,7 +210,10 @@ public final class Participants implements AutoCloseable {
                                 database,
                                 options.isStrict,
                                 secrets,
-                                groups == null ? 1 : groups.all().size()),
+                                groups == null ? 1 : groups.all().size(),
+                                group.requests(),
+                                recovery::failedRegistrations,
+                                readiness::sharesPooler),
                         dispatcher,
                         options.takesBatches ? new Batches(dispatcher, blockers) : null);
     }

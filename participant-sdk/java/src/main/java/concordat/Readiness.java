@@ -29,6 +29,7 @@ final class Readiness {
     private final Functions functions;
     private volatile Boolean hasAutocommit; // null until the store has given a connection
     private volatile String missingHook;
+    private volatile boolean sharesPooler;
 
     Readiness(Secrets secrets, Dialects dialects, Transactions store, Functions functions) {
         this.secrets = secrets;
@@ -42,6 +43,10 @@ final class Readiness {
                 .or(dialects::check)
                 .or(() -> dialects.installed().flatMap(this::versionProblem))
                 .or(this::storeProblem);
+    }
+
+    boolean sharesPooler() {
+        return sharesPooler;
     }
 
     private Optional<String> versionProblem(Dialect database) {
@@ -94,7 +99,7 @@ final class Readiness {
                             + "enlarge it, or set decisions() to a second pool");
         } else if (dialects.installed().map(Postgres.class::isInstance).orElse(true)) {
             Threads.named("concordat-pooler")
-                    .newThread(() -> Poolers.warnIfShared(pool, decisions))
+                    .newThread(() -> sharesPooler = Poolers.warnIfShared(pool, decisions))
                     .start();
         }
         Pools.size(pool)

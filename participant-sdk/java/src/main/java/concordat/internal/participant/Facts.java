@@ -1,15 +1,23 @@
 package concordat.internal.participant;
 
+import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Reply;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
+import concordat.internal.shared.Requests;
 import concordat.internal.shared.Threads;
 
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Answers GET /v1/branches/facts, from which `concordat check` judges a service and its database.
@@ -17,6 +25,10 @@ import java.util.concurrent.TimeUnit;
  * decisions. Thread-safe.
  */
 public final class Facts {
+    /** The status is 0 if no node has answered. */
+    public record FailedRegistration(int status, String error) {}
+
+    private static final Duration FOR_A_PROBE = Duration.ofSeconds(2);
     private static final String LATE =
             "the database has not answered within 3 s: check the server and its connections";
     private static final String MISSING =
@@ -24,14 +36,27 @@ public final class Facts {
                     + "and GRANT EXECUTE to the service's user";
 
     private final Dialects database;
+    private final boolean hasSecret;
+    private final Requests requests;
+    private final Supplier<List<FailedRegistration>> failedRegistrations;
+    private final BooleanSupplier sharesPooler;
     private final ObjectNode service = Json.object().put("library", "java");
     private CompletableFuture<ObjectNode> read = CompletableFuture.completedFuture(null);
 
-    public Facts(Dialects database, boolean isStrict, Secrets secrets, int groups) {
+    public Facts(
+            Dialects database,
+            boolean isStrict,
+            Secrets secrets,
+            int groups,
+            Requests requests,
+            Supplier<List<FailedRegistration>> failedRegistrations,
+            BooleanSupplier sharesPooler) {
         this.database = database;
-        service.put("strict", isStrict)
-                .put("has_secret", secrets.file() != null)
-                .put("groups", groups);
+        this.hasSecret = secrets.file() != null;
+        this.requests = requests;
+        this.failedRegistrations = failedRegistrations;
+        this.sharesPooler = sharesPooler;
+        service.put("strict", isStrict).put("has_secret", hasSecret).put("groups", groups);
     }
 
     /** The application may have removed the prefix of the path. */
@@ -39,11 +64,41 @@ public final class Facts {
         return method.equals("GET") && (path.equals("/facts") || path.endsWith("/branches/facts"));
     }
 
-    Reply answer() {
+    /** `probes` is the header Concordat-Probe, or null: URLs that spaces separate. */
+    Reply answer(String probes) {
         ObjectNode late = Json.object().put("problem", LATE);
         ObjectNode body = Json.object().put("status", 200).set("service", service);
-        body.setAll(share().copy().completeOnTimeout(late, 3, TimeUnit.SECONDS).join());
+        CompletableFuture<ObjectNode> found =
+                share().copy().completeOnTimeout(late, 3, TimeUnit.SECONDS);
+        body.set("unreachable", probe(probes));
+        body.put("shares_pooler", sharesPooler.getAsBoolean());
+        ArrayNode failures = body.putArray("failed_registrations");
+        for (FailedRegistration one : failedRegistrations.get()) {
+            failures.addObject().put("status", one.status()).put("error", one.error());
+        }
+        body.setAll(found.join());
         return new Reply(200, body.toString());
+    }
+
+    /** Requests the URLs of nodes and peers at once, and returns the errors by URL. */
+    private ObjectNode probe(String urls) {
+        ObjectNode errors = Json.object();
+        // Without a secret, any caller could use the service to explore its network.
+        if (!hasSecret || urls == null || urls.isBlank()) {
+            return errors;
+        }
+        Map<String, CompletableFuture<Requests.Response>> probes = new HashMap<>();
+        for (String url : urls.split(" +")) {
+            probes.put(url, requests.probe(url, FOR_A_PROBE));
+        }
+        probes.forEach(
+                (url, probe) -> {
+                    Requests.Response response = probe.join();
+                    if (response.status() == 0 || response.status() >= 500) {
+                        errors.put(url, response.why());
+                    }
+                });
+        return errors;
     }
 
     private synchronized CompletableFuture<ObjectNode> share() {

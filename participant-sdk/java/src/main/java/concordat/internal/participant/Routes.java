@@ -67,7 +67,7 @@ public record Routes(
                 return Replies.refusal(401, "the secret is missing or wrong");
             }
             if (isFacts) {
-                return facts.answer();
+                return facts.answer(header.apply("Concordat-Probe"));
             }
             byte[] text = body.readNBytes(MOST_BYTES + 1);
             if (text.length > MOST_BYTES) {

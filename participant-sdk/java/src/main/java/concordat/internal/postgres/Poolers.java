@@ -18,8 +18,8 @@ public final class Poolers {
 
     private Poolers() {}
 
-    /** It may wait for the application's pool. */
-    public static void warnIfShared(DataSource pool, DecisionConnections decisions) {
+    /** Returns true if it has warned. It may wait for the application's pool. */
+    public static boolean warnIfShared(DataSource pool, DecisionConnections decisions) {
         try {
             if (new Database(pool).unwrapped().use(request -> isShared(request, decisions))) {
                 Log.LOG.log(
@@ -27,10 +27,12 @@ public final class Poolers {
                         "decisions share the sessions of a pooler with requests, "
                                 + "so requests that wait for a prepared row can block its commit: "
                                 + "give decisions() a direct connection");
+                return true;
             }
         } catch (Exception e) {
             Log.LOG.log(Level.DEBUG, "the check for a pooler has failed", e);
         }
+        return false;
     }
 
     /** Two connections reach the same server process only through one pool of a pooler. */

@@ -6,6 +6,7 @@ import concordat.Group;
 import concordat.Reply;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Facts;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
@@ -153,6 +154,13 @@ public final class Recovery {
                         .map(Registration::problem)
                         .filter(Objects::nonNull)
                         .findFirst();
+    }
+
+    public List<Facts.FailedRegistration> failedRegistrations() {
+        return registrations.values().stream()
+                .map(Registration::failure)
+                .filter(Objects::nonNull)
+                .toList();
     }
 
     private void pollUntilStopped() {

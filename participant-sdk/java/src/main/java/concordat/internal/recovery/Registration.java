@@ -1,5 +1,6 @@
 package concordat.internal.recovery;
 
+import concordat.internal.participant.Facts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests;
@@ -13,7 +14,7 @@ import java.util.function.Supplier;
 /**
  * Registers a participant, and checks from then on that the group still knows it. The first
  * registration replaces what the group has. Renewals never undo what an operator has done. Any
- * thread calls problem(), and one thread the other methods.
+ * thread calls problem() and failure(), and one thread the other methods.
  */
 final class Registration {
     private static final int LONGEST_PAUSE = 5; // polls between two attempts
@@ -26,6 +27,7 @@ final class Registration {
     private final Requests requests;
     private final Takeover takeover; // null if the URL is not that of this process
     private volatile String problem;
+    private volatile Facts.FailedRegistration failure;
     private boolean isAccepted; // by the last attempt
     private boolean isRegistered;
     private boolean isRemoved;
@@ -68,6 +70,11 @@ final class Registration {
         return problem;
     }
 
+    /** Why the last attempt failed, or null. */
+    Facts.FailedRegistration failure() {
+        return failure;
+    }
+
     /** Call it once in each poll. */
     boolean isDue() {
         pollsLeft = Math.max(0, pollsLeft - 1);
@@ -94,6 +101,7 @@ final class Registration {
             Map<String, String> headers) {
         String why = "";
         String refusal = null;
+        int reported = 0; // the status of the refusal, or else of any answer
         boolean isKnown = isRegistered;
         isAccepted = false;
         for (String coordinator : coordinators) {
@@ -106,21 +114,31 @@ final class Registration {
                 isRegistered = true;
                 isAccepted = true;
                 problem = null;
+                failure = null;
                 return;
             }
             if (isRegistered && response.code().equals("participant-not-found")) {
                 isRemoved = true;
+                problem = null;
+                failure = null;
                 throw new Failure.Explained(
                         "an operator has removed " + name + ": restart the service to register it");
             }
             why = response.detail();
             if (status > 0 && status < 500 && status != 408 && status != 429) {
                 refusal = coordinator + " answers " + status + ": " + why;
+                reported = status;
+            } else if (reported == 0) {
+                reported = status;
+            }
+            if (response.code().equals("database-mismatch")) { // another database has the name
+                isKnown = false;
             }
             if (status == 403 && !isKnown) { // an operator may have registered the participant
                 isKnown = requests.coordinator("GET", url, Map.of(), null).status() == 200;
             }
         }
+        failure = new Facts.FailedRegistration(reported, refusal == null ? why : refusal);
         problem = refusal == null || isKnown ? null : name + " is not registered: " + refusal;
         throw new Failure.Explained(
                 "no coordinator "

@@ -138,6 +138,11 @@ public final class Requests {
         return await(send(new Request(method, url, headers, body, SHORT)));
     }
 
+    /** Sends GET without the token. The future does not fail. */
+    public CompletableFuture<Response> probe(String url, Duration timeout) {
+        return send(new Request("GET", url, Map.of(), null, timeout));
+    }
+
     private static Response await(CompletableFuture<Response> response) {
         try {
             return response.get();
