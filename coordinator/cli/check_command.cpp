@@ -37,7 +37,8 @@ std::string subjects_of(const Json& finding) {
 }
 
 void print_finding(const Json& finding, std::string_view label) {
-fmt::print("\n{}{}\n  cause:  {}{}\n  remedy: {}\n", cell(finding, "condition"), label, subjects_of(finding), cell(finding, "cause"), cell(finding, "remedy"));
+    fmt::print("\n{}{}\n  cause:  {}{}\n  remedy: {}\n", cell(finding, "condition"), label,
+               subjects_of(finding), cell(finding, "cause"), cell(finding, "remedy"));
 }
 
 /// A silent service makes six guarantees unknown. Its finding is printed once.
@@ -62,8 +63,9 @@ void print_check(const Json& check) {
     fmt::print("{}", format_table(rows));
     for (const Json& finding : findings) {
         print_finding(finding, "");
-}
-for (const Json& advice : items(check, "advice")) { print_finding(advice, " (advice)");
+    }
+    for (const Json& advice : items(check, "advice")) {
+        print_finding(advice, " (advice)");
     }
 }
 

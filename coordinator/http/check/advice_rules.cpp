@@ -13,13 +13,15 @@ namespace {
 void advise_on_names(const core::ParticipantsReply& registry, Report& report) {
     for (const auto& [name, definition] : registry.items) {
         if (!definition.pinned && definition.database != core::DatabaseId{}) {
-            report.advise(Condition::not_pinned, {name.value()},
+            report.advise(
+                Condition::not_pinned, {name.value()},
                 "a service with another database can take this name while the service is down",
                 "concordat participant pin " + name.value());
         }
         if (definition.paused) {
-            report.advise(Condition::paused, {name.value()}, "an operator has paused it, so it gets no new work",
-                "concordat participant resume " + name.value());
+            report.advise(Condition::paused, {name.value()},
+                          "an operator has paused it, so it gets no new work",
+                          "concordat participant resume " + name.value());
         }
     }
 }
@@ -31,13 +33,19 @@ void advise_on_probes(const Observations& seen, const Service& service, Report& 
             continue;
         }
         if (probe.peer == nullptr) {
-            report.advise(Condition::unreachable_node, service.names(),
-                fmt::format("it cannot reach {}, so it cannot ask that node for an outcome: {}", probe.url, failed->second),
-                "Let the service connect to that address, and give it the CA of the node's certificate");
+            report.advise(
+                Condition::unreachable_node, service.names(),
+                fmt::format("it cannot reach {}, so it cannot ask that node for an outcome: {}",
+                            probe.url, failed->second),
+                "Let the service connect to that address, and give it the CA of the node's "
+                "certificate");
         } else {
             report.advise(Condition::unreachable_peer, service.names(),
-                fmt::format("it cannot reach {}, so a transaction of both can keep its locks while the nodes are down: {}", probe.peer->names().front(), failed->second),
-                "If they share transactions, let the service connect to the other's registered URL, and give it the CA of the other's certificate");
+                          fmt::format("it cannot reach {}, so a transaction of both can keep its "
+                                      "locks while the nodes are down: {}",
+                                      probe.peer->names().front(), failed->second),
+                          "If they share transactions, let the service connect to the other's "
+                          "registered URL, and give it the CA of the other's certificate");
         }
     }
 }
@@ -45,31 +53,40 @@ void advise_on_probes(const Observations& seen, const Service& service, Report& 
 void advise_on_connections(const Service& service, Report& report) {
     for (const RegistrationFailure& failure : service.facts->failed_registrations) {
         if (!is_cut_off(failure)) {
-            report.advise(Condition::not_renewed, service.names(), "its last registration failed: " + failure.error,
-                "If this lasts, correct what the error names. If operators register the service, switch its own registration off");
+            report.advise(Condition::not_renewed, service.names(),
+                          "its last registration failed: " + failure.error,
+                          "If this lasts, correct what the error names. If operators register the "
+                          "service, switch its own registration off");
         }
     }
     if (service.facts->shares_pooler) {
         report.advise(Condition::shared_pooler, service.names(),
-            "its commits share a pooler's sessions with requests, so requests that wait for a prepared row can block its commit",
-            "Give the library a direct database connection for decisions, and restart the service. Its log names the option");
+                      "its commits share a pooler's sessions with requests, so requests that wait "
+                      "for a prepared row can block its commit",
+                      "Give the library a direct database connection for decisions, and restart "
+                      "the service. Its log names the option");
     }
 }
 
 /// Several services may share one database. Only another server or another name shows a copy.
 bool is_copy_of(const DatabaseFacts& one, const DatabaseFacts& other) {
-    const bool is_elsewhere = one.name != other.name || (!one.system.empty() && !other.system.empty() && one.system != other.system);
+    const bool is_elsewhere =
+        one.name != other.name ||
+        (!one.system.empty() && !other.system.empty() && one.system != other.system);
     return is_elsewhere && std::ranges::find_first_of(one.ids, other.ids) != one.ids.end();
 }
 
 void advise_on_copies(const Observations& seen, const Service& service, Report& report) {
     const auto has_copy = [&service](const Service& other) {
-        return other.facts && other.facts->database && is_copy_of(*service.facts->database, *other.facts->database);
+        return other.facts && other.facts->database &&
+               is_copy_of(*service.facts->database, *other.facts->database);
     };
     if (service.facts->database && std::ranges::any_of(seen.services, has_copy)) {
         report.advise(Condition::shared_database_id, service.names(),
-            "different databases have the same id, so a call that reaches the wrong one is not rejected",
-            "Give the copy an id of its own: see docs/operating/postgresql.md#copies-of-a-database");
+                      "different databases have the same id, so a call that reaches the wrong one "
+                      "is not rejected",
+                      "Give the copy an id of its own: see "
+                      "docs/operating/postgresql.md#copies-of-a-database");
     }
 }
 
@@ -79,8 +96,8 @@ void give_advice(const Observations& seen, Report& report) {
     for (const auto& [id, facts] : seen.nodes) {
         if (facts && facts->has_access_file && !facts->enforces_owners) {
             report.advise(Condition::owners_not_enforced, {fmt::format("node {}", id.value())},
-                "any client can commit or abort the transactions of other clients",
-                "Set api.enforce_owners to true, and restart the node");
+                          "any client can commit or abort the transactions of other clients",
+                          "Set api.enforce_owners to true, and restart the node");
         }
     }
     advise_on_names(seen.registry, report);

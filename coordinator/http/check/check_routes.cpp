@@ -46,7 +46,8 @@ void handle_node_facts(Api& api, const ExchangePtr& exchange) {
                {.status = 200, .headers = {}, .body = check::json_of(api.inspector->own_facts())});
 }
 
-// Nodes have no tokens for each other. So these facts are only booleans, and name no file or caller.
+// Nodes have no tokens for each other. So these facts are only booleans, and name no file or
+// caller.
 constexpr std::array check_table{
     Route{"GET", "/v1/check", observers, handle_check, true},
     Route{"GET", "/v1/node/facts", anyone, handle_node_facts},

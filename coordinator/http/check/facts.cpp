@@ -110,7 +110,8 @@ void read_connections(const Json& told, ServiceFacts& facts) {
     if (const auto failed = told.find("failed_registrations"); failed != told.end()) {
         for (const Json& one : *failed) {
             if (facts.failed_registrations.size() < longest_list) {
-                facts.failed_registrations.push_back({fact_number(one.at("status")), fact_text(one.at("error"))});
+                facts.failed_registrations.push_back(
+                    {fact_number(one.at("status")), fact_text(one.at("error"))});
             }
         }
     }
@@ -139,7 +140,8 @@ ServiceFacts service_facts_in(const Json& told) {
         } else {
             facts.database =
                 std::unexpected(Silence{"the service may not read all of Concordat's tables",
-                                        "Grant the privileges with concordat schema apply --database URL --grant service=ROLE"});
+                                        "Grant the privileges with concordat schema apply "
+                                        "--database URL --grant service=ROLE"});
         }
     } else if (told.contains("problem")) {
         facts.database = std::unexpected(
@@ -154,8 +156,10 @@ ServiceFacts service_facts_in(const Json& told) {
 }
 
 NodeFacts node_facts_in(const Json& told) {
-    return {told.at("has_fsync").get<bool>(), told.at("has_access_file").get<bool>(),
-            told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(), told.value("enforces_owners", true), told.value("has_refused_file", false), told.value("has_recent_backup", true)};
+    return {told.at("has_fsync").get<bool>(),      told.at("has_access_file").get<bool>(),
+            told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(),
+            told.value("enforces_owners", true),   told.value("has_refused_file", false),
+            told.value("has_recent_backup", true)};
 }
 
 template <class Facts>
@@ -199,7 +203,10 @@ std::string json_of(const NodeFacts& facts) {
     return Json{{"has_fsync", facts.has_fsync},
                 {"has_access_file", facts.has_access_file},
                 {"is_on_loopback", facts.is_on_loopback},
-                {"lacks_tls", facts.lacks_tls},{"enforces_owners", facts.enforces_owners},{"has_refused_file", facts.has_refused_file},{"has_recent_backup", facts.has_recent_backup}}
+                {"lacks_tls", facts.lacks_tls},
+                {"enforces_owners", facts.enforces_owners},
+                {"has_refused_file", facts.has_refused_file},
+                {"has_recent_backup", facts.has_recent_backup}}
         .dump();
 }
 
@@ -207,10 +214,13 @@ std::expected<NodeFacts, Silence> read_node_facts(const transport::Client::Resul
     return facts_from(answer, node_facts_in, "Upgrade the node");
 }
 
-std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client::Result& answer, const core::ParticipantName& name) {
+std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client::Result& answer,
+                                                        const core::ParticipantName& name) {
     if (answer && answer->status == 401) {
-        return std::unexpected(Silence{"it rejects the leader's secret with status 401",
-            "With the nodes' participants.secret_file as FILE, give the service the output of " + secret_command(name)});
+        return std::unexpected(Silence{
+            "it rejects the leader's secret with status 401",
+            "With the nodes' participants.secret_file as FILE, give the service the output of " +
+                secret_command(name)});
     }
     return facts_from(answer, service_facts_in,
                       "Upgrade its library, and let its gateway pass GET /v1/branches/facts");

@@ -90,7 +90,8 @@ struct ServiceFacts {
     // Libraries of 0.6.0 lack the following facts.
     bool shares_pooler = false;
     std::vector<RegistrationFailure> failed_registrations{};
-    std::map<std::string, std::string> unreachable{}; ///< the error of each failed probe, by its URL
+    std::map<std::string, std::string>
+        unreachable{}; ///< the error of each failed probe, by its URL
 };
 
 /// Why facts are missing if their tables are.

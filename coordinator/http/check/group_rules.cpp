@@ -12,7 +12,9 @@ namespace {
 
 /// `text`, followed by the command that makes a restore point.
 std::string with_point_command(std::string_view text) {
-    return fmt::format("{}, with one --database for each participant: concordat restore-point nightly --state FILE --database NAME=URL", text);
+    return fmt::format("{}, with one --database for each participant: concordat restore-point "
+                       "nightly --state FILE --database NAME=URL",
+                       text);
 }
 
 std::chrono::seconds age_of(const Observations& seen, core::WallTime at) {
@@ -37,15 +39,19 @@ void judge_node(core::NodeId id, const std::expected<NodeFacts, Silence>& facts,
         report.add(Guarantee::only_known_callers,
                    {Condition::no_access_file, Verdict::fails, subjects,
                     "every caller may do everything",
-                    "Set api.access_file to a file that has, for each caller, the output of concordat access token NAME --role ROLE --token-file FILE"});
+                    "Set api.access_file to a file that has, for each caller, the output of "
+                    "concordat access token NAME --role ROLE --token-file FILE"});
     }
     if (!facts->has_access_file && facts->is_on_loopback) {
         report.line(Guarantee::only_known_callers).detail = "Callers on loopback need no token";
     }
     if (facts->has_refused_file) {
-        report.add(Guarantee::only_known_callers, {Condition::file_refused, Verdict::fails, subjects,
-            "the node has rejected its access file or secret file, so revoked credentials may still be valid",
-            "Correct the file that the event file_refused in the node's log names. No restart is needed"});
+        report.add(Guarantee::only_known_callers,
+                   {Condition::file_refused, Verdict::fails, subjects,
+                    "the node has rejected its access file or secret file, so revoked credentials "
+                    "may still be valid",
+                    "Correct the file that the event file_refused in the node's log names. No "
+                    "restart is needed"});
     }
     if (facts->lacks_tls) {
         report.add(Guarantee::only_known_callers,
@@ -66,16 +72,18 @@ void judge_members(const ClusterView& view, Report& report) {
     const std::size_t voters = view.voters.size();
     const auto working = static_cast<std::size_t>(std::ranges::count_if(view.voters, takes_part));
     if (working <= voters / 2 + 1) {
-        report.add(Guarantee::survives_failover,
-                   {Condition::no_spare_node,
-                    Verdict::fails,
-                    {},
-                    fmt::format("{} of {} voters work, so the loss of one stops the group", working,
-                                voters),
-                    voters < 3 ? "Run at least three nodes. List them in node.members, set "
-                                 "log.peer_listen, restart, and run concordat member add ID --yes --reason TEXT"
-                               : "Bring the others back. concordat cluster status says why they "
-                                 "are out"});
+        report.add(
+            Guarantee::survives_failover,
+            {Condition::no_spare_node,
+             Verdict::fails,
+             {},
+             fmt::format("{} of {} voters work, so the loss of one stops the group", working,
+                         voters),
+             voters < 3
+                 ? "Run at least three nodes. List them in node.members, set "
+                   "log.peer_listen, restart, and run concordat member add ID --yes --reason TEXT"
+                 : "Bring the others back. concordat cluster status says why they "
+                   "are out"});
     }
     for (const core::NodeId stranger : view.strangers) {
         report.add(
@@ -87,14 +95,15 @@ void judge_members(const ClusterView& view, Report& report) {
              "Keep one group, and stop the nodes of the other: see concordat cluster status"});
     }
     if (view.stamp.empty() && !view.is_dev) {
-        report.add(Guarantee::one_outcome,
-                   {Condition::level,
-                    Verdict::fails,
-                    {},
-                    fmt::format("the group is below level {}, so it cannot tell its own branches "
-                                "and databases from others",
-                                core::level_of_0_6),
-                    "Upgrade all nodes, and run concordat cluster raise-level --yes --reason upgraded"});
+        report.add(
+            Guarantee::one_outcome,
+            {Condition::level,
+             Verdict::fails,
+             {},
+             fmt::format("the group is below level {}, so it cannot tell its own branches "
+                         "and databases from others",
+                         core::level_of_0_6),
+             "Upgrade all nodes, and run concordat cluster raise-level --yes --reason upgraded"});
     }
 }
 
@@ -113,7 +122,8 @@ void judge_losses(const Observations& seen, const Options& options, Report& repo
         }
     }
     const std::string reach = rough(age_of(seen, seen.registry.recheck_since));
-report.line(Guarantee::losses_are_found).detail = "A recheck reaches back " + (seen.registry.recheck_is_short ? "only " + reach : "a day");
+    report.line(Guarantee::losses_are_found).detail =
+        "A recheck reaches back " + (seen.registry.recheck_is_short ? "only " + reach : "a day");
     if (!options.has_spot_checks) {
         report.add(Guarantee::losses_are_found,
                    {Condition::no_spot_checks,
@@ -168,7 +178,8 @@ void judge_waits(const Observations& seen, Report& report) {
                                         view.xid.value()),
                             "concordat txn get " + view.xid.value() +
                                 " shows why. Let the service and its database work again. If the "
-                                "commit is lost, run concordat participant recheck " + branch.participant.value()});
+                                "commit is lost, run concordat participant recheck " +
+                                branch.participant.value()});
             }
         }
     }
@@ -191,29 +202,37 @@ void judge_place_in_point(const Service& service, const core::RestorePoint& poin
                    {Condition::new_timeline, Verdict::unknown, names,
                     "its server has failed over or was restored since the last restore point, so "
                     "commits may be lost",
-                    with_point_command("Run concordat participant recheck " + names.front() + ". Then make a restore point")});
+                    with_point_command("Run concordat participant recheck " + names.front() +
+                                       ". Then make a restore point")});
     }
     if (place == point.databases.end()) {
-        report.add(Guarantee::can_be_restored,
-                   {Condition::not_in_restore_point, Verdict::fails, names,
-                    "the last restore point lacks its database, or was made on another server",
-                    with_point_command("Take a base backup of its server. Then make a restore point")});
+        report.add(
+            Guarantee::can_be_restored,
+            {Condition::not_in_restore_point, Verdict::fails, names,
+             "the last restore point lacks its database, or was made on another server",
+             with_point_command("Take a base backup of its server. Then make a restore point")});
     }
 }
 
-/// For clusters without PostgreSQL. A node remembers a backup only until it restarts, so the lack of one is no proof of a failure.
+/// For clusters without PostgreSQL. A node remembers a backup only until it restarts, so the lack
+/// of one is no proof of a failure.
 void judge_backup(const Observations& seen, Report& report) {
     const auto is_silent = [](const Service& one) { return !one.facts || !one.facts->database; };
     if (std::ranges::any_of(seen.services, is_silent)) {
         return; // It may use PostgreSQL, and the guarantee is unknown already.
     }
-    if (std::ranges::any_of(seen.nodes, [](const auto& node) { return node.second && node.second->has_recent_backup; })) {
+    if (std::ranges::any_of(seen.nodes, [](const auto& node) {
+            return node.second && node.second->has_recent_backup;
+        })) {
         report.line(Guarantee::can_be_restored).detail = "Backups of databases are not checked";
         return;
     }
-    report.add(Guarantee::can_be_restored, {Condition::no_backup, Verdict::unknown, {},
-        "no node has served a recent backup of the cluster since it started",
-        "Run this regularly: concordat cluster save FILE"});
+    report.add(Guarantee::can_be_restored,
+               {Condition::no_backup,
+                Verdict::unknown,
+                {},
+                "no node has served a recent backup of the cluster since it started",
+                "Run this regularly: concordat cluster save FILE"});
 }
 
 /// Only PostgreSQL has restore points.
@@ -225,15 +244,16 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
         }
     }
     if (on_postgres.empty()) {
-judge_backup(seen, report);
+        judge_backup(seen, report);
         return;
     }
     if (!seen.restore_point) {
-        report.add(Guarantee::can_be_restored, {Condition::no_restore_point,
-                                                Verdict::fails,
-                                                {},
-                                                "the group knows no restore point",
-                                                with_point_command("Make restore points regularly")});
+        report.add(Guarantee::can_be_restored,
+                   {Condition::no_restore_point,
+                    Verdict::fails,
+                    {},
+                    "the group knows no restore point",
+                    with_point_command("Make restore points regularly")});
         return;
     }
     const core::RestorePoint& point = *seen.restore_point;
@@ -244,7 +264,8 @@ judge_backup(seen, report);
                     Verdict::fails,
                     {},
                     "the " + age,
-                    with_point_command("Raise check.restore_point_age, or make restore points more often")});
+                    with_point_command(
+                        "Raise check.restore_point_age, or make restore points more often")});
     } else {
         report.line(Guarantee::can_be_restored).detail =
             "The " + age + ". Base backups are not checked";
@@ -275,13 +296,14 @@ Report judge(const Observations& seen, const Options& options) {
     }
     judge_members(seen.cluster, report);
     for (const std::string& group : seen.groups_with_other_lists) {
-        report.add(Guarantee::one_outcome,
-                   {Condition::unlisted_groups,
-                    Verdict::fails,
-                    {"group " + group},
-                    "it has another list of groups. Without any list it runs the other groups' "
-                    "requests again",
-                    "At a node with the longest list, repeat the last concordat group add NAME URL"});
+        report.add(
+            Guarantee::one_outcome,
+            {Condition::unlisted_groups,
+             Verdict::fails,
+             {"group " + group},
+             "it has another list of groups. Without any list it runs the other groups' "
+             "requests again",
+             "At a node with the longest list, repeat the last concordat group add NAME URL"});
     }
     judge_losses(seen, options, report);
     judge_waits(seen, report);

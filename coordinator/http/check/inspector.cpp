@@ -49,7 +49,8 @@ std::vector<Service> services_in(const core::ParticipantsReply& registry) {
 }
 
 /// The nodes come first, because probe_list() may have to leave out the last probes.
-std::vector<Probe> probes_of(const std::vector<std::string>& nodes, const std::vector<Service>& services) {
+std::vector<Probe> probes_of(const std::vector<std::string>& nodes,
+                             const std::vector<Service>& services) {
     std::vector<Probe> probes;
     probes.reserve(nodes.size() + services.size());
     for (const std::string& node : nodes) {
@@ -60,7 +61,8 @@ std::vector<Probe> probes_of(const std::vector<std::string>& nodes, const std::v
         const std::string& url = definition.base_url;
         if (!definition.awaited) {
             // Gateways pass this path on, and every library answers it with 404 at no cost.
-            probes.push_back({url.substr(0, url.find_last_not_of('/') + 1) + "/v1/branches/probe", &service});
+            probes.push_back(
+                {url.substr(0, url.find_last_not_of('/') + 1) + "/v1/branches/probe", &service});
         }
     }
     return probes;
@@ -229,9 +231,10 @@ private:
                             "Start it with this group's nodes: see concordat txn waits"});
                 continue;
             }
-auto request = request_for_facts("/v1/branches/facts");
-request.headers.add("Concordat-Probe", probe_list(seen_.probes, service));
-options_.ask(name, definition, std::move(request),
+            auto request = request_for_facts("/v1/branches/facts");
+            request.headers.add("Concordat-Probe", probe_list(seen_.probes, service));
+            options_.ask(
+                name, definition, std::move(request),
                 open_question<transport::Client::Result>([this, &service](const auto& answer) {
                     service.facts = read_service_facts(answer, service.participants.front().first);
                     if (service.facts && service.facts->database) {
@@ -324,7 +327,8 @@ NodeFacts Inspector::own_facts() const {
     const std::lock_guard lock(mutex_);
     NodeFacts facts = options_.node;
     facts.has_refused_file = options_.has_refused_file();
-    facts.has_recent_backup = last_backup_ && std::chrono::steady_clock::now() - *last_backup_ <= options_.restore_point_age;
+    facts.has_recent_backup = last_backup_ && std::chrono::steady_clock::now() - *last_backup_ <=
+                                                  options_.restore_point_age;
     facts.has_access_file = has_access_file_;
     return facts;
 }

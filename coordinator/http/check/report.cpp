@@ -57,15 +57,19 @@ Verdict Line::verdict() const {
 }
 
 void Report::add(Guarantee guarantee, Finding finding) {
-merge_finding(line(guarantee).findings, std::move(finding));
+    merge_finding(line(guarantee).findings, std::move(finding));
 }
 
-void Report::advise(Condition condition, std::vector<std::string> subjects, std::string cause, std::string remedy) {
-merge_finding(advice_, {condition, Verdict::holds, std::move(subjects), std::move(cause), std::move(remedy)});
+void Report::advise(Condition condition, std::vector<std::string> subjects, std::string cause,
+                    std::string remedy) {
+    merge_finding(advice_, {condition, Verdict::holds, std::move(subjects), std::move(cause),
+                            std::move(remedy)});
 }
 
 void Report::accept(const Accepted& names) {
-std::erase_if(advice_, [&names](const Finding& one) { return names.contains(vocabulary::name_of(one.condition)); });
+    std::erase_if(advice_, [&names](const Finding& one) {
+        return names.contains(vocabulary::name_of(one.condition));
+    });
     for (const Guarantee guarantee : vocabulary::all<Guarantee>) {
         for (Finding& finding : line(guarantee).findings) {
             if (names.contains(vocabulary::name_of(guarantee)) ||
@@ -110,7 +114,8 @@ std::string Report::json() const {
                     [&out](const Finding& finding) { append_finding(out, finding); });
         item.end();
     });
-append_list(out, writer, "advice", advice_, [&out](const Finding& one) { append_finding(out, one); });
+    append_list(out, writer, "advice", advice_,
+                [&out](const Finding& one) { append_finding(out, one); });
     writer.end();
     return out;
 }

@@ -144,13 +144,15 @@ inline constexpr Spellings<59> spellings<http::check::Condition>{"no-facts",
                                                                  "prepared-slots",
                                                                  "database-problem",
                                                                  "waits",
-                                                                 "saga-needs-help","cannot-reach-nodes",
+                                                                 "saga-needs-help",
+                                                                 "cannot-reach-nodes",
                                                                  "no-archive",
                                                                  "archiver-fails",
                                                                  "commit-blocks-cuts",
                                                                  "no-restore-point",
                                                                  "old-restore-point",
-                                                                 "not-in-restore-point","no-backup",
+                                                                 "not-in-restore-point",
+                                                                 "no-backup",
                                                                  "short-recheck",
                                                                  "no-spot-checks",
                                                                  "no-relay",
@@ -161,7 +163,16 @@ inline constexpr Spellings<59> spellings<http::check::Condition>{"no-facts",
                                                                  "no-access-file",
                                                                  "no-tls",
                                                                  "no-secret",
-                                                                 "participant-without-tls","file-refused","not-pinned","paused","owners-not-enforced","not-renewed","unreachable-node","unreachable-peer","shared-pooler","shared-database-id"};
+                                                                 "participant-without-tls",
+                                                                 "file-refused",
+                                                                 "not-pinned",
+                                                                 "paused",
+                                                                 "owners-not-enforced",
+                                                                 "not-renewed",
+                                                                 "unreachable-node",
+                                                                 "unreachable-peer",
+                                                                 "shared-pooler",
+                                                                 "shared-database-id"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};
@@ -196,7 +207,8 @@ public:
     /// Equal findings about several subjects become one.
     void add(Guarantee guarantee, Finding finding);
     /// Advice belongs to no guarantee, and changes no verdict.
-    void advise(Condition condition, std::vector<std::string> subjects, std::string cause, std::string remedy);
+    void advise(Condition condition, std::vector<std::string> subjects, std::string cause,
+                std::string remedy);
     /// Marks the findings with these names as accepted, and drops such advice.
     void accept(const Accepted& names);
     [[nodiscard]] Line& line(Guarantee guarantee);

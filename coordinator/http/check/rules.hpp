@@ -46,7 +46,7 @@ struct Observations {
     std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
     core::ParticipantsReply registry{};
     std::vector<Service> services{}; ///< without plain services
-    std::vector<Probe> probes{}; ///< they point into `services`
+    std::vector<Probe> probes{};     ///< they point into `services`
     core::WaitsReply waits{};
     core::TransactionPage committing{};   ///< that began at least `late_commit` ago
     core::TransactionPage needing_help{}; ///< sagas

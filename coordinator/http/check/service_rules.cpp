@@ -23,7 +23,8 @@ constexpr std::chrono::seconds time_to_end_a_branch{10};
 /// People paste remedies into a shell, so a value from a service must have no special character.
 std::string shell_word_or(const std::string& value, const char* placeholder) {
     const auto is_harmless = [](char c) {
-        return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view(":/._-").contains(c);
+        return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+               std::string_view(":/._-").contains(c);
     };
     return !value.empty() && std::ranges::all_of(value, is_harmless) ? value : placeholder;
 }
@@ -105,7 +106,9 @@ private:
         if (service_.facts && !service_.facts->has_secret) {
             fails(Guarantee::only_known_callers, Condition::no_secret,
                   "any client that reaches the service can commit and abort its branches",
-                  "Set participants.secret_file at the nodes. With that file as FILE, give the service the output of " + secret_command(service_.participants.front().first));
+                  "Set participants.secret_file at the nodes. With that file as FILE, give the "
+                  "service the output of " +
+                      secret_command(service_.participants.front().first));
         }
     }
 
@@ -113,8 +116,10 @@ private:
         const auto& failures = service_.facts->failed_registrations;
         if (const auto one = std::ranges::find_if(failures, is_cut_off); one != failures.end()) {
             fails(Guarantee::nothing_in_doubt, Condition::cannot_reach_nodes,
-                "its requests to the nodes fail, so it may be unable to ask for outcomes: " + one->error,
-                "Correct the nodes' addresses, the CA or the token in the service's settings. It tries again every five seconds");
+                  "its requests to the nodes fail, so it may be unable to ask for outcomes: " +
+                      one->error,
+                  "Correct the nodes' addresses, the CA or the token in the service's settings. It "
+                  "tries again every five seconds");
         }
     }
 
@@ -132,7 +137,8 @@ private:
                 fmt::format("dropped from its database: {}", fmt::join(tables, ", ")),
                 "Make the migration tool ignore concordat_*, and restore the tables from a backup. "
                 "Without their rows, work can repeat and events are lost. Then run concordat "
-                "schema apply --database URL. It creates the rest on MySQL, and says how on PostgreSQL");
+                "schema apply --database URL. It creates the rest on MySQL, and says how on "
+                "PostgreSQL");
         }
     }
 
@@ -140,7 +146,9 @@ private:
         for (const auto& [name, definition] : service_.participants) {
             const std::string expected = core::to_text(definition.database);
             const std::string pin =
-                fmt::format("concordat participant set {} --url {} --database {}", name.value(), shell_word_or(definition.base_url, "URL"), shell_word_or(database.ids.empty() ? "" : database.ids.front(), "ID"));
+                fmt::format("concordat participant set {} --url {} --database {}", name.value(),
+                            shell_word_or(definition.base_url, "URL"),
+                            shell_word_or(database.ids.empty() ? "" : database.ids.front(), "ID"));
             if (definition.database == core::DatabaseId{} && !seen_.cluster.stamp.empty()) {
                 report_.add(Guarantee::one_outcome,
                             {Condition::no_database_id,
@@ -296,7 +304,9 @@ private:
                                  rough(branch.age)),
                      fmt::format(
                          "Let the service reach the group that began it, or restore that group. "
-                         "As a last resort, learn the outcome from the other participants, and add --commit or --abort to concordat txn resolve {} --branch {}:{} --force --yes --reason TEXT",
+                         "As a last resort, learn the outcome from the other participants, and add "
+                         "--commit or --abort to concordat txn resolve {} --branch {}:{} --force "
+                         "--yes --reason TEXT",
                          xid, service_.names().front(), branch.number)});
             } else if (core::is_finished(known->state) &&
                        seen_.at - known->finished_at.value_or(core::WallTime{}) >
@@ -328,10 +338,10 @@ private:
             return;
         }
         if (!database.outbox) {
-            unknown(
-                Guarantee::events_arrive, Condition::no_outbox_facts,
-                {"the service may not read its outbox",
-                 "Grant the privileges with concordat schema apply --database URL --grant service=ROLE"});
+            unknown(Guarantee::events_arrive, Condition::no_outbox_facts,
+                    {"the service may not read its outbox",
+                     "Grant the privileges with concordat schema apply --database URL --grant "
+                     "service=ROLE"});
             return;
         }
         const OutboxFacts& outbox = *database.outbox;
@@ -347,12 +357,14 @@ private:
         if (outbox.parked > 0) {
             fails(Guarantee::events_arrive, Condition::parked_events,
                   fmt::format("keys whose events wait behind a rejected one: {}", outbox.parked),
-                  "List them with concordat outbox parked --relay URL. Then use outbox replay or outbox skip");
+                  "List them with concordat outbox parked --relay URL. Then use outbox replay or "
+                  "outbox skip");
         }
         if (outbox.dead > 0) {
             fails(Guarantee::events_arrive, Condition::dead_events,
                   fmt::format("events that were given up: {}", outbox.dead),
-                  "List them with concordat outbox dead --relay URL. Then use outbox replay, or delete them "
+                  "List them with concordat outbox dead --relay URL. Then use outbox replay, or "
+                  "delete them "
                   "from concordat_outbox_dead");
         }
         const bool is_in_use = outbox.oldest || outbox.relays > 0;

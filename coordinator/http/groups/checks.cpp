@@ -33,7 +33,10 @@ Word word_in(const nlohmann::json& object, const char* name, Word otherwise) {
 }
 
 check::Finding finding_in(const nlohmann::json& finding) {
-return {word_in(finding, "condition", Condition::no_node_facts), word_in(finding, "verdict", Verdict::unknown), finding.at("subjects").get<std::vector<std::string>>(), finding.value("cause", ""), finding.value("remedy", "")};
+    return {word_in(finding, "condition", Condition::no_node_facts),
+            word_in(finding, "verdict", Verdict::unknown),
+            finding.at("subjects").get<std::vector<std::string>>(), finding.value("cause", ""),
+            finding.value("remedy", "")};
 }
 
 /// Groups ask a service at different moments, so the ages in their causes may differ.
@@ -66,13 +69,12 @@ public:
                 details_[guarantee][detail].push_back(group);
             }
             for (const nlohmann::json& finding : line.at("findings")) {
-                add(group, {guarantee,
-                            finding_in(finding)});
+                add(group, {guarantee, finding_in(finding)});
             }
         }
-for (const nlohmann::json& advice : document.value("advice", nlohmann::json::array())) {
-add(group, {std::nullopt, finding_in(advice)});
-}
+        for (const nlohmann::json& advice : document.value("advice", nlohmann::json::array())) {
+            add(group, {std::nullopt, finding_in(advice)});
+        }
         ++heard_;
     } catch (const nlohmann::json::exception&) {
         lacks(group, "its report is unreadable");
@@ -90,8 +92,12 @@ add(group, {std::nullopt, finding_in(advice)});
                 finding.verdict = heard_ == groups_ ? Verdict::fails : Verdict::unknown;
             }
             finding.cause = prefix_for(seen.groups) + finding.cause;
-            if (seen.guarantee) { report_.add(*seen.guarantee, std::move(finding)); } else {
-report_.advise(finding.condition, std::move(finding.subjects), std::move(finding.cause), std::move(finding.remedy)); }
+            if (seen.guarantee) {
+                report_.add(*seen.guarantee, std::move(finding));
+            } else {
+                report_.advise(finding.condition, std::move(finding.subjects),
+                               std::move(finding.cause), std::move(finding.remedy));
+            }
         }
         for (const auto& [guarantee, details] : details_) {
             std::string& whole = report_.line(guarantee).detail;

@@ -90,8 +90,8 @@ struct ParticipantOptions {
         int status = 0; ///< of HTTP; 0 if no node has answered
         std::string error;
     };
-    /// Lists the registrations whose last attempt failed, for `concordat check`. It is called from a
-    /// thread of the SDK, and must not block or throw. Service sets it.
+    /// Lists the registrations whose last attempt failed, for `concordat check`. It is called from
+    /// a thread of the SDK, and must not block or throw. Service sets it.
     std::function<std::vector<FailedRegistration>()> failed_registrations{};
 };
 

@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::chrono::seconds time_for_probes{2};
 
-void append_failures(std::string& body, const std::vector<ParticipantOptions::FailedRegistration>& failures) {
+void append_failures(std::string& body,
+                     const std::vector<ParticipantOptions::FailedRegistration>& failures) {
     body += '[';
     for (const auto& failure : failures) {
         body += &failure == &failures.front() ? "" : ",";
@@ -40,7 +41,8 @@ void append_errors(std::string& body, const std::map<std::string, std::string>& 
 } // namespace
 
 Facts::Facts(Resource& resource, Outbound& outbound, const ParticipantOptions& options)
-    : resource_(resource), outbound_(outbound),
+    : resource_(resource),
+      outbound_(outbound),
       options_(options),
       reader_("facts-read", 1, 1),
       requests_("facts", 1, options.max_queued) {}
@@ -49,11 +51,12 @@ bool Facts::ask(std::string probes, std::function<void(std::string)> answer) {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(3);
     return requests_.submit(
         [this, deadline, probes = std::move(probes), answer = std::move(answer)] {
-start_read();
-// A request that has waited behind another has no time left for probes.
-const bool has_time = std::chrono::steady_clock::now() + time_for_probes <= deadline;
-const Errors unreachable = has_time ? probe(probes) : Errors{};
-answer(body_of(read_until(deadline), unreachable)); });
+            start_read();
+            // A request that has waited behind another has no time left for probes.
+            const bool has_time = std::chrono::steady_clock::now() + time_for_probes <= deadline;
+            const Errors unreachable = has_time ? probe(probes) : Errors{};
+            answer(body_of(read_until(deadline), unreachable));
+        });
 }
 
 void Facts::stop() {
@@ -68,13 +71,15 @@ Facts::Errors Facts::probe(const std::string& urls) {
     std::vector<OutboundCall> calls;
     std::istringstream list(urls);
     for (std::string url; list >> url;) {
-        calls.push_back({.base_url = url, .method = "GET", .target = {}, .headers = {}, .body = {}});
+        calls.push_back(
+            {.base_url = url, .method = "GET", .target = {}, .headers = {}, .body = {}});
     }
     const auto replies = outbound_.exchange(calls, time_for_probes);
     Errors errors;
     for (std::size_t index = 0; index < replies.size(); ++index) {
         if (const OutboundResult& reply = replies[index]; !reply || reply->status >= 500) {
-            errors[calls[index].base_url] = reply ? "it answered " + std::to_string(reply->status) : reply.error();
+            errors[calls[index].base_url] =
+                reply ? "it answered " + std::to_string(reply->status) : reply.error();
         }
     }
     return errors;
@@ -84,7 +89,7 @@ void Facts::start_read() {
     if (!read_.valid() || read_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
         std::packaged_task<OfDatabase()> read([this] { return resource_.database_facts(); });
         auto result = read.get_future();
-read_ = reader_.submit(std::move(read)) ? result.share() : std::shared_future<OfDatabase>();
+        read_ = reader_.submit(std::move(read)) ? result.share() : std::shared_future<OfDatabase>();
     }
 }
 

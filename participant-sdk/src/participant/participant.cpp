@@ -173,7 +173,8 @@ public:
             run_ballot(route, request, std::move(answer));
             return;
         case BranchRoute::Kind::facts:
-            if (!facts_.ask(std::string(header_of(request, "concordat-probe")),
+            if (!facts_.ask(
+                    std::string(header_of(request, "concordat-probe")),
                     [answer](std::string body) { answer(response_of(200, std::move(body))); })) {
                 answer(response_of(operations_.overloaded()));
             }

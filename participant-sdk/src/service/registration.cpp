@@ -100,14 +100,14 @@ bool Registration::attempt(const std::stop_token& stop) {
             wire::log(
                 {LogLevel::warning, "service_removed",
                  "an operator has removed " + name_ + ": restart the service to register it"});
-set_problem({});
+            set_problem({});
             return false;
         }
         failure = coordinator + " answers " + std::to_string(reply->status) + ": " + error.detail;
         status = is_refusal(reply->status) || refusal.empty() ? reply->status : status;
         refusal = is_refusal(reply->status) ? failure : refusal;
         if (error.code == "database-mismatch") {
-is_known = false;
+            is_known = false;
             break; // the leader has answered, and would ask the other database again for each node
         }
         if (reply->status == 403 && !is_known) { // an operator may have registered the service
@@ -116,11 +116,11 @@ is_known = false;
         }
     }
     timeout_ = later_timeout;
-const bool is_ready = is_known || refusal.empty();
-const std::string& why = refusal.empty() ? failure : refusal;
-set_problem(is_ready ? "" : "the service is not registered: " + why, {{status, why}});
-log_failure(why, is_ready);
-return true;
+    const bool is_ready = is_known || refusal.empty();
+    const std::string& why = refusal.empty() ? failure : refusal;
+    set_problem(is_ready ? "" : "the service is not registered: " + why, {{status, why}});
+    log_failure(why, is_ready);
+    return true;
 }
 
 void Registration::log_failure(const std::string& why, bool is_ready) {

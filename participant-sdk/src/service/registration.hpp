@@ -6,9 +6,11 @@
 // service only with a group that does not know it, and never undo what an operator has done.
 //
 // Readiness: a service is not ready while the group refuses its first registration, or another
-// database has its name. It is ready if the group is down, because a load balancer must then pass on the ballots of its peers.
+// database has its name. It is ready if the group is down, because a load balancer must then pass
+// on the ballots of its peers.
 //
-// Threading: attempt() from one thread, the other members from any. Errors are logged, each one once.
+// Threading: attempt() from one thread, the other members from any. Errors are logged, each one
+// once.
 
 #include "participant-sdk/base/wire/token_source.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"

@@ -164,14 +164,16 @@ std::expected<void, PostgresError> Service::Impl::start_recovery() {
     }
     resource_ = *resource;
     options.participant.groups = options_by_group().size();
-options.participant.failed_registrations = [this] {
-std::vector<ParticipantOptions::FailedRegistration> failures;
-const std::lock_guard lock(mutex_);
-for (const auto& registration : registrations_) {
-if (auto failure = registration->last_failure()) { failures.push_back(std::move(*failure)); }
-}
-return failures;
-};
+    options.participant.failed_registrations = [this] {
+        std::vector<ParticipantOptions::FailedRegistration> failures;
+        const std::lock_guard lock(mutex_);
+        for (const auto& registration : registrations_) {
+            if (auto failure = registration->last_failure()) {
+                failures.push_back(std::move(*failure));
+            }
+        }
+        return failures;
+    };
     participant_.emplace(resource_, options.participant).start_recovery();
     return {};
 }
