@@ -5927,8 +5927,8 @@ paths:
                   value:
                     status: 200
                     service: {library: python, strict: false, has_secret: false, groups: 1}
-                    problem: 'concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to
-                      the service''s user'
+                    problem: 'concordat_facts() is missing or not granted: run `concordat schema apply --database URL
+                      --grant service=ROLE`'
         '401':
           $ref: '#/components/responses/NotACoordinator'
   /v1/branches/{xid}/{branch}:
@@ -7624,7 +7624,7 @@ components:
           description: The node has rejected its access file or its secret file.
         has_recent_backup:
           type: boolean
-          description: The node has served a backup since it started, and within check.restore_point_age.
+          description: The node has served a backup within check.restore_point_age.
     LevelRequest:
       type: object
       additionalProperties: false
@@ -9921,6 +9921,9 @@ components:
             groups:
               type: integer
               description: The number of groups that the service takes part in.
+        registers:
+          type: boolean
+          description: The service registers itself. If it does not, only the probes show whether it reaches the nodes.
         failed_registrations:
           type: array
           description: The registrations or renewals whose last attempt failed at all nodes.

@@ -142,6 +142,7 @@ void distribute(Configuration& c) {
                         .is_on_loopback = is_loopback(c.api_listen.host),
                         .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value(),
                         .enforces_owners = c.api.enforces_owners};
+    c.api.check.backup_marker = c.data_directory + "/last-backup";
     c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
     c.server.tls = c.serves_tls() ? c.tls : nullptr;
     c.server.accepts_plain = c.tls_accepts_plain;

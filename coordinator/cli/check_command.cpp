@@ -12,6 +12,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <thread>
 
@@ -21,6 +22,8 @@ namespace {
 constexpr std::size_t most_subjects = 5;
 /// The leader needs five seconds at most.
 constexpr double seconds_for_a_check = 9;
+/// Services register every five seconds, and an attempt takes some time.
+constexpr std::chrono::seconds time_to_register{8};
 
 std::string subjects_of(const Json& finding) {
     const std::vector<Json> all = items(finding, "subjects");
@@ -77,6 +80,32 @@ ExitCode exit_code_of_check(const Json& check) {
     return verdict == "fails" ? ExitCode::refused : ExitCode::outcome_unknown;
 }
 
+bool has_cut_off_service(const ApiAnswer& answer) {
+    const auto is_cut_off = [](const Json& finding) {
+        return cell(finding, "condition") == "cannot-reach-nodes" &&
+               cell(finding, "verdict") == "fails";
+    };
+    return std::ranges::any_of(items(parse(answer.body).value_or(Json::object()), "guarantees"),
+                               [&](const Json& guarantee) {
+                                   return std::ranges::any_of(items(guarantee, "findings"),
+                                                              is_cut_off);
+                               });
+}
+
+/// A service reports its last attempt to register, which may date from an outage that has ended.
+/// Such a failure counts only if it outlasts the next attempt.
+std::expected<ApiAnswer, ExitCode> fetch_report(Session& session, const ApiRequest& request) {
+    auto answer = session.send(request);
+    auto asked_at = std::chrono::steady_clock::now();
+    const auto deadline = asked_at + time_to_register;
+    while (answer && has_cut_off_service(*answer) && asked_at < deadline) {
+        std::this_thread::sleep_for(std::chrono::seconds{1});
+        asked_at = std::chrono::steady_clock::now();
+        answer = session.send(request);
+    }
+    return answer;
+}
+
 ExitCode check_guarantees(const Settings& given, const std::vector<std::string>& accepted) {
     Settings settings = given;
     settings.timeout_seconds = std::min(settings.timeout_seconds, seconds_for_a_check);
@@ -96,7 +125,7 @@ ExitCode check_guarantees(const Settings& given, const std::vector<std::string>&
         pthread_setname_np(pthread_self(), "survey");
         survey = survey_group(settings);
     });
-    const auto answer = session.send(request);
+    const auto answer = fetch_report(session, request);
     surveyor.join();
     if (!answer && answer.error() == ExitCode::not_found) {
         fmt::print(stderr, "concordat: a check needs nodes of version 0.6.0\n");

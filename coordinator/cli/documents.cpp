@@ -154,7 +154,10 @@ std::string describe_problem(const ApiAnswer& answer) {
     for (const Json& error : items(*document, "errors")) {
         const std::string where =
             cell(error, "pointer") + cell(error, "parameter") + cell(error, "header");
-        text += fmt::format("\n  {} {}", where, cell(error, "detail"));
+        // The problem's detail is usually its first error.
+        if (const std::string line = where + " " + cell(error, "detail"); line != detail) {
+            text += "\n  " + line;
+        }
     }
     return text;
 }

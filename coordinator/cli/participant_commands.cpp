@@ -72,6 +72,12 @@ ExitCode pin_current_database(Session& session, const std::string& name) {
         fmt::print(stderr, "concordat: {} cannot be pinned, because {}\n", name, obstacle);
         return ExitCode::refused;
     }
+    if (cell(stored, "pinned") == "true") {
+        fmt::print(stderr,
+                   "concordat: {0} is already pinned to database {1}, and keeps that pin. To move "
+                   "it, run `concordat participant set {0} --url URL --database ID`\n",
+                   name, cell(stored, "database"));
+    }
     return put_pin(session, name, Json::object(), stored);
 }
 

@@ -19,6 +19,9 @@
 namespace concordat::cli {
 namespace {
 
+/// Without this mode, MariaDB would create a mistyped user, and give it no password.
+constexpr const char* only_existing = "SET STATEMENT sql_mode = 'NO_AUTO_CREATE_USER' FOR ";
+
 struct Place {
     std::string database;
     std::string password_file;
@@ -69,15 +72,13 @@ ExitCode grant_on_mysql(MysqlDatabase& database, const std::vector<Grant>& grant
         return fail(version.error());
     }
     const bool is_mariadb = version->rows.at(0).at(0).value_or("").contains("MariaDB");
-    // Without this mode, MariaDB would create a mistyped user, and give it no password.
-    const std::string only_existing = "SET STATEMENT sql_mode = 'NO_AUTO_CREATE_USER' FOR ";
     for (const std::string& sql : mysql_grants(grants, is_mariadb)) {
         auto done = is_mariadb ? database.run({"EXECUTE IMMEDIATE ?", {only_existing + sql}})
                                : database.run({sql});
         if (!done) {
-            done.error().detail = fmt::format(
-                "{} failed: {}\nCheck that this user exists, and connect as an administrator.", sql,
-                done.error().detail);
+            done.error().detail = fmt::format("{} failed: {}\nCheck that this user exists and is "
+                                              "spelled correctly, and connect as an administrator.",
+                                              sql, done.error().detail);
             return fail(done.error());
         }
     }
@@ -115,7 +116,8 @@ ExitCode grant_on_postgres(const Place& place, const std::vector<Grant>& grants)
             const std::string& text = done.error().message; // further lines name places in our SQL
             PostgresError error{done.error().sqlstate, text.substr(0, text.find('\n'))};
             if (error.sqlstate == undefined_object) {
-                error.detail += ". Create it with CREATE ROLE, and run this command again";
+                error.detail += ". Check its spelling, or create it with CREATE ROLE. Then run "
+                                "this command again";
             }
             return fail(error);
         }
@@ -220,7 +222,7 @@ ExitCode print_schema(const SchemaSelection& wanted) {
     const char* separator = wanted.repeatable && !is_postgres ? "-- statement-breakpoint\n\n" : "";
     for (const std::string& sql :
          is_postgres ? postgres_grants(*grants) : mysql_grants(*grants, wanted.kind == "mariadb")) {
-        fmt::print("{}{};\n", separator, sql);
+        fmt::print("{}{}{};\n", separator, wanted.kind == "mariadb" ? only_existing : "", sql);
     }
     return ExitCode::ok;
 }

@@ -51,6 +51,16 @@ void print_curl(const Settings& settings, const ApiRequest& request) {
     fmt::print("\n");
 }
 
+std::string next_step_with(const Settings& settings, const ApiAnswer& answer) {
+    std::string step = next_step_after(answer);
+    if (answer.status == 401 && !step.empty() && !settings.token_file.empty()) {
+        return fmt::format("Check that {} has the right token, and that api.access_file of every "
+                           "node lists its hash.",
+                           settings.token_file);
+    }
+    return step;
+}
+
 } // namespace
 
 ExitCode exit_code_for(int status) noexcept {
@@ -216,7 +226,7 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
             return *answer;
         }
         fmt::print(stderr, "concordat: {}: {}\n", server, describe_problem(*answer));
-        next_step = next_step_after(*answer);
+        next_step = next_step_with(settings(), *answer);
         const bool is_unknown = request.method != "GET" && may_have_had_effect(*answer);
         const ExitCode code =
             is_unknown ? ExitCode::outcome_unknown : exit_code_for(answer->status);

@@ -131,7 +131,7 @@ def test_a_service_registers_with_the_ids_that_its_database_has(newcomers, node)
         assert (log.count("the database has no id"), log.count("it has a holder")) == (1, 1), log
 
         [failure] = [one for one in facts(store)["failed_registrations"] if "it has a holder" in one["error"]]
-        assert failure["status"] == 409
+        assert (failure["status"], facts(store)["registers"]) == (409, True)
         repeat(
             lambda: call("GET", f"{store.url}/readyz"),
             lambda answer: answer.status != 200 and "it has a holder" in answer.text,

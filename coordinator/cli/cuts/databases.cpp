@@ -1,6 +1,7 @@
 #include "coordinator/cli/cuts/databases.hpp"
 
 #include "participant-sdk/base/wire/passwords.hpp"
+#include "participant-sdk/src/postgres/connection_string.hpp"
 #include "participant-sdk/src/postgres/unreadable_string.hpp"
 
 #include <fmt/format.h>
@@ -50,12 +51,15 @@ parse_databases(const std::vector<std::string>& arguments) {
 
 PGconn* open_postgres(const std::string& url, std::chrono::seconds timeout) {
     const std::string seconds = std::to_string(timeout.count());
+    // "primary" also finds one whose role is read-only by default, which is enough for a cut.
+    const char* wanted = postgres::takes_any_of_several_hosts(url) ? "primary" : "";
     // The URL comes last and overrides the others. Keepalives protect a session that idles for
     // hours.
-    const std::array<const char*, 5> keywords{"connect_timeout", "keepalives_idle",
-                                              "fallback_application_name", "dbname", nullptr};
-    const std::array<const char*, 5> values{seconds.c_str(), "60", "concordat cut", url.c_str(),
-                                            nullptr};
+    const std::array<const char*, 6> keywords{
+        "connect_timeout",      "keepalives_idle", "fallback_application_name",
+        "target_session_attrs", "dbname",          nullptr};
+    const std::array<const char*, 6> values{seconds.c_str(), "60",        "concordat cut",
+                                            wanted,          url.c_str(), nullptr};
     return PQconnectdbParams(keywords.data(), values.data(), 1);
 }
 

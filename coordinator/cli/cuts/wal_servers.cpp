@@ -22,7 +22,7 @@ SELECT 'wal_level is minimal', 'Set wal_level = replica, and archive the WAL'
  WHERE current_setting('wal_level') = 'minimal'
 UNION ALL
 SELECT 'the role may not create restore points',
-       format('As a superuser, run: GRANT EXECUTE ON FUNCTION pg_create_restore_point, pg_switch_wal TO %I', current_user)
+       format('As a superuser, and with %s as ROLE, run: concordat schema apply --database URL --grant backup=ROLE', current_user)
  WHERE NOT (has_function_privilege('pg_create_restore_point(text)', 'EXECUTE')
             AND has_function_privilege('pg_switch_wal()', 'EXECUTE')))sql";
 

@@ -1,5 +1,6 @@
 #include "coordinator/cli/inbox/inbox_database.hpp"
 
+#include "participant-sdk/src/postgres/connection_string.hpp"
 #include "participant-sdk/src/postgres/unreadable_string.hpp"
 
 #include <fmt/format.h>
@@ -89,6 +90,9 @@ ExitCode with_inbox(const InboxAddress& address, const Settings& settings,
     }
     ::setenv("PGCONNECT_TIMEOUT", "5", 0);
     ::setenv("PGAPPNAME", "concordat", 0);
+    if (postgres::takes_any_of_several_hosts(address.database)) {
+        ::setenv("PGTARGETSESSIONATTRS", "primary", 0);
+    }
     std::unique_ptr<pqxx::connection> connection;
     try {
         connection = std::make_unique<pqxx::connection>(address.database);

@@ -107,6 +107,7 @@ bool is_partial(const Json& told) {
 
 void read_connections(const Json& told, ServiceFacts& facts) {
     facts.shares_pooler = told.value("shares_pooler", false);
+    facts.registers = told.value("registers", true);
     if (const auto failed = told.find("failed_registrations"); failed != told.end()) {
         for (const Json& one : *failed) {
             if (facts.failed_registrations.size() < longest_list) {
@@ -165,6 +166,11 @@ NodeFacts node_facts_in(const Json& told) {
 template <class Facts>
 std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer,
                                          Facts (*read)(const Json&), const char* upgrade) {
+    if (!answer && answer.error().detail.contains("certificate")) {
+        return std::unexpected(Silence{"the TLS handshake with it fails: " + answer.error().detail,
+                                       "Give it a valid certificate for the host of its URL, and "
+                                       "let it and the leader trust each other's CA"});
+    }
     if (!answer) {
         return std::unexpected(Silence{"it does not answer: " + answer.error().detail,
                                        "Start it, and let the leader reach its URL"});

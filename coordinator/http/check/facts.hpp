@@ -89,6 +89,7 @@ struct ServiceFacts {
     std::expected<DatabaseFacts, Silence> database;
     // Libraries of 0.6.0 lack the following facts.
     bool shares_pooler = false;
+    bool registers = true; ///< false if it leaves its registration to operators
     std::vector<RegistrationFailure> failed_registrations{};
     std::map<std::string, std::string>
         unreachable{}; ///< the error of each failed probe, by its URL

@@ -214,8 +214,8 @@ void judge_place_in_point(const Service& service, const core::RestorePoint& poin
     }
 }
 
-/// For clusters without PostgreSQL. A node remembers a backup only until it restarts, so the lack
-/// of one is no proof of a failure.
+/// For clusters without PostgreSQL. Only the node that served a backup knows of it, and that node
+/// may have been replaced. So the lack of one is no proof of a failure.
 void judge_backup(const Observations& seen, Report& report) {
     const auto is_silent = [](const Service& one) { return !one.facts || !one.facts->database; };
     if (std::ranges::any_of(seen.services, is_silent)) {
@@ -227,12 +227,11 @@ void judge_backup(const Observations& seen, Report& report) {
         report.line(Guarantee::can_be_restored).detail = "Backups of databases are not checked";
         return;
     }
-    report.add(Guarantee::can_be_restored,
-               {Condition::no_backup,
-                Verdict::unknown,
-                {},
-                "no node has served a recent backup of the cluster since it started",
-                "Run this regularly: concordat cluster save FILE"});
+    report.add(Guarantee::can_be_restored, {Condition::no_backup,
+                                            Verdict::unknown,
+                                            {},
+                                            "no node has served a recent backup of the cluster",
+                                            "Run this regularly: concordat cluster save FILE"});
 }
 
 /// Only PostgreSQL has restore points.

@@ -4,6 +4,8 @@
 #include "coordinator/http/groups/courier.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <utility>
 #include <variant>
@@ -318,17 +320,19 @@ Options Inspector::options() const {
     return options_;
 }
 
-void Inspector::note_backup() {
-    const std::lock_guard lock(mutex_);
-    last_backup_ = std::chrono::steady_clock::now();
+void Inspector::note_backup() const {
+    // If this write is lost, the check only asks for another backup.
+    std::ofstream(options().backup_marker) << "This file is rewritten at each backup.\n";
 }
 
 NodeFacts Inspector::own_facts() const {
     const std::lock_guard lock(mutex_);
     NodeFacts facts = options_.node;
     facts.has_refused_file = options_.has_refused_file();
-    facts.has_recent_backup = last_backup_ && std::chrono::steady_clock::now() - *last_backup_ <=
-                                                  options_.restore_point_age;
+    std::error_code missing;
+    const auto saved_at = std::filesystem::last_write_time(options_.backup_marker, missing);
+    facts.has_recent_backup =
+        !missing && std::chrono::file_clock::now() - saved_at <= options_.restore_point_age;
     facts.has_access_file = has_access_file_;
     return facts;
 }

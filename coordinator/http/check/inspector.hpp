@@ -14,7 +14,6 @@
 #include "participant-sdk/base/transport/timer.hpp"
 
 #include <atomic>
-#include <chrono>
 #include <cstddef>
 #include <expected>
 #include <functional>
@@ -39,8 +38,8 @@ public:
     /// Takes the settings that a reload may change.
     void take(const Options& wanted);
     void note_access_file(bool is_there) { has_access_file_ = is_there; }
-    /// Records that this node has served a backup. A restart loses the record.
-    void note_backup();
+    /// Records that this node has served a backup. The record outlasts a restart.
+    void note_backup() const;
     [[nodiscard]] NodeFacts own_facts() const;
     /// Of this leader's last check, without what its caller has accepted.
     [[nodiscard]] std::optional<Report> latest() const;
@@ -58,7 +57,6 @@ private:
     std::atomic<std::size_t> running_{0};
     mutable std::mutex mutex_;
     Options options_;
-    std::optional<std::chrono::steady_clock::time_point> last_backup_;
     std::optional<Report> latest_;
     std::uint64_t term_of_latest_ = 0;
     transport::Client members_;

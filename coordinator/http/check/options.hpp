@@ -9,12 +9,15 @@
 
 #include <chrono>
 #include <functional>
+#include <string>
 
 namespace concordat::http::check {
 
 struct Options {
     std::chrono::milliseconds interval{0}; ///< of the leader's own checks; 0: it makes none
     std::chrono::milliseconds restore_point_age = std::chrono::hours{36};
+    /// Its modification time is that of the last backup that this node has served.
+    std::string backup_marker{};
     Accepted accepted;
     NodeFacts node; ///< the API knows whether there is an access file
     bool has_spot_checks = true;

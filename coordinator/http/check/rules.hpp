@@ -63,7 +63,8 @@ void judge_service(const Observations& seen, const Service& service, Report& rep
 /// The part of judge() that gives advice.
 void give_advice(const Observations& seen, Report& report);
 
-/// True if no node has answered, the token is invalid, or the address is not that of a node.
+/// True if no node has answered, the token is invalid or lacks its role, or the address is not that
+/// of a node.
 [[nodiscard]] bool is_cut_off(const RegistrationFailure& failure);
 
 /// "90s", "5m", "26h", "3d": rounded down, for sentences.

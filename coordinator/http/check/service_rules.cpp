@@ -118,8 +118,31 @@ private:
             fails(Guarantee::nothing_in_doubt, Condition::cannot_reach_nodes,
                   "its requests to the nodes fail, so it may be unable to ask for outcomes: " +
                       one->error,
-                  "Correct the nodes' addresses, the CA or the token in the service's settings. It "
+                  "Correct the nodes' addresses, the CA or the token in the service's settings. "
+                  "The nodes' access file must give it the role participant. It "
                   "tries again every five seconds");
+        } else if (!service_.facts->registers) {
+            judge_node_probes();
+        }
+    }
+
+    /// Without registrations, only the probes show whether a service reaches the nodes.
+    void judge_node_probes() {
+        std::string error;
+        for (const Probe& probe : seen_.probes) {
+            if (probe.peer == nullptr) {
+                const auto failed = service_.facts->unreachable.find(probe.url);
+                if (failed == service_.facts->unreachable.end()) {
+                    return;
+                }
+                error = probe.url + ": " + failed->second;
+            }
+        }
+        if (!error.empty()) {
+            fails(Guarantee::nothing_in_doubt, Condition::cannot_reach_nodes,
+                  "it reaches no node, so it may be unable to ask for outcomes: " + error,
+                  "Let the service connect to the nodes' advertised addresses, and give it the CA "
+                  "of their certificates");
         }
     }
 
@@ -396,7 +419,11 @@ std::vector<std::string> Service::names() const {
 }
 
 bool is_cut_off(const RegistrationFailure& failure) {
-    return failure.status == 0 || failure.status == 401 || failure.status == 404;
+    // Inquiries need the same role as registrations, and admission.cpp reports its lack with these
+    // words. A caller that gets 403 only for its name can still ask for outcomes.
+    const bool lacks_role =
+        failure.status == 403 && failure.error.contains("but this request needs");
+    return lacks_role || failure.status == 0 || failure.status == 401 || failure.status == 404;
 }
 
 void judge_service(const Observations& seen, const Service& service, Report& report) {

@@ -44,9 +44,9 @@ std::expected<std::string, NotDone> read_database_facts(SessionPool& pool) {
     Answers answers = revision ? Answers() : std::unexpected(revision.error());
     if (revision) {
         if (*revision == 0) {
-            return std::unexpected(store::later(
-                "concordat_facts() is missing or not granted: run `concordat schema apply`, and "
-                "GRANT EXECUTE to the service's user"));
+            return std::unexpected(
+                store::later("concordat_facts() is missing or not granted: run `concordat schema "
+                             "apply --database URL --grant service=ROLE`"));
         }
         answers = (*session)->ask(
             {{.sql = fmt::format("CALL concordat_facts_{}({:d}, {}, {})", *revision, prepares,

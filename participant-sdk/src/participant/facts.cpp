@@ -115,6 +115,7 @@ std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable
     service.boolean("has_secret", !options_.secret_file.empty());
     service.number("groups", options_.groups);
     service.end();
+    answer.boolean("registers", static_cast<bool>(options_.failed_registrations));
     if (options_.failed_registrations) {
         answer.key("failed_registrations");
         append_failures(body, options_.failed_registrations());

@@ -59,9 +59,8 @@ std::expected<std::string, NotDone> BranchStore::database_facts() {
     }
     const std::string& state = answer.error().sqlstate;
     if (state == undefined_function || state == sqlstate::insufficient_privilege) {
-        return std::unexpected(
-            later("concordat_facts() is missing or not granted: run `concordat schema apply`, and "
-                  "GRANT EXECUTE to the service's user"));
+        return std::unexpected(later("concordat_facts() is missing or not granted: run `concordat "
+                                     "schema apply --database URL --grant service=ROLE`"));
     }
     return std::unexpected(nothing_done(answer.error()));
 }

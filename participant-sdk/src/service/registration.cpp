@@ -20,6 +20,20 @@ bool is_refusal(int status) {
     return status < 500 && status != 408 && status != 429;
 }
 
+/// Adds the setting to correct. `status` is 0 if no node has answered.
+std::string with_setting(int status, const std::string& why) {
+    if (status == 401) {
+        return "SERVICE_TOKEN_FILE or --token-file: " + why +
+               ". Give the service a token, and list it with the role participant in "
+               "api.access_file of every node";
+    }
+    if (status == 0 &&
+        (why.contains("self-signed certificate") || why.contains("issuer certificate"))) {
+        return "SERVICE_CA or --ca: " + why + ". Set it to the file with the nodes' CA";
+    }
+    return "SERVICE_COORDINATORS or --coordinator: " + why;
+}
+
 } // namespace
 
 bool is_uncallable(const std::string& url, const std::vector<std::string>& coordinators) {
@@ -119,7 +133,7 @@ bool Registration::attempt(const std::stop_token& stop) {
     const bool is_ready = is_known || refusal.empty();
     const std::string& why = refusal.empty() ? failure : refusal;
     set_problem(is_ready ? "" : "the service is not registered: " + why, {{status, why}});
-    log_failure(why, is_ready);
+    log_failure(with_setting(status, why), is_ready);
     return true;
 }
 
@@ -127,13 +141,12 @@ void Registration::log_failure(const std::string& why, bool is_ready) {
     if (std::exchange(logged_, why) == why) {
         return;
     }
-    const std::string detail = "SERVICE_COORDINATORS or --coordinator: " + why;
     if (!is_ready) {
-        wire::log({LogLevel::error, "service_not_registered", detail});
+        wire::log({LogLevel::error, "service_not_registered", why});
     } else if (is_registered_) {
-        wire::log({LogLevel::warning, "service_not_renewed", detail});
+        wire::log({LogLevel::warning, "service_not_renewed", why});
     } else {
-        wire::log({LogLevel::warning, "service_not_registered", detail});
+        wire::log({LogLevel::warning, "service_not_registered", why});
     }
 }
 

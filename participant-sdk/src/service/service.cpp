@@ -1,3 +1,4 @@
+#include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
@@ -40,6 +41,17 @@ bool may_pass(const PostgresError& error) {
     const std::string& state = error.sqlstate;
     return state.empty() || state.starts_with("08") || state.starts_with("57P") ||
            state.starts_with("53") || state == "25006";
+}
+
+/// A server fails to start because of its TLS files, or else because of its address.
+std::string_view setting_at_fault(const TlsFiles& tls) {
+    if (!transport::TlsContext::load_if_any({{}, {}, tls.ca_file})) {
+        return "SERVICE_CA or --ca";
+    }
+    if (!transport::TlsContext::load_if_any({tls.certificate_file, tls.key_file, tls.ca_file})) {
+        return "SERVICE_CERTIFICATE and SERVICE_KEY, or --certificate and --key";
+    }
+    return "SERVICE_LISTEN or --listen";
 }
 
 sigset_t signals_of_the_end() {
@@ -174,6 +186,9 @@ std::expected<void, PostgresError> Service::Impl::start_recovery() {
         }
         return failures;
     };
+    if (!options.registers) {
+        options.participant.failed_registrations = nullptr;
+    }
     participant_.emplace(resource_, options.participant).start_recovery();
     return {};
 }
@@ -194,7 +209,7 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
     set_up_routes();
     ParticipantServer& server = server_.emplace(participant, options.server);
     if (const auto listening = server.start(); !listening) {
-        return std::unexpected(about("SERVICE_LISTEN or --listen", listening.error()));
+        return std::unexpected(about(setting_at_fault(options.server.tls), listening.error()));
     }
     options.advertise = url_for_coordinators(server.port());
     log(LogLevel::info, "service_started", options.name + " listens for " + options.advertise);

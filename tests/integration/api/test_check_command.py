@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import manual
 import pytest
@@ -73,7 +74,7 @@ def test_a_failure_is_printed_with_cause_and_remedy_until_it_is_accepted(start, 
     assert [concordat(group.urls, *command).returncode for command in commands] == [1, 0]
     misspelt = Check(group.urls, "--accept", "fsnyc")
     assert misspelt.code != 0
-    assert "'fsnyc', which is no guarantee" in misspelt.text
+    assert misspelt.text.count("'fsnyc', which is no guarantee") == 1
 
 
 @pytest.mark.parametrize(
@@ -262,11 +263,64 @@ def test_a_pause_and_a_missing_pin_are_advice_with_a_command(start, service):
     assert not check_until(group.urls, []).advice
 
 
+def is_cut_off(group, **options):
+    """Asks the API, because the command would wait for the next registration."""
+    answer = call("GET", f"{group.urls[0]}/v1/check", **options)
+    assert answer.status == 200
+    return answer.member("verdict") == "fails" and "cannot-reach-nodes" in answer.text
+
+
+def test_a_failed_registration_counts_only_if_it_lasts(start, service):
+    group = start()
+    service.facts["failed_registrations"] = [{"status": 0, "error": "connection refused"}]
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(Check, group.urls)
+        wait_until(lambda: len(service.questions) > 1, "the check asks again")
+        service.facts["failed_registrations"] = []
+        assert running.result().code == 0
+    service.facts["failed_registrations"] = [{"status": 0, "error": "connection refused"}]
+    assert not check_until(group.urls, ["cannot-reach-nodes"]).advice
+
+
+def test_a_service_needs_the_role_participant_under_any_name(start, service, tmp_path):
+    group = start()
+    tokens, lines = {}, ""
+    for role in ("client", "participant", "viewer"):
+        lines += concordat(group.urls, "access", "token", role, "--role", role, "--token-file", tmp_path / role).stdout
+        tokens[role] = {"Authorization": f"Bearer {(tmp_path / role).read_text().strip()}"}
+    (tmp_path / "callers").write_text(lines)
+    restart(group, "--set", f"api.access_file={tmp_path / 'callers'}")
+    check_until(group.urls, [], "--token-file", tmp_path / "viewer")
+    for role in ("client", "participant"):
+        refusal = call("PUT", f"{group.urls[0]}/v1/participants/stock", {"base_url": service.url}, headers=tokens[role])
+        assert refusal.status == 403
+        service.facts["failed_registrations"] = [{"status": 403, "error": refusal.member("detail")}]
+        assert is_cut_off(group, headers=tokens["viewer"]) == (role == "client")
+    (tmp_path / "unlisted").write_text("x" * 32)
+    assert "unlisted has the right token" in Check(group.urls, "--token-file", tmp_path / "unlisted").text
+    assert "Set --token-file" in Check(group.urls).text
+
+
+def test_a_service_that_does_not_register_must_reach_a_node(start, service):
+    group = start()
+    service.facts["registers"] = False
+    assert not is_cut_off(group)
+    service.facts["unreachable"] = {f"{group.urls[0]}/livez": "no route"}
+    assert is_cut_off(group)
+
+
+def test_a_refused_certificate_has_its_own_remedy(start, tmp_path):
+    group = start()
+    with ReportingService(tls=Certificates(tmp_path / "tls").served()) as untrusted:
+        register_participant(group, "stock", untrusted.url, database=DATABASE)
+        assert "valid certificate" in check_until(group.urls, ["no-facts"]).findings["no-facts"]["remedy"]
+
+
 def test_a_failed_registration_fails_the_check_only_if_the_service_is_cut_off(start, service):
     group = start()
     for status in (0, 401, 404):
         service.facts["failed_registrations"] = [{"status": status, "error": "as scripted"}]
-        assert not check_until(group.urls, ["cannot-reach-nodes"]).advice
+        assert is_cut_off(group)
     for status in (403, 409, 503):
         service.facts["failed_registrations"] = [{"status": status, "error": "as scripted"}]
         assert "as scripted" in check_until(group.urls, []).advice["not-renewed"]["cause"]
@@ -293,6 +347,8 @@ def test_a_cluster_without_postgresql_needs_a_recent_backup(tmp_path):
         check = check_until(group.urls, ["no-backup"])
         assert check.verdicts["can-be-restored"] == "unknown"
         follow(group, check.findings["no-backup"], FILE=tmp_path / "backup")
+        check_until(group.urls, [])
+        restart(group)
         check_until(group.urls, [])
         restart(group, "--set", "check.restore_point_age=1ms")
         follow(group, check_until(group.urls, ["no-backup"]).findings["no-backup"], FILE=tmp_path / "backup")

@@ -15,7 +15,7 @@ USUAL = (
 # The report of `concordat check` and the list of waits assemble their commands, and have their own tests.
 SKIPPED = re.compile(r"/(tests|examples|node_modules|target|http/check)/|_test\.go|wait_routes\.cpp")
 # These texts are no advice: they name a lock, or recognise a command.
-NO_ADVICE = re.compile(r"'concordat \w+ ?'|\"concordat inbox\"|starts_with\(.*|concordat_facts\(\) is missing.*")
+NO_ADVICE = re.compile(r"'concordat \w+ ?'|\"concordat inbox\"|starts_with\(.*")
 COMMENT = re.compile(r'^\s*(//|/?\*|# ).*?$|\s//.*?$|""".*?"""', re.MULTILINE | re.DOTALL)
 PLACEHOLDER = r"(?:[A-Z]+\b|\{\w*\})"
 
@@ -58,7 +58,7 @@ def test_the_usual_commands_have_examples_that_parse() -> None:
 
 
 def test_commands_in_messages_parse() -> None:
-    option = r"--for \w+|--[a-z-]+"
+    option = r"--for \w+|--grant \w+=ROLE|--[a-z-]+"
     command = re.compile(rf"(?<![\w/-])concordat ((?:{'|'.join(subcommands())})\b(?: (?:{option}|{PLACEHOLDER}))*)")
     found = {}
     for folder in ("coordinator", "participant-sdk"):

@@ -229,6 +229,7 @@ def test_pin_takes_the_current_database_and_another_id_gets_a_warning(group, own
     concordat(own, "participant", "pause", "stock")
     before = own("GET", path).json
     assert concordat(own, "participant", "pin", "stock").stderr == ""
+    assert "keeps that pin" in concordat(own, "participant", "pin", "stock").stderr
     assert own("GET", path).json == before | {"pinned": True}
     mistyped = concordat(own, "participant", "set", "stock", "--url", url, "--database", "b" * 16)
     assert f"again with --database {'a' * 16}" in mistyped.stderr

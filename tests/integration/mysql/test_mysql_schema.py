@@ -132,6 +132,8 @@ def test_apply_grants_to_existing_users_and_names_a_dropped_table(database):
 
     mistyped = schema(*apply, "--grant", "service=mistyped")
     assert mistyped.returncode == 1 and "Check that this user exists" in mistyped.stderr
+    printed = schema("print", "--for", "mariadb", "--after", "999999", "--grant", "service=mistyped").stdout
+    assert "SET STATEMENT sql_mode = 'NO_AUTO_CREATE_USER' FOR GRANT" in printed
     assert database.execute("SELECT 1 FROM mysql.user WHERE user = 'mistyped'") == []
     assert schema(*apply, "--grant", f"backup={user}").returncode == 2
 

@@ -316,12 +316,14 @@ def test_the_printed_grants_are_enough(bank, shell):
     server.execute("postgres", "CREATE ROLE reporter LOGIN")
     url = server.url().replace(server.user, "reporter")
     snapshot, point = snapshot_command({"orders": url}, "true"), point_command({"orders": url})
-    for command, status in ((snapshot, NO_SNAPSHOT), (point, 1)):
-        server.execute("postgres", re.search("GRANT .*", shell(command, status).stderr)[0])
-        done = shell(command)
+    server.execute("postgres", re.search("GRANT .*", shell(snapshot, NO_SNAPSHOT).stderr)[0])
+    shell(snapshot)
+    remedy = re.search("concordat schema apply .*", shell(point, 1).stderr)[0]
+    shell(remedy.replace("URL", '"$ORDERS"').replace("ROLE", "reporter"))
+    done = shell(point)
     assert list(json.loads(done.stdout)["wal_files"]) == ["orders"]
 
-    server.execute("postgres", "REVOKE SELECT ON concordat_branch FROM reporter")
+    server.execute("postgres", "REVOKE SELECT ON concordat_branch, concordat_identity FROM reporter")
     done = shell(point)  # these rights were enough for version 0.5.0
     assert "warning" in done.stderr and json.loads(done.stdout)["unchecked"] == ["orders"]
     server.execute("postgres", re.search("GRANT .*", shell(f"{point} --strict", 1).stderr)[0])
@@ -451,7 +453,7 @@ def test_the_state_names_its_point_and_no_other_is_restored(bank, shell, tmp_pat
     assert f"restore point {name} " in shell("concordatd --data data --restore state").stdout
 
 
-def test_a_standby_is_refused(bank, shell):
+def test_a_standby_is_refused_alone_and_skipped_among_several_hosts(bank, shell):
     server = bank.servers["payments"]
     bank.services["payments"].kill()
     (server.data / "standby.signal").touch()
@@ -459,6 +461,10 @@ def test_a_standby_is_refused(bank, shell):
     server.restart()
     try:
         assert "Name the primary" in shell(snapshot_command(bank.urls, "true"), NO_SNAPSHOT).stderr
+        urls = {"orders": bank.urls["orders"].replace("@", f"@127.0.0.1:{server.port},")}
+        shell(snapshot_command(urls, "true"))
+        assert list(json.loads(shell(point_command(urls)).stdout)["wal_files"]) == ["orders"]
+        shell(f"concordat schema apply --database {shlex.quote(urls['orders'])} --grant backup={server.user}")
     finally:
         server.execute("postgres", "SELECT pg_promote()")
 

@@ -122,7 +122,7 @@ def dropped_tables(on):
     on.sql(f"DROP TABLE {', '.join(table for (table,) in tables)} CASCADE")
     check = check_until(on.group.urls, ["missing-tables", "no-facts"])
     assert (check.verdicts["one-outcome"], check.verdicts["events-arrive"]) == ("fails", "fails")
-    assert "Grant its role" not in check.text
+    assert "Grant the privileges" not in check.text
     on.load(backup)
     wait_until(lambda: "concordat_turn_ms()" in Check(on.group.urls).text, "the lost functions are named")
     on.copy_schema("spare")

@@ -7,9 +7,11 @@ import subprocess
 
 import psycopg
 import pytest
+from certificates import Certificates
 from ports import free_ports
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, call, program, wait_until
+from stub import Stub
 
 INVENTORY = "inventory-service"
 
@@ -58,6 +60,26 @@ def test_an_address_that_is_taken_is_named(shop, postgres):
                           capture_output=True, text=True, check=False, timeout=60)
     assert done.returncode == 1
     assert "SERVICE_LISTEN or --listen" in done.stderr
+
+
+def test_wrong_credentials_are_named(shop, postgres, tmp_path):
+    certificates = Certificates(tmp_path / "tls")
+    files = certificates.settings()
+    with Stub(lambda *_: (401, {}), tls=certificates.served()) as node:
+        command = [program(INVENTORY), "--database", postgres.url(shop.INVENTORY), "--coordinator", node.url,
+                   "--certificate", files["tls.certificate_file"], "--key", files["tls.key_file"]]
+        for number, (options, words) in enumerate([
+            (["--ca", tmp_path / "mistyped"], "SERVICE_CA or --ca"),
+            ([], "SERVICE_CA or --ca"),
+            (["--ca", certificates.authority], "api.access_file"),
+        ]):
+            service = Program(INVENTORY, [*command, *options], tmp_path / f"{number}.log")
+            try:
+                service.start()
+                wait_until(lambda one=service, words=words: words in one.log_text(), words, explain=service.log_tail)
+                assert "SERVICE_LISTEN" not in service.log_text()
+            finally:
+                service.kill()
 
 
 def alone(database):

@@ -62,7 +62,7 @@ def test_missing_tables_are_told_to_whoever_takes_no_events(effects):
     with effects.worker(topic, "--takes-no-events") as worker:
         told = f"inbox_trouble: worker-{effects.number}: concordat_inbox is missing"
         wait_until(lambda: told in worker.log(), worker.log)
-        assert "concordat schema apply makes the tables" in worker.log()
+        assert "concordat schema apply --database URL makes the tables" in worker.log()
         subprocess.run([program("concordat"), "schema", "apply", "--database", effects.url], check=True, timeout=60)
         with effects.relay():
             effects.publish(topic, "key", "payload")

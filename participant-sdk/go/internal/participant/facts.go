@@ -17,8 +17,8 @@ const (
 	factsTimeout = 3 * time.Second
 	probeTimeout = 2 * time.Second
 	factsAreLate = "the database has not answered within 3 s: check the server and its connections"
-	factsMissing = "concordat_facts() is missing or not granted: run `concordat schema apply`, " +
-		"and GRANT EXECUTE to the service's user"
+	factsMissing = "concordat_facts() is missing or not granted: " +
+		"run `concordat schema apply --database URL --grant service=ROLE`"
 )
 
 // ServiceFacts is what a service reports about itself.
@@ -52,6 +52,7 @@ type factsAnswer struct {
 	Database json.RawMessage `json:"database,omitempty"`
 	Problem  string          `json:"problem,omitempty"`
 
+	Registers           bool                  `json:"registers"`
 	FailedRegistrations []*failedRegistration `json:"failed_registrations,omitempty"`
 	Unreachable         map[string]string     `json:"unreachable"`
 	SharesPooler        bool                  `json:"shares_pooler"`
@@ -75,6 +76,7 @@ func (f *Facts) Answer(request *http.Request, registrations []*Registration) str
 	}
 	answer.Status, answer.Service = http.StatusOK, f.Service
 	answer.Unreachable, answer.SharesPooler = unreachable, f.SharesPooler.Load()
+	answer.Registers = len(registrations) > 0
 	for _, one := range registrations {
 		if failure := one.failure.Load(); failure != nil {
 			answer.FailedRegistrations = append(answer.FailedRegistrations, failure)

@@ -13,7 +13,7 @@ const LONGEST_WAIT = 3000;
 const PROBE_WAIT = 2000;
 const LATE = { problem: "the database has not answered within 3 s: check the server and its connections" };
 const MISSING =
-  "concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to the service's user";
+  "concordat_facts() is missing or not granted: run `concordat schema apply --database URL --grant service=ROLE`";
 
 /** The application may have removed the prefix of the path. @param {string} method @param {string} path */
 const asksForFacts = (method, path) => method === "GET" && ROUTE.test(path.split("?")[0] ?? "");
@@ -22,13 +22,15 @@ const asksForFacts = (method, path) => method === "GET" && ROUTE.test(path.split
 class Facts {
   sharesPooler = false;
   #tls;
+  #registers;
   #database;
   #service;
   /** @type {Promise<object> | undefined} */
   #open;
 
   /** @param {Database} database @param {ParticipantOptions} options */
-  constructor(database, { strict, secretFile, groups, tls }) {
+  constructor(database, { strict, secretFile, groups, tls, url }) {
+    this.#registers = Boolean(url);
     this.#tls = tls;
     this.#database = database;
     const hasSecret = (secretFile ?? undefined) !== undefined;
@@ -51,6 +53,7 @@ class Facts {
     const read = (this.#open ??= outsideBranch(() => untraced(this.#read)).finally(() => (this.#open = undefined)));
     const found = (await settlesWithin(read, LONGEST_WAIT)) ? await read : LATE;
     const connections = {
+      registers: this.#registers,
       failed_registrations: failedRegistrations,
       unreachable: await unreachable,
       shares_pooler: this.sharesPooler,

@@ -13,7 +13,7 @@ const PROBE = "f".repeat(16); // no database has it, so the leader asks for the 
 const VALID = /^[0-9a-f]{16}$/;
 const NO_IDS =
   "the database has no id, so coordinators cannot tell it from another: " +
-  "run concordat schema apply --database URL, and grant the rights on the new tables";
+  "run concordat schema apply --database URL --grant service=ROLE";
 
 /** @param {string | undefined} ids @returns {Record<string, string>} */
 const databaseHeader = (ids) => (ids ? { "Concordat-Database": ids } : {});

@@ -21,7 +21,7 @@ PROBE_SECONDS = 2
 NO_ANSWER = "it does not answer"
 LATE = {"problem": f"the database has not answered within {SECONDS} s: check the server and its connections"}
 MISSING = (
-    "concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to the service's user"
+    "concordat_facts() is missing or not granted: run `concordat schema apply --database URL --grant service=ROLE`"
 )
 MISSING_CODES = ("42883", "42501", 1305, 1370)
 
@@ -72,6 +72,7 @@ class Facts:
             await self._scheduler.wait_for_all(awaited, SECONDS)
         found = asked.result() if asked.done() else LATE
         connections = {
+            "registers": bool(self.registrations),
             "failed_registrations": [failure for one in list(self.registrations.values()) if (failure := one._failure)],
             "unreachable": {
                 url: why for url, one in errors.items() if (why := one.result() if one.done() else NO_ANSWER)

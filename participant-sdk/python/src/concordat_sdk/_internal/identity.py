@@ -19,8 +19,8 @@ MISS_SECONDS = 1
 PROBE = "f" * 16  # no database has it, so the leader asks for the ids with it
 VALID = re.compile(r"[0-9a-f]{16}")
 NO_IDS = (
-    "the database has no id, so coordinators cannot tell it from another: run concordat schema apply --database URL, "
-    "and grant the rights on the new tables"
+    "the database has no id, so coordinators cannot tell it from another: run concordat schema apply --database URL "
+    "--grant service=ROLE"
 )
 
 

@@ -212,6 +212,7 @@ public final class Participants implements AutoCloseable {
                                 secrets,
                                 groups == null ? 1 : groups.all().size(),
                                 group.requests(),
+                                recovery.registers(),
                                 recovery::failedRegistrations,
                                 readiness::sharesPooler),
                         dispatcher,

@@ -32,12 +32,13 @@ public final class Facts {
     private static final String LATE =
             "the database has not answered within 3 s: check the server and its connections";
     private static final String MISSING =
-            "concordat_facts() is missing or not granted: run `concordat schema apply`, "
-                    + "and GRANT EXECUTE to the service's user";
+            "concordat_facts() is missing or not granted: "
+                    + "run `concordat schema apply --database URL --grant service=ROLE`";
 
     private final Dialects database;
     private final boolean hasSecret;
     private final Requests requests;
+    private final boolean registers;
     private final Supplier<List<FailedRegistration>> failedRegistrations;
     private final BooleanSupplier sharesPooler;
     private final ObjectNode service = Json.object().put("library", "java");
@@ -49,11 +50,13 @@ public final class Facts {
             Secrets secrets,
             int groups,
             Requests requests,
+            boolean registers,
             Supplier<List<FailedRegistration>> failedRegistrations,
             BooleanSupplier sharesPooler) {
         this.database = database;
         this.hasSecret = secrets.file() != null;
         this.requests = requests;
+        this.registers = registers;
         this.failedRegistrations = failedRegistrations;
         this.sharesPooler = sharesPooler;
         service.put("strict", isStrict).put("has_secret", hasSecret).put("groups", groups);
@@ -72,6 +75,7 @@ public final class Facts {
                 share().copy().completeOnTimeout(late, 3, TimeUnit.SECONDS);
         body.set("unreachable", probe(probes));
         body.put("shares_pooler", sharesPooler.getAsBoolean());
+        body.put("registers", registers);
         ArrayNode failures = body.putArray("failed_registrations");
         for (FailedRegistration one : failedRegistrations.get()) {
             failures.addObject().put("status", one.status()).put("error", one.error());

@@ -25,7 +25,7 @@ public final class Identity {
     private static final Pattern VALID = Pattern.compile("[0-9a-f]{16}");
     private static final String NO_IDS =
             "the database has no id, so coordinators cannot tell it from another: run concordat "
-                    + "schema apply --database URL, and grant the rights on the new tables";
+                    + "schema apply --database URL --grant service=ROLE";
 
     /** No database has this id, so the leader asks for the ids with it. */
     private static final String PROBE = "f".repeat(16);

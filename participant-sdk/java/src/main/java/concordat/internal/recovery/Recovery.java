@@ -140,6 +140,10 @@ public final class Recovery {
         }
     }
 
+    public boolean registers() {
+        return settings.url != null;
+    }
+
     private void register(String subject, String name, List<String> nodes) {
         if (settings.url != null && !nodes.isEmpty()) {
             registrations.computeIfAbsent(subject, key -> new Registration(name, nodes, settings));
