@@ -35,14 +35,18 @@ Bio reader_of(const std::string& text) {
     return Bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
 }
 
-Certificate begin(const std::string& name, Validity validity, EVP_PKEY* key) {
-    Certificate certificate(X509_new());
-    X509_set_version(certificate.get(), X509_VERSION_3);
+void set_serial_and_dates(const Certificate& certificate, Validity validity) {
     std::uint64_t serial = 0;
     RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial);
     ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate.get()), serial >> 1U);
     X509_gmtime_adj(X509_getm_notBefore(certificate.get()), validity.from.count());
     X509_gmtime_adj(X509_getm_notAfter(certificate.get()), validity.to.count());
+}
+
+Certificate begin(const std::string& name, Validity validity, EVP_PKEY* key) {
+    Certificate certificate(X509_new());
+    X509_set_version(certificate.get(), X509_VERSION_3);
+    set_serial_and_dates(certificate, validity);
     X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate.get()), NID_commonName,
                                MBSTRING_UTF8, reinterpret_cast<const unsigned char*>(name.data()),
                                static_cast<int>(name.size()), -1, 0);
@@ -117,6 +121,23 @@ Credentials make_certificate(const Credentials& authority, const std::vector<std
                       add(NID_subject_alt_name, names);
     ERR_clear_error();
     return done ? finish(certificate.get(), key.get(), signer.get()) : Credentials{};
+}
+
+std::string renew_certificate(const Credentials& authority, const std::string& old,
+                              Validity validity) {
+    const Certificate certificate(
+        PEM_read_bio_X509(reader_of(old).get(), nullptr, nullptr, nullptr));
+    const Key signer(
+        PEM_read_bio_PrivateKey(reader_of(authority.key).get(), nullptr, nullptr, nullptr));
+    if (certificate == nullptr || signer == nullptr ||
+        X509_verify(certificate.get(), signer.get()) != 1) {
+        return {};
+    }
+    set_serial_and_dates(certificate, validity);
+    X509_sign(certificate.get(), signer.get(), EVP_sha256());
+    const Bio text(BIO_new(BIO_s_mem()));
+    PEM_write_bio_X509(text.get(), certificate.get());
+    return text_in(text.get());
 }
 
 } // namespace concordat::cli

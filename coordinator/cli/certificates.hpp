@@ -35,5 +35,9 @@ inline constexpr std::chrono::days authority_lifetime{3650};
 [[nodiscard]] Credentials make_certificate(const Credentials& authority,
                                            const std::vector<std::string>& hosts, Validity validity,
                                            const std::string& purposes = "serverAuth,clientAuth");
+/// Returns the certificate with a new validity, and the same names and key. Empty: it is not one
+/// that this authority has signed.
+[[nodiscard]] std::string renew_certificate(const Credentials& authority, const std::string& old,
+                                            Validity validity);
 
 } // namespace concordat::cli

@@ -96,7 +96,7 @@ ExitCode init(const Wish& wish) {
 
 void add_tls_command(CommandLine& line) {
     const auto wish = std::make_shared<Wish>();
-    CLI::App& group = *line.parser.add_subcommand("tls", "Issue or renew certificates");
+    CLI::App& group = *line.parser.add_subcommand("tls", "Issue single certificates");
     group.require_subcommand(1);
     CLI::App& command = *group.add_subcommand(
         "init", "Make an authority (once) and a certificate for each host, and print the settings");

@@ -1,7 +1,8 @@
 // `concordat init`: writes the certificates, tokens, secrets and settings of an installation.
 //
 // A folder appears whole or not at all, and an existing one is never replaced. The only change that
-// a later run makes to existing files is a new line in the nodes' access files.
+// a later run makes to existing files is a new line in the nodes' access files, unless it is asked
+// to renew the certificates.
 
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
@@ -12,6 +13,7 @@
 #include "participant-sdk/base/wire/text_file.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 
 #include <cerrno>
@@ -28,8 +30,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The nodes' URLs, one in a line. The first run writes this file last.
-constexpr const char* list_of_nodes = "node-urls";
+/// The values of --node, one in a line. The first run writes this file last.
+constexpr const char* list_of_nodes = "node-hosts";
 constexpr mode_t only_for_owner = 0600;
 
 template <class Value>
@@ -61,10 +63,10 @@ void write_folder(const Folder& folder) {
 /// Returns nothing for a directory in which the first run is still to come.
 std::vector<std::string> read_earlier_nodes(const fs::path& directory) {
     if (fs::exists(directory / list_of_nodes)) {
-        auto urls = split_at(or_throw(wire::read_text_file(directory / list_of_nodes)), '\n');
-        std::erase(urls, "");
-        if (!urls.empty()) {
-            return urls;
+        auto hosts = split_at(or_throw(wire::read_text_file(directory / list_of_nodes)), '\n');
+        std::erase(hosts, "");
+        if (!hosts.empty()) {
+            return hosts;
         }
     }
     for (const char* name : {"ca", "nodes", "services", "relays", "monitoring", "operator"}) {
@@ -78,18 +80,19 @@ std::vector<std::string> read_earlier_nodes(const fs::path& directory) {
     return {};
 }
 
-Secrets create_cluster(const Plan& plan) {
+Secrets create_cluster(const Plan& plan, const std::vector<std::string>& nodes) {
     Secrets secrets{make_authority("Concordat CA", valid_for(authority_lifetime)),
                     transport::new_secret(), transport::new_secret()};
     for (const Folder& folder : cluster_folders(plan, secrets)) {
         write_folder(folder);
     }
-    std::string urls;
-    for (const Address& node : plan.nodes) {
-        urls += node.url() + "\n";
-    }
     const fs::path list = plan.directory / list_of_nodes;
-    check_written(write_whole_file(list, urls, only_for_owner), list);
+    check_written(
+        write_whole_file(list, fmt::format("{}\n", fmt::join(nodes, "\n")), only_for_owner), list);
+    if (nodes.size() < 3) {
+        fmt::print(stderr, "concordat: warning: fewer than three nodes survive no failure. Except "
+                           "on Kubernetes, give --node once for each\n");
+    }
     return secrets;
 }
 
@@ -107,7 +110,7 @@ Secrets read_secrets(const Plan& plan) {
 }
 
 /// Appends to the access files, so that they keep their owner and whatever people have changed.
-void add_caller(const Plan& plan, const std::string& line) {
+void add_caller(const Plan& plan, const Folder& folder) {
     std::map<fs::path, std::string> additions;
     for (const Address& node : plan.nodes) {
         const fs::path file = folder_of(plan, node) / "access";
@@ -116,25 +119,60 @@ void add_caller(const Plan& plan, const std::string& line) {
         if (std::string(std::istreambuf_iterator<char>(bytes), {}).contains('\0')) {
             throw std::runtime_error(file.string() + " is in UTF-16. Save it as UTF-8 first");
         }
-        additions[file] = (text.ends_with('\n') ? "" : "\n") + line;
+        if (const std::string name = folder.path.filename(); text.contains(" " + name + " ")) {
+            fmt::print(stderr,
+                       "concordat: warning: {} has an earlier token of {}. Delete that line to "
+                       "revoke it\n",
+                       file.string(), name);
+        }
+        additions[file] = (text.ends_with('\n') ? "" : "\n") + folder.caller;
     }
     for (const auto& [file, addition] : additions) {
         check_written((std::ofstream(file, std::ios::app) << addition << std::flush).good(), file);
     }
 }
 
+void renew_certificates(const Plan& plan, const Credentials& ca) {
+    std::map<fs::path, std::string> renewed;
+    for (const auto& entry : fs::recursive_directory_iterator(plan.directory)) {
+        if (const fs::path& file = entry.path(); file.filename() == "tls.crt") {
+            renewed[file] = renew_certificate(ca, or_throw(wire::read_text_file(file)),
+                                              valid_for(std::chrono::days{plan.days}));
+            if (renewed[file].empty()) {
+                throw std::runtime_error(
+                    file.string() + " is not from this directory's CA, so nothing was renewed");
+            }
+        }
+    }
+    constexpr mode_t readable = 0644; // the folder may have another owner by now
+    for (const auto& [file, text] : renewed) {
+        check_written(write_whole_file(file, text, readable), file);
+        fmt::print("renewed {}\n", file.string());
+    }
+}
+
 void write_installation(const Arguments& arguments) {
     const std::vector<std::string> earlier_nodes = read_earlier_nodes(arguments.directory);
+    if (arguments.renews && earlier_nodes.empty()) {
+        throw std::invalid_argument("--renew needs a directory that an earlier run has written");
+    }
     const Plan plan = make_plan(arguments, earlier_nodes);
-    const Secrets secrets = earlier_nodes.empty() ? create_cluster(plan) : read_secrets(plan);
+    const Secrets secrets =
+        earlier_nodes.empty() ? create_cluster(plan, arguments.nodes) : read_secrets(plan);
+    if (arguments.renews) {
+        renew_certificates(plan, secrets.ca);
+    } else if (!earlier_nodes.empty()) {
+        fmt::print("left the nodes' settings unchanged\n");
+    }
     bool has_new_callers = false;
     const auto add = [&](const Folder& folder) {
         if (fs::exists(folder.path)) {
-            fmt::print("left {} unchanged, because it exists\n", folder.path.string());
+            fmt::print("left {} unchanged, because it exists. Edit its files to change it\n",
+                       folder.path.string());
             return;
         }
         if (!folder.caller.empty()) { // first, so that no folder has a token that nodes reject
-            add_caller(plan, folder.caller);
+            add_caller(plan, folder);
             has_new_callers = true;
         }
         write_folder(folder);
@@ -200,6 +238,8 @@ void add_init_command(CommandLine& line) {
     command.add_option("--days", arguments->days, "How long the certificates are valid")
         ->check(CLI::Range(1U, static_cast<unsigned>(authority_lifetime.count())))
         ->capture_default_str();
+    command.add_flag("--renew", arguments->renews,
+                     "Renew all certificates in DIR, with the same names and keys");
     command.footer("Example:\n  concordat init /etc/concordat --node node-1 --node node-2 "
                    "--node node-3 --service order=order-1");
     line.on(command, [arguments](Session&) { return init::run(*arguments); });

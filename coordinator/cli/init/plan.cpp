@@ -75,6 +75,11 @@ Address read_address(std::string_view option, const std::string& text, std::uint
 std::vector<Address> read_nodes(const Arguments& arguments,
                                 const std::vector<std::string>& earlier_nodes) {
     std::vector<Address> nodes;
+    std::vector<Address> earlier;
+    earlier.reserve(earlier_nodes.size());
+    for (const std::string& text : earlier_nodes) {
+        earlier.push_back(read_address("the file node-hosts has", text, node_port));
+    }
     std::set<std::string> hosts;
     for (const std::string& text : arguments.nodes) {
         const Address& node = nodes.emplace_back(read_address("--node", text, node_port));
@@ -84,17 +89,14 @@ std::vector<Address> read_nodes(const Arguments& arguments,
         if (node.port == std::numeric_limits<std::uint16_t>::max()) {
             refuse("--node", text, "choose a lower port, because Raft uses the next one");
         }
-        if (!earlier_nodes.empty() && std::ranges::count(earlier_nodes, node.url()) == 0) {
+        if (!earlier.empty() && std::ranges::count(earlier, node) == 0) {
             refuse("--node", text,
                    "this directory was written for other nodes. To change a cluster's members, see "
                    "docs/operating/production.md");
         }
     }
-    if (!earlier_nodes.empty()) {
-        nodes.clear();
-        for (const std::string& url : earlier_nodes) {
-            nodes.push_back(read_address("node", url.substr(url.rfind('/') + 1), node_port));
-        }
+    if (!earlier.empty()) {
+        return earlier;
     }
     if (nodes.empty()) {
         throw std::invalid_argument(
@@ -150,11 +152,23 @@ std::vector<Deployment> read_deployments(const std::string& kind, const ByServic
         const Address address =
             read_address("--" + kind, text, kind == "relay" ? relay_port : service_port);
         for (const Address& node : nodes) {
-            if (std::ranges::count(address.hosts, node.hosts.front()) > 0) {
+            // On Kubernetes, a node's other names are those of the pods.
+            for (const std::string& host : node.hosts) {
+                const bool is_local_alias =
+                    host != node.hosts.front() && (host == "localhost" || host == "127.0.0.1");
+                if (!is_local_alias && std::ranges::count(address.hosts, host) > 0) {
+                    refuse(
+                        "--" + kind, service,
+                        host +
+                            " is a node's host, and a certificate for it could act as that node. "
+                            "Use another host name, even on the same machine");
+                }
+            }
+        }
+        for (const Deployment& other : deployments) {
+            if (other.address.url() == address.url()) {
                 refuse("--" + kind, service,
-                       node.hosts.front() +
-                           " is a node's host, and a certificate for it could act as that node. "
-                           "Use another host name, even on the same machine");
+                       other.service + " has this address too. Choose another port with HOST:PORT");
             }
         }
         const auto url = databases.find(service);

@@ -22,6 +22,7 @@ struct Arguments {
     std::vector<std::string> relays;
     std::string kafka;
     unsigned days = 365;
+    bool renews = false;
 };
 
 /// Where others reach a process.
@@ -29,6 +30,7 @@ struct Address {
     std::vector<std::string> hosts; ///< The certificate has all of them, and URLs use the first.
     std::uint16_t port = 0;
 
+    bool operator==(const Address&) const = default;
     [[nodiscard]] std::string url() const;
     /// The local IP address on which the process must listen.
     [[nodiscard]] std::string interface() const;
@@ -51,7 +53,7 @@ struct Plan {
     unsigned days = 0;
 };
 
-/// `earlier_nodes` has the URLs of the nodes that an earlier run has written into the directory.
+/// `earlier_nodes` has the values of --node with which an earlier run has written the directory.
 [[nodiscard]] Plan make_plan(const Arguments& arguments,
                              const std::vector<std::string>& earlier_nodes);
 

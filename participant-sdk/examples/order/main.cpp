@@ -110,7 +110,10 @@ HttpResponse post_order(Service& service, const std::string& inventory,
     if (order.quantity < 1 || order.amount < 0) {
         return answer(400, {{"error", "quantity or amount is too small"}});
     }
-    const bool is_three_phase = Json::parse(request.body).value("protocol", "2pc") == "3pc";
+    const std::string protocol = Json::parse(request.body).value("protocol", "2pc");
+    if (protocol != "2pc" && protocol != "2PC" && protocol != "3pc" && protocol != "3PC") {
+        return answer(400, {{"error", "the protocol must be 2pc or 3pc"}});
+    }
     const auto key = request.header("Idempotency-Key");
     const auto xid = key ? xid_for(*key) : concordat::Xid::random();
     const std::string& id = xid.value();
@@ -126,7 +129,7 @@ HttpResponse post_order(Service& service, const std::string& inventory,
     const auto done = service.client().submit({
         .xid = xid,
         .protocol =
-            is_three_phase ? concordat::Protocol::three_phase : concordat::Protocol::two_phase,
+            protocol[0] == '3' ? concordat::Protocol::three_phase : concordat::Protocol::two_phase,
         .branches = {concordat::branch(service.options().name, with_id(order, id, "order_id")),
                      concordat::branch(inventory, example::Goods{order.sku, order.quantity})},
         .conflict_retries = 3, // two orders may want the same customer and the same goods

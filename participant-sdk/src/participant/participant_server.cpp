@@ -202,10 +202,11 @@ private:
             return;
         }
         const auto arrival = std::chrono::steady_clock::now();
-        participant::WorkerPool& workers = path == "/readyz" ? readiness_ : service_;
-        const bool queued =
-            workers.submit([this, answer, arrival, plain = from_transport(std::move(request))] {
-                const auto limit = options_.max_queue_time;
+        const bool is_probe = path == "/readyz";
+        const auto limit = is_probe ? std::chrono::milliseconds{0} : options_.max_queue_time;
+        participant::WorkerPool& workers = is_probe ? readiness_ : service_;
+        const bool queued = workers.submit(
+            [this, answer, arrival, limit, plain = from_transport(std::move(request))] {
                 const bool is_late =
                     limit.count() > 0 && std::chrono::steady_clock::now() - arrival > limit;
                 (*answer)(to_transport(is_late ? overloaded() : run_service(plain)));

@@ -512,11 +512,17 @@ StatementResult Service::query(const Statement& statement) {
     if (!pool) {
         throw std::logic_error("query() needs a service that has started on PostgreSQL");
     }
-    const auto connection = pool->acquire();
-    if (!connection) {
-        throw pqxx::broken_connection(connection.error().message);
+    for (bool is_first = true;; is_first = false) {
+        const auto connection = pool->acquire();
+        if (!connection) {
+            throw pqxx::broken_connection(connection.error().message);
+        }
+        // The server may have closed an idle connection, and the statement must not be sent twice.
+        // If this test fails, the pool drops all its idle connections.
+        if (!is_first || (*connection)->run("SELECT")) {
+            return postgres::run_alone(**connection, statement);
+        }
     }
-    return postgres::run_alone(**connection, statement);
 }
 
 Joining& Service::joining() {

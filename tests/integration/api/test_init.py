@@ -1,6 +1,7 @@
 """`concordat init`. tests/integration/orders/test_production_page.py runs the installation that it writes."""
 
 import hashlib
+import shutil
 import subprocess
 
 import pytest
@@ -79,6 +80,9 @@ def test_a_second_run_adds_a_service_and_overwrites_nothing(site, repeated):
         (("--service", "order"), "begin with the service's name"),
         (("--service", "operator=host"), "another caller"),
         (("--service", "order=host,node-1"), "could act as that node"),
+        (("--service", "order=alias"), "could act as that node"),
+        (("--service", "a=host", "--service", "b=host"), "another port"),
+        (("--renew",), "an earlier run"),
         (("--service", "order=a", "--service", "order=b"), "name a service once"),
         (("--service", "order=a", "--database", "order=postgresql://u:hidden@db/x"), "leave out user and password"),
         (("--service", "order=a", "--database", "order=host=db password=hidden"), "expected a URL"),
@@ -94,7 +98,7 @@ def test_bad_input_is_refused_before_anything_is_written(tmp_path, arguments, ca
     assert "hidden" not in done.stderr
 
 
-@pytest.mark.parametrize("lost", ["node-urls", "ca/ca.key", "nodes/node-1/secret", "nodes/node-2/access", None])
+@pytest.mark.parametrize("lost", ["node-hosts", "ca/ca.key", "nodes/node-1/secret", "nodes/node-2/access", None])
 def test_a_damaged_directory_or_another_node_changes_nothing(site, lost):
     if lost:
         (site / lost).unlink()
@@ -102,3 +106,21 @@ def test_a_damaged_directory_or_another_node_changes_nothing(site, lost):
     done = run("concordat", "init", site, "--node", "node-1" if lost else "node-4", "--service", "mail=mail-1")
     assert (done.returncode != 0, files_in(site)) == (True, before)
     assert (lost or "other nodes") in done.stderr
+
+
+def test_a_renewal_changes_only_the_dates(site):
+    before = files_in(site)
+    assert run("concordat", "init", site, "--renew", "--days", "800").returncode == 0
+    changed = {name for name, text in files_in(site).items() if text != before[name]}
+    assert changed == {name for name in before if name.endswith("tls.crt")}
+    file = site / "nodes/node-2/tls.crt"
+    subprocess.run(["openssl", "verify", "-CAfile", site / "ca/ca.pem", "-verify_hostname", "alias", file], check=True)
+    subprocess.run(["openssl", "x509", "-in", file, "-checkend", str(799 * 86400)], check=True)
+
+
+def test_an_earlier_token_and_an_access_file_in_utf16_are_named(site):
+    shutil.rmtree(site / "services/order")
+    assert "an earlier token of order" in run("concordat", "init", site, *ORDER).stderr
+    access = site / "nodes/node-2/access"
+    access.write_text(access.read_text(), encoding="utf-16")
+    assert "UTF-16" in run("concordat", "init", site, "--service", "mail=mail-1").stderr

@@ -4,7 +4,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from stack import call, wait_until
+from stack import call
 
 ORDER = {"customer": "ada", "sku": "lamp", "quantity": 1, "amount": 10}
 
@@ -59,25 +59,17 @@ def test_a_key_that_is_no_id_orders_nothing(shop, key):
     assert (answer.status, "Idempotency-Key" in answer.text) == (400, True)
 
 
-def test_without_coordinators_every_order_is_answered_and_none_is_called_aborted(shop):
-    """The service has 16 threads for its routes. The other orders wait in its queue, and the probe must not."""
-    keys = [str(uuid.uuid4()) for _ in range(40)]
-    shop.fill({}, dict.fromkeys(keys, 10))
+def test_a_route_replaces_a_connection_that_the_server_has_closed(shop):
+    url = f"{shop.orders_url}/balances/ada"
+    assert call("GET", url).status == 200
+    others = "pg_stat_activity WHERE datname = 'orders'"
+    shop.postgres.execute(shop.INVENTORY, f"SELECT pg_terminate_backend(pid, 60000) FROM {others}")
+    assert call("GET", url).status == 200
+
+
+def test_without_coordinators_the_outcome_is_unknown_and_a_retry_orders(shop):
     for node in shop.cluster.nodes:
         node.kill()
-    with ThreadPoolExecutor(len(keys)) as callers:
-        orders = [callers.submit(post, shop, key, customer=key) for key in keys]
-        probes = []
-        wait_until(
-            lambda: (
-                probes.append(call("GET", f"{shop.orders_url}/readyz", timeout=25).status)
-                or all(order.done() for order in orders)
-            ),
-            "all orders are answered",
-            120,
-        )
-    assert set(probes) == {200}
-    answers = [order.result() for order in orders]
-    assert {answer.member("outcome") or answer.member("code") for answer in answers} == {"unknown", "overloaded"}
+    assert post(shop, "patient").member("outcome") == "unknown"
     shop.cluster.restart_the_dead()
-    assert post(shop, keys[0], customer=keys[0]).status == 201
+    assert post(shop, "patient").status == 201

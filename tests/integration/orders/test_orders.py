@@ -109,7 +109,7 @@ def test_the_service_places_an_order_for_its_own_client(shop, new_order):
 
 
 @pytest.mark.parametrize("change, status", [
-    ({"quantity": -5}, 400), ({"quantity": 1.9}, 400), ({"amount": -1}, 400),
+    ({"quantity": -5}, 400), ({"quantity": 1.9}, 400), ({"amount": -1}, 400), ({"protocol": "4pc"}, 400),
     ({"quantity": 0}, 400), ({"quantity": "many"}, 400), ({"sku": "la\0mp"}, 409), ({"customer": "ad\0a"}, 409)])
 def test_an_order_that_makes_no_sense_is_refused(shop, change, status):
     """A shopper reads no row of the database, and a text with a NUL is not the text before it."""

@@ -13,6 +13,8 @@
 #include <array>
 #include <fstream>
 #include <future>
+#include <latch>
+#include <mutex>
 #include <thread>
 
 namespace concordat {
@@ -415,6 +417,48 @@ TEST(ParticipantServer, serves_branches_and_the_services_routes) {
     EXPECT_EQ(replies[1]->body.find("4111"), std::string::npos) << replies[1]->body;
     server.stop();
     server.stop();
+}
+
+int status_of(const ParticipantServer& server, const char* target) {
+    const auto reply = participant::make_http_outbound()->exchange(
+        {{"http://127.0.0.1:" + std::to_string(server.port()), "GET", target, {}, ""}},
+        std::chrono::minutes(1))[0];
+    return reply ? reply->status : 0;
+}
+
+TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_waited_too_long) {
+    Participant participant(std::make_shared<MemoryResource>(), {});
+    std::latch busy(2);
+    std::latch released(1);
+    ParticipantServerOptions options{.service_threads = 2, .max_queued_service_requests = 1};
+    options.max_queue_time = std::chrono::milliseconds(50);
+    options.service = [&](const HttpRequest& request) {
+        if (request.target == "/slow") {
+            busy.count_down();
+            released.wait();
+        }
+        return HttpResponse{};
+    };
+    ParticipantServer server(participant, options);
+    ASSERT_TRUE(server.start());
+    const auto occupy = [&] {
+        while (status_of(server, "/slow") == 503) {
+        }
+    };
+    const std::array slow{std::jthread(occupy), std::jthread(occupy)};
+    busy.wait();
+    // The queue takes one of these. When the other is rejected, the first is known to wait.
+    std::promise<void> answered;
+    std::once_flag first;
+    const auto order = [&] {
+        EXPECT_EQ(status_of(server, "/order"), 503);
+        std::call_once(first, [&] { answered.set_value(); });
+    };
+    const std::array orders{std::jthread(order), std::jthread(order)};
+    answered.get_future().wait();
+    EXPECT_EQ(status_of(server, "/readyz"), 200);
+    std::this_thread::sleep_for(2 * options.max_queue_time); // it must grow older than the limit
+    released.count_down();
 }
 
 // Purpose: a service that waits for silent coordinators in one of its routes must end when it is
