@@ -80,7 +80,7 @@ Set access.generate=true, or stop publishing the nodes (docs/operating/kubernete
 {{- else if has $name (list "operator" "viewer") -}}
 {{- fail (printf "access.services.%s has the name of one of the chart's own callers: choose another name" $name) -}}
 {{- end -}}
-{{- range include "concordat.nodeHosts" $ | fromYamlArray -}}
+{{- range concat (include "concordat.nodeHosts" $ | fromYamlArray) ($.Values.tls.extraHosts | default list) -}}
 {{- if has . $service.hosts -}}
 {{- fail (printf "%s is a host of the nodes, so its certificate would let the service act as a node: give access.services.%s its own host" . $name) -}}
 {{- end -}}

@@ -31,10 +31,7 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 
 {{/* "true" if the values pin an image that was released before `cluster save --keep` and recover.sh. */}}
 {{- define "concordat.lacksRecovery" -}}
-{{- $tag := include "concordat.pinnedVersion" . -}}
-{{- if $tag -}}
-{{- if and (semverCompare "<0.6.0" $tag) (semverCompare (print "<" .Chart.AppVersion) $tag) }}true{{ end -}}
-{{- end -}}
+{{- include "concordat.isImageBefore" (dict "root" . "version" "0.6.0") -}}
 {{- end -}}
 
 {{/* If other containers follow, an init container saves the state, so that they find the new file. */}}

@@ -12,6 +12,9 @@
 {{- fail "ports.peer is the port of the API: choose another one" -}}
 {{- end -}}
 {{- include "concordat.checkBackup" . -}}
+{{- if and .Values.access.initSecret (include "concordat.runsCheck" .) (include "concordat.lacksOperator" .) -}}
+{{- fail "`helm test` needs an operator's token: name a Secret with the folder `operator` in access.operatorTokenSecret, or set test.check to false" -}}
+{{- end -}}
 {{- include "concordat.checkRestore" . -}}
 {{- include "concordat.checkVersion" . -}}
 {{- if and .Values.resize.enabled (include "concordat.lacksOperator" .) (include "concordat.usesJobs" .) (include "concordat.changesMembers" .) -}}
@@ -20,6 +23,9 @@
 {{- $running := include "concordat.running" . | fromYaml -}}
 {{- if not (include "concordat.isStopped" .) -}}
 {{- if and $running.ready (gt (int $running.replicas) 1) }}{{ include "concordat.checkPhase" . }}{{ end -}}
+{{- if and $running.replicas $running.tlsSecret (include "concordat.generatesCertificates" .) (ne $running.tlsSecret (include "concordat.tlsSecret" .)) -}}
+{{- fail (printf "The running nodes would not trust the new CA of access.generate: set tls.existingSecret to %q, or upgrade with replicas set to 0 first" $running.tlsSecret) -}}
+{{- end -}}
 {{- include "concordat.checkReadiness" . -}}
 {{- if and (not $running.replicas) (le (mul 2 (int .Values.replicas)) (int $running.members)) -}}
 {{- fail (printf "The group paused with %d members, and %d would be no majority: set replicas to %[1]d, and lower it in the next upgrade" (int $running.members) (int .Values.replicas)) -}}
@@ -46,6 +52,9 @@
 {{- $config := .relay.config | default dict -}}
 {{- if and .relay.tls (not (include "concordat.tlsSecret" $)) -}}
 {{- fail (printf "%s.tls is true, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" .path) -}}
+{{- end -}}
+{{- if and .relay.tls $.Values.access.initSecret (eq (include "concordat.relayTlsSecret" (set . "root" $)) (toString $.Values.access.initSecret)) -}}
+{{- fail (printf "%s would get the nodes' key and the cluster secret: set %[1]s.tlsSecret to a Secret with its own folder of `concordat init`" .path) -}}
 {{- end -}}
 {{- /* Kubernetes would shorten the names of the pods, by which alerts tell relays apart. */ -}}
 {{- if gt (len .name) 46 -}}

@@ -36,6 +36,13 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- if not .Values.image.digest }}{{ regexFind "^v?[0-9]+[.][0-9]+[.][0-9]+$" (.Values.image.tag | default "") }}{{ end -}}
 {{- end -}}
 
+{{/* Prints "true" if the values pin an image that is older than both `version` and the chart. Also takes root. */}}
+{{- define "concordat.isImageBefore" -}}
+{{- with include "concordat.pinnedVersion" .root -}}
+{{- if and (semverCompare (print "<" $.version) .) (semverCompare (print "<" $.root.Chart.AppVersion) .) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Host name of the node with this ordinal; ordinals start at 1 and are the node ids. */}}
 {{- define "concordat.host" -}}
 {{ include "concordat.name" .root }}-{{ .ordinal }}.{{ .root.Release.Namespace }}.svc

@@ -1,6 +1,6 @@
 {{- /* What an upgrade meets. Helm sees the cluster in an upgrade; `helm template`, and with it Argo CD, sees nothing of it. */}}
 
-{{/* Of the StatefulSet that is there: how many pods it wants, are ready, and are of its last version; the checksum and account of its pods; the
+{{/* Of the StatefulSet that is there: how many pods it wants, are ready, and are of its last version; the checksum, account and TLS Secret of its pods; the
 template of its claim; the settings of its nodes, and how many members they list or had before a pause; the job that restores it.
 Empty when none is seen. */}}
 {{- define "concordat.running" -}}
@@ -16,6 +16,11 @@ updated: {{ int (.status).updatedReplicas }}
 checksum: {{ get $annotations "checksum/pods" | quote }}
 restoreJob: {{ get $annotations "concordat/restore-job" | quote }}
 account: {{ .spec.template.spec.serviceAccountName | default "default" | quote }}
+{{- range .spec.template.spec.volumes }}
+{{- if eq .name "tls" }}
+tlsSecret: {{ (.secret).secretName | quote }}
+{{- end }}
+{{- end }}
 claim: {{- dict "metadata" (pick $claim.metadata "name" "labels" "annotations") "spec" $claim.spec | toYaml | nindent 2 }}
 settings: {{- toYaml $settings | nindent 2 }}
 {{- $paused := and (not .spec.replicas) (get $annotations "concordat/members") }}

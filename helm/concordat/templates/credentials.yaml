@@ -6,7 +6,9 @@
 
 {{- $services := include "concordat.services" . | fromYaml }}
 {{- range $services }}{{ $_ := set $hosts .secret .hosts }}{{ end }}
+{{- if include "concordat.hasGroup" . }}
 {{- include "concordat.addTokens" (dict "root" . "secrets" $secrets "prefix" $prefix "services" $services) }}
+{{- end }}
 
 {{- range include "concordat.relays" . | fromYamlArray }}
 {{- if .hasGeneratedToken }}
@@ -27,7 +29,7 @@
 {{- end }}
 {{- end }}
 
-{{- /* Like the volumes, the CA and the cluster secret outlive the release, because services elsewhere depend on them. */}}
+{{- /* Like the volumes, the CA and the cluster secret outlive the release. Tokens do not, so that a removed service never gets its old one back. */}}
 {{- range pick $secrets (print $prefix "-ca") (print $prefix "-group") }}{{ $_ := set . "annotations" (dict "helm.sh/resource-policy" "keep") }}{{ end }}
 {{- include "concordat.secrets" (dict "root" . "secrets" $secrets) }}
 {{- end }}

@@ -148,6 +148,19 @@ def test_a_new_ca_signs_every_certificate(cluster: Cluster, generated: list[dict
     }
 
 
+def test_running_nodes_get_no_second_ca(cluster: Cluster) -> None:
+    own = {"tls": {"existingSecret": "own"}}
+    cluster.install(own)
+    assert "would not trust" in cluster.refusal(values())
+    assert "shop-operator" in secrets(cluster.upgrade(values() | own))
+    assert "shop-ca" in secrets(cluster.upgrade({**values(), "replicas": 0}))
+
+
+def test_relays_alone_get_no_tokens_for_nodes() -> None:
+    items = render({"access": {"generate": True}, "group": {"enabled": False}, "relay": RELAY})
+    assert {name for name, data in secrets(items).items() if "ca.crt" not in data} == {"shop-relay-token"}
+
+
 def test_cert_manager_replaces_only_the_certificates() -> None:
     items = render({**values(), "tls": {"issuerRef": {"name": "company"}}})
     assert {key for secret in secrets(items).values() for key in secret} == {"access", "secret", "token"}
@@ -161,6 +174,7 @@ def test_cert_manager_replaces_only_the_certificates() -> None:
     [
         ({}, ["check"]),
         ({"backup": {"enabled": True}}, ["check", "--accept", "no-backup"]),
+        ({"backup": {"enabled": True}, "image": {"tag": "0.5.0"}}, ["check"]),
         ({"replicas": 1, "test": {"accept": ["no-standby"]}}, ["check", "--accept", "no-standby,no-spare-node"]),
     ],
 )
@@ -180,6 +194,9 @@ def test_other_releases_keep_their_test() -> None:
         (values(operator="ops.shop.svc"), "choose another name"),
         (values(stock="shop-4.shop.svc"), "act as a node"),
         (values(stock="*.shop.svc"), "schema"),
+        ({**values(stock="nodes.example"), "tls": {"extraHosts": ["nodes.example"]}}, "act as a node"),
+        ({**FROM_INIT, "relay": {**RELAY, "tls": True}}, "set relay.tlsSecret"),
+        ({"access": {"initSecret": "nodes"}}, "in access.operatorTokenSecret"),
         (values(Stock="stock.shop.svc"), "schema"),
         ({"access": {"initSecret": "nodes", "services": {"order": "order.shop.svc"}}}, "set access.generate to true"),
         ({"access": {"generate": True, "existingSecret": "own"}}, "remove access.existingSecret"),

@@ -120,7 +120,7 @@ def test_a_released_shop_keeps_its_credentials(cluster, commit, tmp_path):
 
 def test_its_check_accepts_what_one_database_server_lacks(shop):
     command = named(shop, "Pod", "shop-check")["spec"]["containers"][0]["command"]
-    assert command[-3:] == ["check", "--accept", "no-standby,no-archive,no-restore-point"]
+    assert command[-3:] == ["check", "--accept", "no-standby,no-archive,no-restore-point,no-backup"]
 
 
 def test_with_a_seed_and_certificates_it_renders_alike_without_a_cluster():
