@@ -2938,6 +2938,8 @@ paths:
       description: A caller with the role participant alone registers the name that the access file gives it, and no other. Only
         an operator registers or replaces a plain service. Its member plain cannot change while an unfinished transaction names it.
         A base_url with 0.0.0.0 or [::] is refused unless the caller and all nodes run on one machine.
+        A service's own registration keeps the fields that it omits. With participants.protect_names it also keeps a base_url at
+        which the same database answers.
       tags:
       - participants
       x-roles:
@@ -2950,7 +2952,8 @@ paths:
         in: query
         description: 'true: a running service checks that the group still knows it. A known name stays as it is (204). A name whose
           removal is in the audit trail is refused (404). Any other name is registered (200). A restored group that awaits the
-          service takes its base_url, and stops waiting. So does a group that gives the name to its database.'
+          service takes its base_url, and stops waiting. So does a group that gives the name to its database, or whose registered
+          replica of the same database is silent.'
         schema:
           type: boolean
       - name: Concordat-Database
@@ -7535,8 +7538,8 @@ components:
         commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
         short-recheck, no-spot-checks, no-relay,
         old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret, participant-without-tls,
-        file-refused, not-pinned, paused, owners-not-enforced, not-renewed, unreachable-node, unreachable-peer, shared-pooler
-        or shared-database-id.
+        file-refused, not-pinned, paused, owners-not-enforced, not-renewed, unreachable-node, unreachable-peer, shared-pooler,
+        names-not-protected or shared-database-id.
         Later versions may add values.
       x-known-values:
       - no-facts
@@ -7593,6 +7596,7 @@ components:
       - not-pinned
       - paused
       - owners-not-enforced
+      - names-not-protected
       - not-renewed
       - unreachable-node
       - unreachable-peer
@@ -7619,6 +7623,9 @@ components:
         enforces_owners:
           type: boolean
           description: The setting api.enforce_owners. Nodes before 0.7.0 lack this field and the following ones.
+        protects_names:
+          type: boolean
+          description: The setting participants.protect_names.
         has_refused_file:
           type: boolean
           description: The node has rejected its access file or its secret file.

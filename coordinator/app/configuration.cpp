@@ -141,7 +141,8 @@ void distribute(Configuration& c) {
     c.api.check.node = {.has_fsync = c.log.fsync,
                         .is_on_loopback = is_loopback(c.api_listen.host),
                         .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value(),
-                        .enforces_owners = c.api.enforces_owners};
+                        .enforces_owners = c.api.enforces_owners,
+                        .protects_names = c.transactions.protects_names};
     c.api.check.backup_marker = c.data_directory + "/last-backup";
     c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
     c.server.tls = c.serves_tls() ? c.tls : nullptr;

@@ -279,6 +279,10 @@ constexpr Setting other_settings[] = {
      "When a participant commits again after so long a pause, the leader repeats its last commits, "
      "to notice a database that went back; 0s: never.",
      duration<&Configuration::transactions, &CoordinatorOptions::recheck_after>, OnReload::taken},
+    {"participants.protect_names", "false",
+     "Pin each participant's name to its first database, and keep its address while a replica "
+     "answers there. Otherwise the replica that starts last gets the calls. Needs level 6.",
+     parsed<parse_bool, &Configuration::transactions, &CoordinatorOptions::protects_names>},
     {"participants.breaker_failures", "8", "Unknown results in a row that open the breaker.",
      count<1, million, &Configuration::participants, &CallerOptions::breaker_failures>},
     {"participants.breaker_open", "500ms", "How often an open breaker lets a probe pass.",

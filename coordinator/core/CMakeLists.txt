@@ -20,6 +20,7 @@ concordat_add_library(
         locks/queue_ranks.cpp
         loss_table.cpp
         memory_budget.cpp
+        name_rule.cpp
         random.cpp
         registry.cpp
         registry_databases.cpp

@@ -205,14 +205,24 @@ struct PutParticipantRequest {
     std::string who;
     bool only_new = false;   ///< refused if the name is registered
     bool by_operator = true; ///< nobody else touches a plain service
-    /// It says nothing of them: a service that registers itself keeps what an operator has set.
-    bool keeps_metadata_headers = false;
-    /// A running service checks that the group still knows it. A known name stays as it is, and the
-    /// reply is an empty ParticipantsReply. A name that an operator has removed is refused.
+    /// The optional fields that the request leaves out.
+    struct Omitted {
+        bool metadata_headers = false;
+        bool tls_name = false;
+        bool call_timeout = false;
+        bool max_concurrent_calls = false;
+    } omitted{};
+    /// A running service checks that the group still knows it. For a known name the reply is an
+    /// empty ParticipantsReply. A name that an operator has removed is refused.
     bool is_renewal = false;
     std::vector<DatabaseId> databases{}; ///< all ids of the service's database
     /// An operator pins the name to `definition.database`, or removes the pin if that is none.
     bool sets_pin = false;
+
+    /// Without an access file every caller is an operator, but only services send ids or renew.
+    [[nodiscard]] bool is_from_service() const noexcept {
+        return !sets_pin && (!by_operator || is_renewal || !databases.empty());
+    }
 };
 struct RemoveParticipantRequest { ///< refused while an unfinished transaction names it
     ParticipantName name;

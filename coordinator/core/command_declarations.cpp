@@ -53,11 +53,11 @@ std::size_t of(const PlainService& service) {
 
 std::size_t of(const ParticipantDefinition& definition) {
     const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers,
-                 paused, renews, awaited, database, pinned] = definition;
+                 paused, renews, awaited, database, pinned, announced] = definition;
     return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
            (plain ? of(*plain) : 0) + (paused ? of(paused) : 0) +
            (renews || awaited ? sum(renews, awaited) : 0) +
-           (database == DatabaseId{} ? 0 : sum(database, pinned));
+           (database == DatabaseId{} ? 0 : sum(database, pinned, announced));
 }
 
 std::size_t of(const RetentionLimits& limits) {

@@ -196,7 +196,10 @@ struct ParticipantDefinition {
     /// A restored group neither calls nor answers the service: it may still belong to the original.
     bool awaited = false;
     DatabaseId database{}; ///< new branches are bound to it
-    bool pinned = false;   ///< by an operator: no other database takes the name
+    bool pinned = false;   ///< no other database takes the name
+    /// A replica has sent `base_url` itself, so another replica may replace it. Nodes before 0.7.0
+    /// drop this field, and the replica's next renewal restores it.
+    bool announced = false;
 
     bool operator==(const ParticipantDefinition& other) const {
         return base_url == other.base_url && tls_name == other.tls_name &&
@@ -205,7 +208,7 @@ struct ParticipantDefinition {
                make_same_requests(plain.get(), other.plain.get()) &&
                metadata_headers == other.metadata_headers && paused == other.paused &&
                renews == other.renews && awaited == other.awaited && database == other.database &&
-               pinned == other.pinned;
+               pinned == other.pinned && announced == other.announced;
     }
 };
 /// Shared between the registry and the calls that are under way.

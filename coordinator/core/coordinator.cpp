@@ -28,7 +28,7 @@ Coordinator::Coordinator(const CoordinatorOptions& options)
       state_(options_.retention),
       budget_(state_, options_),
       turn_(options_),
-      registry_(turn_, state_),
+      registry_(turn_, state_, options_),
       groups_(turn_, state_),
       transactions_(turn_, registry_, state_, options_, capabilities_, budget_),
       locks_(turn_, registry_, state_, options_, capabilities_, budget_) {}

@@ -44,6 +44,8 @@ struct CoordinatorOptions {
     Duration attention_after = std::chrono::minutes{5};
     /// A pause in the commits of a participant that causes a spot check (Rechecks). 0: none does.
     Duration recheck_after{};
+    /// The first database keeps a participant's name, and a live address stays (name_rule.hpp).
+    bool protects_names = false;
     /// An END that nothing else travels with is appended after this time.
     Duration end_delay = std::chrono::milliseconds{20};
     /// A turn's commands beyond this wait for the next entry; below the log's max_entry_bytes. One

@@ -48,9 +48,27 @@ bool was_removed(const RegistryTable& registry, const ParticipantName& name) {
     return last != trail.rend() && last->second.action == remove_action;
 }
 
+/// A service does not know what an operator has set, so its restart must not reset that.
+void keep_omitted_fields(PutParticipantRequest& request, const ParticipantDefinition& before) {
+    const auto keep_if = [&](bool is_kept, auto field) {
+        if (is_kept) {
+            request.definition.*field = before.*field;
+        }
+    };
+    const PutParticipantRequest::Omitted& omitted = request.omitted;
+    keep_if(omitted.metadata_headers, &ParticipantDefinition::metadata_headers);
+    if (request.is_from_service()) {
+        keep_if(omitted.tls_name, &ParticipantDefinition::tls_name);
+        keep_if(omitted.call_timeout, &ParticipantDefinition::call_timeout);
+        keep_if(omitted.max_concurrent_calls, &ParticipantDefinition::max_concurrent_calls);
+    }
+}
+
 } // namespace
 
-void Registry::put(RequestToken token, PutParticipantRequest&& request, const Probe* probe) {
+void Registry::put(Registration&& registration) {
+    const RequestToken token = registration.token;
+    PutParticipantRequest& request = registration.request;
     const ParticipantDefinition& definition = request.definition;
     const bool has_scheme =
         definition.base_url.starts_with("http://") || definition.base_url.starts_with("https://");
@@ -67,7 +85,7 @@ void Registry::put(RequestToken token, PutParticipantRequest&& request, const Pr
         return;
     }
     const ParticipantDefinition* before = latest(request.name);
-    if (!choose_database(token, request, before, probe)) {
+    if (!apply_name_rule(registration, before)) {
         return;
     }
     if (request.is_renewal && before != nullptr) {
@@ -88,8 +106,8 @@ void Registry::put(RequestToken token, PutParticipantRequest&& request, const Pr
     if (!turn_.has_room(token)) {
         return;
     }
-    if (request.keeps_metadata_headers && before != nullptr) {
-        request.definition.metadata_headers = before->metadata_headers;
+    if (before != nullptr) {
+        keep_omitted_fields(request, *before);
     }
     request.definition.paused = before != nullptr && before->paused;
     request.definition.renews = !state_.stamp().empty() && !definition.plain &&
@@ -103,25 +121,34 @@ void Registry::put(RequestToken token, PutParticipantRequest&& request, const Pr
     audit(std::move(request.who), std::string(put_action), request.name.value(),
           change_of(state_.find_participant(request.name), request.definition));
     propose(request.name, request.definition);
-    acknowledge_later(token);
+    if (request.is_from_service()) { // what is stored may differ from what it has sent
+        reply_later(token, request.name, request.definition);
+    } else {
+        acknowledge_later(token);
+    }
 }
 
-/// The log notes the first renewal. One at a restored group, or of a database that takes the name,
-/// also says where the service is now.
-void Registry::renew(PutParticipantRequest&& request, ParticipantDefinition known) {
-    const DatabaseId held = std::exchange(known.database, request.definition.database);
-    if (state_.stamp().empty() || known.plain ||
-        (known.renews && !known.awaited && held == known.database) ||
+/// The log notes the first renewal, and later ones only if the rule for names changes something.
+void Registry::renew(PutParticipantRequest&& request, const ParticipantDefinition& before) {
+    if (state_.stamp().empty() || before.plain || request.definition.plain ||
         being_removed_.contains(request.name)) {
         return;
     }
-    if (std::exchange(known.awaited, false) || (held != DatabaseId{} && held != known.database)) {
-        known.base_url = std::move(request.definition.base_url);
+    ParticipantDefinition renewed = before;
+    renewed.base_url = request.definition.base_url;
+    renewed.announced = request.definition.announced;
+    renewed.database = request.definition.database;
+    renewed.pinned = request.definition.pinned;
+    renewed.renews = true;
+    renewed.awaited = false;
+    if (before.awaited || renewed.base_url != before.base_url || renewed.pinned != before.pinned ||
+        (before.database != DatabaseId{} && renewed.database != before.database)) {
         audit(std::move(request.who), std::string(put_action), request.name.value(),
-              change_of(state_.find_participant(request.name), known));
+              change_of(&before, renewed));
     }
-    known.renews = true;
-    propose(request.name, known);
+    if (renewed != before) {
+        propose(request.name, renewed);
+    }
 }
 
 void Registry::serve(RequestToken token, PauseRequest&& request) {
@@ -139,10 +166,14 @@ void Registry::serve(RequestToken token, PauseRequest&& request) {
     audit(std::move(request.who), request.paused ? "pause-participant" : "resume-participant",
           request.name.value(), std::move(request.why));
     propose(request.name, definition);
-    turn_.after_commit(token, IfLost::unknown, Xid{},
-                       [this, token, name = request.name, definition] {
-                           turn_.reply(token, ParticipantsReply{{{name, definition}}});
-                       });
+    reply_later(token, request.name, definition);
+}
+
+void Registry::reply_later(RequestToken token, const ParticipantName& name,
+                           const ParticipantDefinition& definition) {
+    turn_.after_commit(token, IfLost::unknown, Xid{}, [this, token, name, definition] {
+        turn_.reply(token, ParticipantsReply{{{name, definition}}});
+    });
 }
 
 void Registry::propose(const ParticipantName& name, const ParticipantDefinition& definition) {
@@ -281,8 +312,8 @@ void Registry::end_leadership() {
     unsent_.clear();
     refusals_.clear();
     for (const auto& [name, probe] : std::exchange(probes_, {})) {
-        for (const auto& [token, request] : probe.waiting) {
-            turn_.reject_without_leader(token);
+        for (const Registration& registration : probe.waiting) {
+            turn_.reject_without_leader(registration.token);
         }
     }
 }

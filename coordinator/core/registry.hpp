@@ -2,6 +2,8 @@
 
 // Participants and the audit trail, as clients and operators ask for them.
 
+#include "coordinator/core/coordinator_options.hpp"
+#include "coordinator/core/name_rule.hpp"
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/turn.hpp"
@@ -19,10 +21,11 @@ inline constexpr std::uint32_t database_probe_attempt = 0x7FFF'FFFE;
 
 class Registry {
 public:
-    Registry(Turn& turn, const ReplicatedState& state) : turn_(turn), state_(state) {}
+    Registry(Turn& turn, const ReplicatedState& state, const CoordinatorOptions& options)
+        : turn_(turn), state_(state), options_(options) {}
 
     void serve(RequestToken token, PutParticipantRequest&& request) {
-        put(token, std::move(request), nullptr);
+        put({token, std::move(request), {}});
     }
     /// Of a participant that no unfinished transaction names.
     void serve(RequestToken token, RemoveParticipantRequest&& request);
@@ -48,7 +51,7 @@ public:
     void applied(const RemoveParticipant& removed) { being_removed_.erase(removed.name); }
     void end_leadership();
 
-    // Which database has a name: registry_databases.cpp.
+    // Which database and address a name has: registry_databases.cpp.
 
     /// Binds a new branch to the databases that have its participants' names.
     void bind(BranchSpec& branch) const;
@@ -59,11 +62,16 @@ public:
     void list_waits(std::vector<ListedWait>& waits) const;
 
 private:
+    struct Registration {
+        RequestToken token;
+        PutParticipantRequest request;
+        name_rule::Answers answers; ///< of the probes for which it has waited
+    };
+    /// Each name has at most one at a time.
     struct Probe {
-        SharedDefinition asked;
-        std::vector<std::pair<RequestToken, PutParticipantRequest>> waiting;
-        std::vector<DatabaseId> found;
-        bool names_holder = false; ///< the second call, after a refusal without ids
+        ParticipantDefinition holder; ///< Answers count only while the registration is this one.
+        ParticipantCall call;
+        std::vector<Registration> waiting;
     };
     struct Refusals {
         Instant first;
@@ -71,24 +79,26 @@ private:
         std::pair<DatabaseId, std::string> latest; ///< with its URL
     };
 
-    /// `probe`: the one that the request has waited for, or null.
-    void put(RequestToken token, PutParticipantRequest&& request, const Probe* probe);
-    /// Sets the database of the request's definition. False: the request is refused, or waits.
-    [[nodiscard]] bool choose_database(RequestToken token, PutParticipantRequest& request,
-                                       const ParticipantDefinition* before, const Probe* probe);
-    void ask_holder(RequestToken token, PutParticipantRequest&& request,
-                    const ParticipantDefinition& holder);
+    void put(Registration&& registration);
+    /// Sets database and address in the request's definition. False: it is refused, or waits.
+    [[nodiscard]] bool apply_name_rule(Registration& registration,
+                                       const ParticipantDefinition* before);
+    void wait_for_probe(Registration&& registration, const ParticipantDefinition& holder,
+                        const std::string& url);
     void refuse_database(RequestToken token, const PutParticipantRequest& request,
                          const ParticipantDefinition& holder);
     /// A registration that does not grow always has room.
     [[nodiscard]] bool has_room_for(const ParticipantName& name,
                                     const ParticipantDefinition& definition) const;
-    void renew(PutParticipantRequest&& request, ParticipantDefinition known);
+    void renew(PutParticipantRequest&& request, const ParticipantDefinition& before);
     void propose(const ParticipantName& name, const ParticipantDefinition& definition);
+    void reply_later(RequestToken token, const ParticipantName& name,
+                     const ParticipantDefinition& definition);
     void acknowledge_later(RequestToken token);
 
     Turn& turn_;
     const ReplicatedState& state_;
+    const CoordinatorOptions& options_;
     std::unordered_set<ParticipantName> being_removed_;
     struct Proposed {
         ParticipantDefinition definition;

@@ -1,9 +1,4 @@
-// A database keeps a participant's name while it answers. When a service registers or renews:
-//
-//   it has the holder's id                       nothing changes
-//   an operator has pinned the name              409
-//   the holder answers at the registered URL     409
-//   otherwise                                    its database takes the name, for new branches
+// Applies name_rule.hpp to registrations, and sends the probes that the rule asks for.
 
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
@@ -19,20 +14,19 @@ constexpr Duration probe_timeout = std::chrono::seconds{3};
 constexpr std::size_t most_waiting_for_probe = 256;
 constexpr Duration refused_is_gone_after = std::chrono::seconds{30};
 
-bool has_id(const std::vector<DatabaseId>& ids, DatabaseId id) {
-    return std::ranges::find(ids, id) != ids.end();
-}
-
-ParticipantCall probe_of(const ParticipantName& name, SharedDefinition target, DatabaseId named,
-                         Epoch epoch) {
+/// The service refuses this call, and names the ids of its database in the refusal.
+ParticipantCall probe_of(const ParticipantName& name, ParticipantDefinition target,
+                         const std::string& url, Epoch epoch) {
+    // The numbers differ, so that a late answer of another replica is not taken for the holder's.
+    const std::uint16_t branch = url == target.base_url ? UINT16_MAX : UINT16_MAX - 1;
+    target.base_url = url;
     ParticipantCall call;
-    call.key = {Xid{name.value()}, BranchNumber{UINT16_MAX}, Operation::learn,
-                database_probe_attempt};
+    call.key = {Xid{name.value()}, BranchNumber{branch}, Operation::learn, database_probe_attempt};
     call.participant = name;
-    call.target = std::move(target);
+    call.target = std::make_shared<const ParticipantDefinition>(std::move(target));
     call.epoch = epoch;
     call.timeout = probe_timeout;
-    call.database = named;
+    call.database = impossible_database;
     return call;
 }
 
@@ -50,10 +44,12 @@ void Registry::bind(BranchSpec& branch) const {
     }
 }
 
-bool Registry::choose_database(RequestToken token, PutParticipantRequest& request,
-                               const ParticipantDefinition* before, const Probe* probe) {
+bool Registry::apply_name_rule(Registration& registration, const ParticipantDefinition* before) {
+    const RequestToken token = registration.token;
+    PutParticipantRequest& request = registration.request;
     ParticipantDefinition& wanted = request.definition;
-    const std::vector<DatabaseId>& ids = request.databases;
+    const bool was_announced = before != nullptr && before->announced;
+    wanted.announced = was_announced && wanted.base_url == before->base_url;
     if (request.sets_pin) {
         refusals_.erase(request.name);
         if (!wanted.pinned && !wanted.plain && before != nullptr && before->renews) {
@@ -69,59 +65,49 @@ bool Registry::choose_database(RequestToken token, PutParticipantRequest& reques
     if (state_.stamp().empty() || wanted.plain) {
         return true;
     }
-    wanted.database = ids.empty() ? DatabaseId{} : ids.front();
-    if (before == nullptr || before->plain) {
-        return true;
-    }
-    const DatabaseId held = before->database;
-    const bool is_in_place = wanted.base_url == before->base_url;
-    // Without an id the name would go to the next database that asks for it.
-    const bool keeps_id =
-        is_in_place || (before->pinned ? request.by_operator : refusals_.contains(request.name));
-    if (ids.empty() ? request.is_renewal || keeps_id : has_id(ids, held)) {
-        wanted.database = held;
-        wanted.pinned = before->pinned;
-        return true;
-    }
-    if (before->pinned) {
-        refuse_database(token, request, *before);
+    const name_rule::Verdict verdict =
+        name_rule::judge({request, before, registration.answers, options_.protects_names,
+                          refusals_.contains(request.name)});
+    const ParticipantDefinition holder = before != nullptr ? *before : ParticipantDefinition{};
+    if (const auto* probe = std::get_if<name_rule::Probe>(&verdict)) {
+        wait_for_probe(std::move(registration), holder, probe->url);
         return false;
     }
-    // A restored group must not call an awaited service.
-    if (ids.empty() || before->awaited ||
-        (held == DatabaseId{} && (is_in_place || !request.is_renewal))) {
-        return true;
-    }
-    if (probe == nullptr || *probe->asked != *before) {
-        ask_holder(token, std::move(request), *before);
+    const auto* accepted = std::get_if<name_rule::Accept>(&verdict);
+    if (accepted == nullptr) {
+        refuse_database(token, request, holder);
         return false;
     }
-    if (has_id(probe->found, held)) {
-        refuse_database(token, request, *before);
-        return false;
+    wanted.database = accepted->database;
+    const bool has_shown_id = wanted.database != DatabaseId{} && !request.databases.empty();
+    wanted.pinned = holder.pinned || (options_.protects_names && has_shown_id);
+    if (accepted->takes_address) {
+        wanted.announced |= has_shown_id;
+    } else {
+        wanted.base_url = holder.base_url;
+        wanted.announced = was_announced;
     }
-    refusals_.erase(request.name);
-    if (has_id(probe->found, wanted.database) && request.is_renewal) {
-        wanted.base_url = before->base_url; // an operator may have chosen it
-    } else if (held == DatabaseId{}) {
-        wanted
-            .database = {}; // the registered URL leads elsewhere, and a renewal does not change it
+    if (wanted.pinned || wanted.database != holder.database) {
+        refusals_.erase(request.name);
     }
     return true;
 }
 
-void Registry::ask_holder(RequestToken token, PutParticipantRequest&& request,
-                          const ParticipantDefinition& holder) {
-    Probe& probe = probes_[request.name];
+void Registry::wait_for_probe(Registration&& registration, const ParticipantDefinition& holder,
+                              const std::string& url) {
+    const ParticipantName& name = registration.request.name;
+    Probe& probe = probes_[name];
     if (probe.waiting.size() >= most_waiting_for_probe) {
-        turn_.reply(token, overloaded(Limit::requests, "other registrations of this name wait"));
+        turn_.reply(registration.token,
+                    overloaded(Limit::requests, "other registrations of this name wait"));
         return;
     }
-    if (!probe.asked) {
-        probe.asked = std::make_shared<const ParticipantDefinition>(holder);
-        unsent_.push_back(probe_of(request.name, probe.asked, impossible_database, state_.epoch()));
+    if (probe.waiting.empty()) {
+        probe.holder = holder;
+        probe.call = probe_of(name, holder, url, state_.epoch());
+        unsent_.push_back(probe.call);
     }
-    probe.waiting.emplace_back(token, std::move(request));
+    probe.waiting.push_back(std::move(registration));
 }
 
 void Registry::take_calls(std::vector<ParticipantCall>& calls) {
@@ -129,27 +115,33 @@ void Registry::take_calls(std::vector<ParticipantCall>& calls) {
 }
 
 void Registry::answered(const CallResult& result) {
-    auto node = probes_.extract(ParticipantName{result.key.xid.value()});
-    if (node.empty()) {
+    const ParticipantName name{result.key.xid.value()};
+    const auto place = probes_.find(name);
+    if (place == probes_.end() || place->second.call.key != result.key) {
         return; // an earlier leadership has sent it
     }
-    Probe& probe = node.mapped();
+    ParticipantCall& call = place->second.call;
+    const DatabaseId held = place->second.holder.database;
     const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
-    const DatabaseId held = probe.asked->database;
-    if (probe.names_holder && !is_from_stranger(result)) {
-        probe.found = {held};
+    std::vector<DatabaseId> found;
+    if (call.database == held && !is_from_stranger(result)) {
+        found = {held};
     } else if (unknown != nullptr && unknown->stranger) {
-        probe.found = *unknown->stranger;
+        found = *unknown->stranger;
         // A proxy, or a program that serves the routes itself, may drop the header with the ids.
-        if (probe.found.empty() && held != DatabaseId{} &&
-            !std::exchange(probe.names_holder, true)) {
-            unsent_.push_back(probe_of(node.key(), probe.asked, held, state_.epoch()));
-            probes_.insert(std::move(node));
+        if (found.empty() && held != DatabaseId{} && std::exchange(call.database, held) != held) {
+            unsent_.push_back(call);
             return;
         }
     }
-    for (auto& [token, request] : probe.waiting) {
-        put(token, std::move(request), &probe);
+    Probe probe = std::move(probes_.extract(place).mapped());
+    for (Registration& registration : probe.waiting) {
+        registration.answers[probe.call.target->base_url] = found;
+        if (const ParticipantDefinition* now = latest(name);
+            now == nullptr || *now != probe.holder) {
+            registration.answers.clear();
+        }
+        put(std::move(registration));
     }
 }
 
@@ -162,11 +154,11 @@ void Registry::refuse_database(RequestToken token, const PutParticipantRequest& 
             refused.first = turn_.now();
         }
         refused.last = turn_.now();
-        refused.latest = {request.definition.database, request.definition.base_url};
+        refused.latest = {request.databases.front(), request.definition.base_url};
     }
     turn_.reject(token, RejectCode::database_mismatch,
                  "'" + request.name.value() + "' belongs to database " + to_text(holder.database) +
-                     (holder.pinned ? ", which an operator has pinned" : ", which still answers") +
+                     (holder.pinned ? ", to which it is pinned" : ", which still answers") +
                      ". This service has " +
                      (request.databases.empty()
                           ? "no database id"

@@ -139,6 +139,8 @@ participants:
   max_batch: "64"
   # When a participant commits again after so long a pause, the leader repeats its last commits, to notice a database that went back; 0s: never. (a reload takes it)
   recheck_after: "1s"
+  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls. Needs level 6.
+  protect_names: "false"
   # Unknown results in a row that open the breaker.
   breaker_failures: "8"
   # How often an open breaker lets a probe pass.

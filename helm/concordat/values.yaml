@@ -47,11 +47,11 @@ acceptUnencryptedTraffic: false
 
 # Callers and their roles.
 access:
-  # True: the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners. Not for Argo CD.
+  # True: the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners and participants.protect_names. Not for Argo CD.
   generate: false
   # The services for which it generates the Secret RELEASE-service-NAME, each with its host or a list of hosts, e.g. {order: order.shop.svc}.
   services: {}
-  # Instead of `generate`: a Secret with a node's folder of `concordat init`. It also sets api.enforce_owners.
+  # Instead of `generate`: a Secret with a node's folder of `concordat init`. It also sets api.enforce_owners and participants.protect_names.
   initSecret: ""
   # Instead of both: a secret whose key `access` is the access file of docs/reference/api.md.
   existingSecret: ""

@@ -408,7 +408,8 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
 void World::answered(const PendingRequest& pending, const core::Reply& reply) {
     switch (pending.kind) {
     case PendingRequest::Kind::registration:
-        if (std::holds_alternative<core::Acknowledged>(reply)) {
+        if (std::holds_alternative<core::Acknowledged>(reply) ||
+            std::holds_alternative<core::ParticipantsReply>(reply)) {
             registered_.insert(pending.name);
         }
         return;

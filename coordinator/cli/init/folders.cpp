@@ -30,6 +30,7 @@ tls:
   ca_file: '{folder}/ca.crt'
 participants:
   secret_file: '{folder}/secret'
+  protect_names: true
 )";
 
 constexpr const char* relay_settings = R"(database:

@@ -99,6 +99,12 @@ void give_advice(const Observations& seen, Report& report) {
                           "any client can commit or abort the transactions of other clients",
                           "Set api.enforce_owners to true, and restart the node");
         }
+        if (facts && facts->has_access_file && !facts->protects_names) {
+            report.advise(Condition::names_not_protected, {fmt::format("node {}", id.value())},
+                          "a service that starts takes the calls from a running one, even on a "
+                          "copy of its database",
+                          "Set participants.protect_names to true, and restart the node");
+        }
     }
     advise_on_names(seen.registry, report);
     for (const Service& service : seen.services) {

@@ -160,7 +160,7 @@ NodeFacts node_facts_in(const Json& told) {
     return {told.at("has_fsync").get<bool>(),      told.at("has_access_file").get<bool>(),
             told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(),
             told.value("enforces_owners", true),   told.value("has_refused_file", false),
-            told.value("has_recent_backup", true)};
+            told.value("has_recent_backup", true), told.value("protects_names", true)};
 }
 
 template <class Facts>
@@ -212,7 +212,8 @@ std::string json_of(const NodeFacts& facts) {
                 {"lacks_tls", facts.lacks_tls},
                 {"enforces_owners", facts.enforces_owners},
                 {"has_refused_file", facts.has_refused_file},
-                {"has_recent_backup", facts.has_recent_backup}}
+                {"has_recent_backup", facts.has_recent_backup},
+                {"protects_names", facts.protects_names}}
         .dump();
 }
 

@@ -27,6 +27,7 @@ struct NodeFacts {
     bool enforces_owners = true;
     bool has_refused_file = false; ///< its access file or secret file is missing or invalid
     bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
+    bool protects_names = true;
 };
 
 struct OldBranch {

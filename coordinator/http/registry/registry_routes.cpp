@@ -36,8 +36,10 @@ transport::Response render_removed(const core::Acknowledged&) {
 }
 
 transport::Response render_stored_participant(const Exchange& exchange, const core::Reply& reply) {
-    if (std::holds_alternative<core::ParticipantsReply>(reply)) { // a renewal has changed nothing
-        return {.status = 204, .headers = {}, .body = {}};
+    if (const auto* stored = std::get_if<core::ParticipantsReply>(&reply)) {
+        return stored->items.empty() // a renewal of a known name
+                   ? transport::Response{.status = 204, .headers = {}, .body = {}}
+                   : render_one_participant(exchange, *stored);
     }
     return std::holds_alternative<core::Acknowledged>(reply)
                ? render_participant(core::ParticipantName{exchange.parameter}, exchange.definition)
@@ -138,7 +140,10 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
                               "machines cannot call: name the service's host or load balancer"}});
         return;
     }
-    const bool sets_pin = plain::find_value(exchange->request.body, "/database").has_value();
+    const auto lacks = [&](const char* field) {
+        return !plain::find_value(exchange->request.body, field);
+    };
+    const bool sets_pin = !lacks("/database");
     if (sets_pin && (is_renewal || !holds(exchange->caller.roles, Role::operations))) {
         api.refuse(*exchange, {.code = ProblemCode::forbidden,
                                .detail = "only an operator pins a database, and not by a renewal"});
@@ -147,11 +152,16 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
     exchange->definition = *definition;
     api.ask<render_stored_participant>(
         exchange,
-        core::PutParticipantRequest{std::move(*name), std::move(*definition), exchange->caller.name,
+        core::PutParticipantRequest{std::move(*name),
+                                    std::move(*definition),
+                                    exchange->caller.name,
                                     wants_only_new(exchange->request.headers),
                                     holds(exchange->caller.roles, Role::operations),
-                                    !plain::find_value(exchange->request.body, "/metadata"),
-                                    is_renewal, std::move(databases), sets_pin});
+                                    {lacks("/metadata"), lacks("/tls_name"), lacks("/call_timeout"),
+                                     lacks("/max_concurrent_calls")},
+                                    is_renewal,
+                                    std::move(databases),
+                                    sets_pin});
 }
 
 void handle_delete_participant(Api& api, const ExchangePtr& exchange) {

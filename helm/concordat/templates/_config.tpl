@@ -41,7 +41,10 @@
 {{- end -}}
 {{- /* A pod's name is its node's for good, so one with an empty volume is the successor of the one that is silent. */}}
 {{- $usual := dict "node" (dict "replace_after" "30s") -}}
-{{- if include "concordat.isSafeSetUp" . }}{{ $_ = set $usual "api" (dict "enforce_owners" true) }}{{ end -}}
+{{- if include "concordat.isSafeSetUp" . -}}
+{{- $_ = set $usual "api" (dict "enforce_owners" true) -}}
+{{- $_ = set $usual "participants" (dict "protect_names" true) -}}
+{{- end -}}
 {{- /* Nodes that do not ask Kubernetes also return with kept volumes. An image that may be older than the setting does not get it. */}}
 {{- $version := .Values.image.tag | default (ternary "" .Chart.AppVersion (not (not .Values.image.digest))) -}}
 {{- if and (not (include "concordat.followsPods" .)) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $version) (semverCompare ">=0.5.0" $version) -}}

@@ -42,6 +42,7 @@ def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> Non
     for items in (generated, render(FROM_INIT)):
         settings = settings_of(items)
         assert settings["api"]["enforce_owners"]
+        assert settings["participants"]["protect_names"]
         assert not settings["api"]["insecure"]
         assert all(
             (settings["api"]["access_file"], settings["participants"]["secret_file"], settings["tls"]["ca_file"])

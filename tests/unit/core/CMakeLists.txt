@@ -20,6 +20,7 @@ concordat_add_test(
         memory_budget_test.cpp
         newest_first_test.cpp
         one_state_per_index_test.cpp
+        names_test.cpp
         plain_pauses_test.cpp
         plan_test.cpp
         queue_ranks_test.cpp

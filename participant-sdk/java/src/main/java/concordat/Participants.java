@@ -195,7 +195,6 @@ public final class Participants implements AutoCloseable {
                         options.coordinators,
                         groups == null ? List.of() : groups.all(),
                         options.url == null ? null : options.url + path,
-                        options.instanceUrl == null ? null : options.instanceUrl + path,
                         options.grace);
         recovery =
                 new Recovery(

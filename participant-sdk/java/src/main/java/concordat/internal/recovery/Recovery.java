@@ -52,15 +52,14 @@ public final class Recovery {
     private static final int FULL_LIST = 100;
 
     /**
-     * `url` is the service's own, and `instanceUrl` that of this process. Both may be null. With
-     * `groups` there are no `coordinators`, so inquiries go only to the nodes that a branch names.
+     * `url` is the service's own, or null. With `groups` there are no `coordinators`, so inquiries
+     * go only to the nodes that a branch names.
      */
     public record Settings(
             Requests requests,
             List<String> coordinators,
             List<Group> groups,
             String url,
-            String instanceUrl,
             Duration grace) {}
 
     private interface Task {
@@ -196,9 +195,6 @@ public final class Recovery {
                     if (mayRegister && registration.isDue()) {
                         attempt(name, () -> registration.attempt(inquiries::request, ids));
                     }
-                    attempt(
-                            "the replicas of " + name,
-                            () -> registration.replaceSilentReplica(inquiries::request, ids));
                 });
         if (dialects.installed().map(Dialect::awaitsRepair).orElse(true)) {
             dialects.check();

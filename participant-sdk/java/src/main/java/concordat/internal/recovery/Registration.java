@@ -25,10 +25,8 @@ final class Registration {
     private final String body;
     private final List<String> coordinators;
     private final Requests requests;
-    private final Takeover takeover; // null if the URL is not that of this process
     private volatile String problem;
     private volatile Facts.FailedRegistration failure;
-    private boolean isAccepted; // by the last attempt
     private boolean isRegistered;
     private boolean isRemoved;
     private int pause = 1;
@@ -40,10 +38,6 @@ final class Registration {
         this.body = Json.object().put("base_url", url).toString();
         this.coordinators = coordinators;
         this.requests = settings.requests();
-        this.takeover =
-                url.equals(settings.instanceUrl())
-                        ? new Takeover(name, url, coordinators, requests)
-                        : null;
         this.problem = name + " is not registered yet";
     }
 
@@ -86,15 +80,6 @@ final class Registration {
         return true;
     }
 
-    /** Call it once in each poll. A replica that the group has refused does not take over. */
-    void replaceSilentReplica(
-            BiFunction<String, Supplier<Requests.Response>, Requests.Response> send,
-            Map<String, String> headers) {
-        if (takeover != null && isAccepted) {
-            takeover.poll(send, headers);
-        }
-    }
-
     /** `send` sends a request to a coordinator, unless that one is known to be silent. */
     void attempt(
             BiFunction<String, Supplier<Requests.Response>, Requests.Response> send,
@@ -103,7 +88,6 @@ final class Registration {
         String refusal = null;
         int reported = 0; // the status of the refusal, or else of any answer
         boolean isKnown = isRegistered;
-        isAccepted = false;
         for (String coordinator : coordinators) {
             String url =
                     coordinator + "/v1/participants/" + name + (isRegistered ? "?renew=true" : "");
@@ -112,7 +96,6 @@ final class Registration {
             int status = response.status();
             if (status / 100 == 2) {
                 isRegistered = true;
-                isAccepted = true;
                 problem = null;
                 failure = null;
                 return;
