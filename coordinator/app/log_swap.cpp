@@ -1,10 +1,9 @@
 #include "coordinator/app/log_swap.hpp"
 
-#include <fmt/core.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include "coordinator/log/storage/data_files.hpp"
 
-#include <cerrno>
+#include <fmt/core.h>
+
 #include <system_error>
 #include <tuple>
 #include <utility>
@@ -34,28 +33,17 @@ log::IoResult<void> remove_work(const std::filesystem::path& folder) {
     return checked(folder, error);
 }
 
-/// Root may work in the directory of a service's user, which must be able to go on.
-log::IoResult<void> hand_over(const std::filesystem::path& path,
-                              const std::filesystem::path& directory) {
-    struct stat owner{};
-    if (::geteuid() == 0 && (::stat(directory.c_str(), &owner) != 0 ||
-                             ::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0)) {
-        return checked(path, {errno, std::generic_category()});
-    }
-    return {};
-}
-
 log::IoResult<void> move_files(log::FileSystem& files, const std::filesystem::path& from,
                                const std::filesystem::path& to,
                                const std::filesystem::path& directory) {
-    const auto names = files.list(from);
+    const auto names = log::list_own_files(files, from);
     if (!names) {
         return std::unexpected(names.error());
     }
     log::IoResult<void> done;
     for (const std::string& name : *names) {
-        if (done && name != log::lock_file) {
-            done = log::in_order([&] { return hand_over(from / name, directory); },
+        if (done) {
+            done = log::in_order([&] { return log::give_to_owner(from / name, directory); },
                                  [&] { return files.rename(from / name, to / name); });
         }
     }
@@ -99,10 +87,10 @@ std::expected<std::filesystem::path, std::string> roll_forward(log::FileSystem& 
 std::expected<std::unique_ptr<log::DirectoryLock>, std::string>
 lock_out_nodes(log::FileSystem& files, const std::filesystem::path& directory) {
     auto lock = files.lock(directory);
-    const auto given =
-        lock ? hand_over(directory / log::lock_file, directory) : std::unexpected(lock.error());
+    const auto given = lock ? log::give_to_owner(directory / log::lock_file, directory)
+                            : std::unexpected(lock.error());
     if (!given) {
-        return std::unexpected(given.error().message + "; does a node run on it?");
+        return std::unexpected(given.error().message);
     }
     return std::move(*lock);
 }
@@ -123,6 +111,14 @@ std::expected<void, std::string> finish_swap(const std::filesystem::path& direct
         return std::unexpected(done.error());
     }
     return {};
+}
+
+std::expected<std::filesystem::path, std::string>
+set_aside(const std::filesystem::path& directory) {
+    LogSwap swap{directory};
+    const auto begun = swap.begin();
+    const auto locked = begun ? swap.lock() : begun;
+    return locked ? swap.commit() : std::unexpected(locked.error());
 }
 
 LogSwap::LogSwap(std::filesystem::path directory)
@@ -149,7 +145,7 @@ std::expected<void, std::string> LogSwap::begin() {
     for (const std::filesystem::path& folder : {work_, next(), work_ / "old"}) {
         made =
             log::in_order([&] { return made; }, [&] { return files_->create_directories(folder); },
-                          [&] { return hand_over(folder, directory_); });
+                          [&] { return log::give_to_owner(folder, directory_); });
     }
     auto work_lock = made ? files_->lock(work_) : std::unexpected(made.error());
     if (!work_lock) {

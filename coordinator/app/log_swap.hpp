@@ -3,7 +3,7 @@
 // Replaces the log of a data directory, and deletes nothing. Each step survives a crash:
 //
 //   recovery.tmp/     the next log is being made in new/. The directory is unchanged
-//   recovery/old/     the swap is decided, and the directory's files move in here
+//   recovery/old/     the swap is decided, and the node's own files move in here
 //   former-N/         old/ under its final name. The files of recovery/new/ move up
 //
 // Threading: one thread. The directory's lock keeps nodes out. Errors: sentences.
@@ -19,6 +19,10 @@ namespace concordat::app {
 
 /// Ends a swap that was decided and interrupted. Call it before anything reads the directory.
 [[nodiscard]] std::expected<void, std::string> finish_swap(const std::filesystem::path& directory);
+
+/// Leaves the directory without a log, and returns the folder that now holds the old one.
+[[nodiscard]] std::expected<std::filesystem::path, std::string>
+set_aside(const std::filesystem::path& directory);
 
 class LogSwap {
 public:

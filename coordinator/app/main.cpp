@@ -221,13 +221,13 @@ void reload(const daemon::SettingSources& sources, const daemon::SourcedValues& 
 
 /// Of a node that the group has let go, and that Kubernetes has a pod for again.
 bool set_log_aside(const std::string& data_directory) {
-    const auto done = concordat::log::DecisionLog::set_aside(data_directory);
+    const auto done = concordat::app::set_aside(data_directory);
     if (done) {
         daemon::log_event(
             daemon::Severity::warning, "begins_anew",
             {{"message", "this node had left the group, and joins again with an empty "
-                         "log. The old one is in the folder \"former\" of its data "
-                         "directory"}});
+                         "log. The old one is in " +
+                             done->string()}});
     } else {
         daemon::log_event(daemon::Severity::error, "start_failed", {{"reason", done.error()}});
     }

@@ -2,6 +2,7 @@
 
 #include "coordinator/log/backup_file.hpp"
 #include "coordinator/log/saved_state.hpp"
+#include "coordinator/log/storage/data_files.hpp"
 #include "coordinator/log/storage/storage.hpp"
 
 #include <fmt/core.h>
@@ -15,9 +16,6 @@
 
 namespace concordat::app {
 namespace {
-
-/// Holds two places: the directory's own after the restore, and its source's.
-constexpr const char* source_note = "restored-from";
 
 std::expected<FoundState, std::string> read_backup(const std::filesystem::path& file) {
     const auto facts = log::check_backup_file(file);
@@ -59,15 +57,6 @@ std::expected<FoundState, std::string> newest_backup_in(const std::filesystem::p
         "{}: {}", folder.string(),
         newest.empty() ? "holds no sound backup"
                        : "holds backups of several groups. Name one of these files:" + choice));
-}
-
-/// A directory that is being made, or that waits for its group, has promised nothing.
-bool has_log(const std::vector<std::string>& names) {
-    return std::ranges::count(names, "creating") == 0 &&
-           std::ranges::any_of(names, [](const std::string& name) {
-               return name != log::lock_file && name != log::founding_file &&
-                      !name.ends_with(".tmp");
-           });
 }
 
 std::expected<FoundState, std::string> save_disk(const Configuration& configuration,
@@ -136,7 +125,7 @@ read_disk(const Configuration& configuration, const std::filesystem::path& direc
     if (!names) {
         return std::unexpected(names.error().message);
     }
-    if (!has_log(*names)) {
+    if (!log::holds_log(*names)) {
         return std::nullopt;
     }
     auto found = std::ranges::count(*names, log::rescued_file) > 0
@@ -145,7 +134,7 @@ read_disk(const Configuration& configuration, const std::filesystem::path& direc
     if (!found) {
         return std::unexpected(found.error());
     }
-    const std::string note = files->read(directory / source_note).value_or("");
+    const std::string note = files->read(directory / log::source_note_file).value_or("");
     if (const std::string own = found->place.text() + ' '; note.starts_with(own)) {
         if (const auto source = StatePlace::parse(std::string_view{note}.substr(own.size()))) {
             found->place = *source;
@@ -163,7 +152,7 @@ std::expected<void, std::string> note_source(const std::filesystem::path& direct
         return std::unexpected(own.error());
     }
     const auto written =
-        log::replace_file(*log::make_posix_file_system(true), directory / source_note,
+        log::replace_file(*log::make_posix_file_system(true), directory / log::source_note_file,
                           own->place.text() + ' ' + source.text());
     if (!written) {
         return std::unexpected(written.error().message);

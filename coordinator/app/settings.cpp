@@ -63,8 +63,8 @@ constexpr Setting node_settings[] = {
      "with an empty disk; 0s: only on command.",
      duration<&Configuration::log, &log::Options::replace_after>},
     {"node.rejoin", "false",
-     "A node that starts with the data directory of a removed member moves its log into the folder "
-     "\"former\" and waits to be added again. With kubernetes.stateful_set the number of pods "
+     "A node that starts with the data directory of a removed member moves its log into a folder "
+     "\"former-N\" and waits to be added again. With kubernetes.stateful_set the number of pods "
      "decides that.",
      parsed<parse_bool, &Configuration::rejoins>},
     {"node.level", "",
@@ -287,7 +287,7 @@ constexpr Setting other_settings[] = {
      count<1, million, &Configuration::participants, &CallerOptions::breaker_failures>},
     {"participants.breaker_open", "500ms", "How often an open breaker lets a probe pass.",
      duration<&Configuration::participants, &CallerOptions::breaker_open>},
-    {"participants.max_queued", "10000", "Calls waiting for one participant.",
+    {"participants.max_queued", "10000", "Calls that may wait for TLS handshakes with one address.",
      count<1, million, &Configuration::participants, &CallerOptions::max_queued_per_participant>},
     {"participants.allowed_networks", "",
      "CIDR networks, separated by ',', that participants may live in; empty = all.",

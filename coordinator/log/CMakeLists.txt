@@ -43,6 +43,7 @@ concordat_add_library(
         replica/replica_snapshots.cpp
         replica/run_witness.cpp
         replica/sent_snapshots.cpp
+        storage/data_files.cpp
         storage/disk_thread.cpp
         storage/file_system.cpp
         storage/identity.cpp

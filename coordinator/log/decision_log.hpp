@@ -208,10 +208,6 @@ public:
     static std::expected<std::unique_ptr<DecisionLog>, OpenError>
     open(Options options, StateMachine& machine, CoreExecutor executor);
 
-    /// For a node that was let go for good and comes back: it joins as one with an empty disk. What
-    /// the directory holds stays in its folder `former` until the next time.
-    static std::expected<void, std::string> set_aside(const std::filesystem::path& data_directory);
-
     /// Starts elections, the peer transport and the disk thread.
     virtual void start() = 0;
     /// Of all that is applied; `done` runs on the core thread.

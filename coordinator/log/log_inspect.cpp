@@ -98,7 +98,7 @@ DataDirectoryReport describe_data_directory(const std::filesystem::path& directo
     }
     if (std::ranges::find(*names, lock_file) != names->end()) {
         if (const auto lock = files->lock(directory); !lock) {
-            report.problem("{} is in use: stop the node first", directory.string());
+            report.problem("{}", lock.error().message);
             return report.take();
         }
     }

@@ -357,9 +357,4 @@ DecisionLog::open(Options options, StateMachine& machine, CoreExecutor executor)
     return open_node_log(std::move(options), machine, std::move(executor), {});
 }
 
-std::expected<void, std::string>
-DecisionLog::set_aside(const std::filesystem::path& data_directory) {
-    return Storage::set_aside(*make_posix_file_system(true), data_directory);
-}
-
 } // namespace concordat::log

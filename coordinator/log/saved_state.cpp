@@ -7,11 +7,10 @@
 #include "coordinator/log/consensus/membership.hpp"
 #include "coordinator/log/encoding/command_codec.hpp"
 #include "coordinator/log/encoding/snapshot_codec.hpp"
+#include "coordinator/log/storage/data_files.hpp"
 #include "coordinator/log/storage/storage.hpp"
 
 #include <fmt/core.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -123,15 +122,16 @@ VotingMember as_only_member(const Options& options, Peer member) {
 }
 
 /// Root works on the directory of a service's own user: what it makes there must stay readable.
-std::expected<void, std::string> give_to_owner(const std::filesystem::path& directory) {
-    struct stat owner{};
-    if (::geteuid() != 0 || ::stat(directory.c_str(), &owner) != 0) {
-        return {};
+std::expected<void, std::string> give_log_to_owner(FileSystem& files,
+                                                   const std::filesystem::path& directory) {
+    auto names = list_own_files(files, directory);
+    if (!names) {
+        return std::unexpected(names.error().message);
     }
-    for (const auto& file : std::filesystem::directory_iterator{directory}) {
-        if (::lchown(file.path().c_str(), owner.st_uid, owner.st_gid) != 0) {
-            return std::unexpected(
-                fmt::format("{}: its owner cannot be changed", file.path().string()));
+    names->emplace_back(lock_file);
+    for (const std::string& name : *names) {
+        if (const auto given = give_to_owner(directory / name, directory); !given) {
+            return std::unexpected(given.error().message);
         }
     }
     return {};
@@ -215,7 +215,7 @@ SavedOrNot save_state(const Options& options, const core::RetentionLimits& limit
     if (!opened) {
         return failure(opened.error());
     }
-    if (const auto given = give_to_owner(options.data_directory); !given) {
+    if (const auto given = give_log_to_owner(*files, options.data_directory); !given) {
         return failure(given.error());
     }
     if (const auto replayed = replay(opened->recovered.entries, state); !replayed) {
@@ -231,7 +231,7 @@ std::expected<std::ifstream, std::string> open_as_backup(const core::SnapshotCon
                                                          const std::vector<Member>& members,
                                                          const std::filesystem::path& directory) {
     const auto files = make_posix_file_system(true);
-    const auto path = std::filesystem::absolute(directory / "cut.tmp"); // a start removes it
+    const auto path = std::filesystem::absolute(directory / cut_file); // a start removes it
     SnapshotMetadata metadata;
     metadata.index = content.applied_index.value();
     metadata.term = term;
@@ -308,7 +308,7 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     auto made =
         Storage::restore(*files, std::move(storage), group.metadata, snapshot_data(group.content));
     if (made) {
-        made = give_to_owner(options.data_directory);
+        made = give_log_to_owner(*files, options.data_directory);
     }
     if (!made) {
         return failure(made.error());

@@ -9,7 +9,7 @@ node:
   members: ""
   # A member that is silent for so long gives its place to a node that comes back under its id with an empty disk; 0s: only on command.
   replace_after: "5m"
-  # A node that starts with the data directory of a removed member moves its log into the folder "former" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
+  # A node that starts with the data directory of a removed member moves its log into a folder "former-N" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
   # 6 = the leader raises an upgraded group to that level once all members understand it. No node can go back to an earlier version then. Empty = only the command raise-level does.
   level: ""
@@ -145,7 +145,7 @@ participants:
   breaker_failures: "8"
   # How often an open breaker lets a probe pass.
   breaker_open: "500ms"
-  # Calls waiting for one participant.
+  # Calls that may wait for TLS handshakes with one address.
   max_queued: "10000"
   # CIDR networks, separated by ',', that participants may live in; empty = all.
   allowed_networks: ""

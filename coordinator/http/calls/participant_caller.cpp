@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <array>
+#include <limits>
 #include <ranges>
 #include <utility>
 
@@ -39,7 +40,9 @@ std::size_t body_limit(const CallerOptions& options) {
 transport::ClientOptions client_options(const CallerOptions& options, bool keeps_connections) {
     transport::ClientOptions out;
     out.keeps_connections = keeps_connections;
-    out.max_connections_per_origin = options.max_connections_per_participant;
+    // The scheduler limits the calls of each participant. A limit for each origin would make
+    // decisions, and other participants behind the same gateway, wait for slow calls.
+    out.max_connections_per_origin = std::numeric_limits<std::size_t>::max();
     out.max_queued_per_origin = options.max_queued_per_participant;
     out.connect_timeout = options.connect_timeout;
     out.tls = options.tls;
@@ -122,7 +125,6 @@ ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOption
       group_secret_(options_.group_secret),
       secret_headers_(options_.secret_headers, std::move(file_problems)),
       client_(threads, client_options(options_, true)),
-      ending_client_(threads, client_options(options_, true)),
       single_use_client_(threads, client_options(options_, false)) {}
 
 void ParticipantCaller::name_coordinators(std::vector<std::string> urls) {
@@ -386,9 +388,7 @@ void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::Outbou
     if (asked.work > 0) {
         target->gathering.note_sent(asked.work);
     }
-    const bool is_ending = !asked.function && asked.work == 0;
-    transport::Client& kept = is_ending ? ending_client_ : client_;
-    transport::Client& client = is_sent_once ? single_use_client_ : kept;
+    transport::Client& client = is_sent_once ? single_use_client_ : client_;
     client.send(target->url.origin, std::move(request),
                 [weak = weak_from_this(), target,
                  asked = std::move(asked)](transport::Client::Result result) mutable {
@@ -572,7 +572,6 @@ void ParticipantCaller::stop() {
         stopped_ = true;
     }
     client_.stop();
-    ending_client_.stop();
     single_use_client_.stop();
     secret_headers_.stop();
 }

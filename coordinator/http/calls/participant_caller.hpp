@@ -55,7 +55,6 @@ struct CallerOptions {
     std::uint32_t breaker_failures = 8;
     std::chrono::milliseconds breaker_open{500};
     std::size_t max_queued_per_participant = 10'000;
-    std::size_t max_connections_per_participant = 256;
     /// Allowed networks in CIDR notation; empty = all.
     std::vector<std::string> allowed_networks;
     /// API URLs of the coordinator nodes, told with every PREPARE: where participants inquire.
@@ -192,7 +191,6 @@ private:
     std::atomic<std::uint64_t> breaker_rejections_{0};
     plain::SecretWatch secret_headers_; ///< its thread uses the members above
     transport::Client client_;
-    transport::Client ending_client_;     ///< work that waits cannot take its connections
     transport::Client single_use_client_; ///< opens a connection for each call
 };
 

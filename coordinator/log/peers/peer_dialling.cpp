@@ -3,12 +3,12 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/connect.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <charconv>
 #include <sstream>
-#include <tuple>
 
 namespace concordat::log {
 
@@ -19,7 +19,7 @@ constexpr std::size_t max_unknown_peers = 16;
 constexpr std::size_t max_questioned = 128;
 /// After that, the address of a caller may belong to a node of another installation.
 constexpr std::chrono::seconds caller_stays_for{5};
-/// Names are looked up one after the other, and members must not wait behind slow questions.
+/// Only a few names are looked up at once, and members must not wait behind slow questions.
 constexpr int pause_in_lookups = 10;
 
 std::string text_of(const std::vector<tcp::endpoint>& places) {
@@ -28,6 +28,29 @@ std::string text_of(const std::vector<tcp::endpoint>& places) {
         text << (&place == places.data() ? "" : ", ") << place;
     }
     return std::move(text).str();
+}
+
+using transport::detail::Resolver;
+
+asio::awaitable<Resolver::Result> look_up(asio::io_context& context, Resolver& resolver,
+                                          const std::string& host, std::uint16_t port) {
+    boost::system::error_code is_name;
+    if (const auto address = asio::ip::make_address(host, is_name); !is_name) {
+        co_return std::vector<tcp::endpoint>(1, tcp::endpoint{address, port});
+    }
+    Resolver::Result found = std::unexpected("too many names wait for the resolver");
+    asio::steady_timer done{context, asio::steady_timer::time_point::max()};
+    // This frame lives until the timer is cancelled, or until the context runs no more handlers.
+    auto deliver = [&context, &found, &done](Resolver::Result result) {
+        asio::post(context, [&found, &done, result = std::move(result)]() mutable {
+            found = std::move(result);
+            done.cancel();
+        });
+    };
+    if (resolver.resolve(host, port, deliver)) {
+        co_await done.async_wait(no_throw);
+    }
+    co_return found;
 }
 
 } // namespace
@@ -58,53 +81,43 @@ asio::awaitable<std::vector<tcp::endpoint>>
 TcpPeerTransport::places_of(Way& way, const HostAndPort& address) {
     const auto caller = callers_.find(node_of(way.peer.id));
     std::uint16_t port = 0;
-    const char* const end = address.port.data() + address.port.size();
+    std::from_chars(address.port.data(), address.port.data() + address.port.size(), port);
     const bool calls_back = std::exchange(way.calls_back, !way.calls_back);
-    if (calls_back && caller != callers_.end() &&
-        std::from_chars(address.port.data(), end, port).ptr == end) {
+    if (calls_back && caller != callers_.end()) {
         co_return std::vector{tcp::endpoint{caller->second.address, port}};
     }
-    tcp::resolver resolver{context_};
     const auto begun = std::chrono::steady_clock::now();
-    const auto [error, found] =
-        co_await resolver.async_resolve(address.host, address.port, no_throw);
+    const auto found = co_await look_up(context_, resolver_, address.host, port);
     way.lookup = std::chrono::steady_clock::now() - begun;
-    if (error) {
-        way.record.unreachable(fmt::format("cannot find {}: {}", address.host, error.message()));
+    if (!found) {
+        way.record.unreachable(found.error());
     }
-    std::vector<tcp::endpoint> places;
-    for (const auto& one : found) {
-        places.push_back(one.endpoint());
-    }
-    co_return places;
+    co_return found.value_or(std::vector<tcp::endpoint>{});
 }
 
 asio::awaitable<bool> TcpPeerTransport::connect(PeerConnection& connection, Way& way,
-                                                const HostAndPort& address,
+                                                const std::string& host,
+                                                std::vector<tcp::endpoint>& places,
                                                 const Deadline& deadline) {
-    std::vector<tcp::endpoint> places = co_await places_of(way, address);
     if (places.empty()) {
         co_return false;
     }
     // A silent address uses up an attempt; the next one begins with another address.
     std::ranges::rotate(places, places.begin() +
                                     static_cast<std::ptrdiff_t>(way.attempts++ % places.size()));
-    boost::system::error_code error;
-    if (!deadline.is_missed()) { // it closed the socket, which connecting would open again
-        std::tie(error, std::ignore) =
-            co_await asio::async_connect(connection.socket(), places, no_throw);
-    }
+    const auto [error, reached] =
+        co_await asio::async_connect(connection.socket(), places, no_throw);
     if (error || deadline.is_missed()) {
         way.record.unreachable(fmt::format("cannot connect to {}: {}", text_of(places),
                                            deadline.is_missed() ? "no answer" : error.message()));
         co_return false;
     }
-    way.address = connection.socket().remote_endpoint(error).address().to_string();
+    way.address = reached.address().to_string();
     const bool is_plain = !options_.tls || std::exchange(way.dials_plain, false);
     if (is_plain) { // as one expression with ||, g++ 12 awaits the other side in any case
         co_return true;
     }
-    co_return co_await secure(connection, way, address.host);
+    co_return co_await secure(connection, way, host);
 }
 
 asio::awaitable<bool> TcpPeerTransport::secure(PeerConnection& connection, Way& way,
@@ -124,12 +137,13 @@ void TcpPeerTransport::welcomed(Way& way, core::Level level) {
 
 asio::awaitable<bool> TcpPeerTransport::meet(Way& way, const HostAndPort& address) {
     const Peer peer = way.peer.id;
+    auto places = co_await places_of(way, address);
     const auto connection = track(tcp::socket{context_});
     const Deadline deadline{*connection, options_.handshake_timeout};
     const Introduction own = introduction();
     std::string bytes;
     encode_frame(meeting_with(peer, own), bytes);
-    if (!co_await connect(*connection, way, address, deadline) ||
+    if (!co_await connect(*connection, way, address.host, places, deadline) ||
         !co_await connection->write(bytes)) {
         co_return false;
     }
@@ -207,9 +221,10 @@ asio::awaitable<void> TcpPeerTransport::question(VotingMember node) {
 
 asio::awaitable<bool> TcpPeerTransport::talk_to(Way& way, const HostAndPort& address) {
     const Peer peer = way.peer.id;
+    auto places = co_await places_of(way, address);
     const auto connection = track(tcp::socket{context_});
     const Deadline deadline{*connection, options_.handshake_timeout};
-    if (!co_await connect(*connection, way, address, deadline)) {
+    if (!co_await connect(*connection, way, address.host, places, deadline)) {
         way.greets_as_first = false;
         co_return false;
     }

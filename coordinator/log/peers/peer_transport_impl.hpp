@@ -8,6 +8,7 @@
 #include "coordinator/log/consensus/membership.hpp"
 #include "coordinator/log/peers/peer_connection.hpp"
 #include "coordinator/log/peers/peer_transport.hpp"
+#include "participant-sdk/base/transport/resolver.hpp"
 
 #include <atomic>
 #include <map>
@@ -93,10 +94,11 @@ private:
     asio::awaitable<void> dial(WayPtr way);
     /// Looks the name up anew each time: a machine may come back at another address. Name servers
     /// may tell the old one for half a minute, or that there is none; so every second attempt goes
-    /// to where the peer has called from.
+    /// to where the peer has called from. Call it before a deadline starts: a look-up takes
+    /// seconds while the first name server is down.
     asio::awaitable<std::vector<tcp::endpoint>> places_of(Way& way, const HostAndPort& address);
-    asio::awaitable<bool> connect(PeerConnection& connection, Way& way, const HostAndPort& address,
-                                  const Deadline& deadline);
+    asio::awaitable<bool> connect(PeerConnection& connection, Way& way, const std::string& host,
+                                  std::vector<tcp::endpoint>& places, const Deadline& deadline);
     static void welcomed(Way& way, core::Level level);
     /// What this node has to say of itself; with the mutex of the ways.
     void say_all(Way& way) const;
@@ -142,6 +144,9 @@ private:
     PeerTransportOptions options_;
     PeerTransportCallbacks callbacks_;
     asio::io_context context_{1};
+    static constexpr std::size_t resolver_threads = 4;
+    /// Its threads post to the context, so it is destroyed first.
+    transport::detail::Resolver resolver_{resolver_threads};
     tcp::acceptor acceptor_{context_};
     std::uint16_t port_ = 0;
     mutable std::mutex ways_mutex_; ///< of ways_, condition_ and leaves_

@@ -137,6 +137,14 @@ private:
     bool sync_to_disk_;
 };
 
+std::string_view advice_about_lock(int code) {
+    if (code == EACCES || code == EROFS) {
+        return "; opening a log needs the right to write to its directory and files. Run as their "
+               "owner, or use a writable copy";
+    }
+    return code == EWOULDBLOCK ? "; the directory is in use: does a node run on it?" : "";
+}
+
 class PosixLock final : public DirectoryLock {
 public:
     explicit PosixLock(Descriptor descriptor) : descriptor_(std::move(descriptor)) {}
@@ -211,7 +219,9 @@ public:
         const Path path = directory / lock_file;
         Descriptor descriptor{::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640)};
         if (descriptor.get() < 0 || ::flock(descriptor.get(), LOCK_EX | LOCK_NB) != 0) {
-            return failure("lock", path, errno);
+            auto failed = failure("lock", path, errno);
+            failed.error().message += advice_about_lock(failed.error().code);
+            return failed;
         }
         return std::make_unique<PosixLock>(std::move(descriptor));
     }

@@ -101,11 +101,6 @@ public:
                                                     const SnapshotMetadata& metadata,
                                                     const SnapshotData& data);
 
-    /// Moves the log of a node that a group has let go for good into the folder `former`, which
-    /// loses what it held before. The next open() finds an empty directory.
-    static std::expected<void, std::string> set_aside(FileSystem& files,
-                                                      const FileSystem::Path& directory);
-
     /// Until begin() this is all that the directory holds, and nothing else may be called.
     [[nodiscard]] const std::optional<FoundingRecord>& founding() const noexcept {
         return founding_;

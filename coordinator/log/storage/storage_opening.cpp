@@ -1,6 +1,7 @@
 // How a data directory is found, made, and kept until its group begins.
 
 #include "coordinator/core/assert.hpp"
+#include "coordinator/log/storage/data_files.hpp"
 #include "coordinator/log/storage/storage.hpp"
 
 #include <fmt/core.h>
@@ -9,10 +10,6 @@
 
 namespace concordat::log {
 namespace {
-
-constexpr const char* creating_file = "creating";
-constexpr const char* former_folder = "former";
-constexpr std::string_view temporary_suffix = ".tmp";
 
 bool contains(const std::vector<std::string>& names, std::string_view name) {
     return std::ranges::find(names, name) != names.end();
@@ -29,14 +26,13 @@ std::expected<Storage::Opened, std::string> Storage::open(FileSystem& files, Sto
     }
     auto lock = files.lock(directory);
     if (!lock) {
-        return std::unexpected(lock.error().message + "; does another node run on it?");
+        return std::unexpected(lock.error().message);
     }
     storage->lock_ = std::move(*lock);
-    auto names = files.list(directory);
+    auto names = list_own_files(files, directory);
     if (!names) {
         return std::unexpected(names.error().message);
     }
-    std::erase(*names, lock_file);
     for (const std::string& name : *names) {
         if (name.ends_with(temporary_suffix)) {
             if (auto removed = files.remove(directory / name); !removed) {
@@ -53,7 +49,7 @@ std::expected<Storage::Opened, std::string> Storage::open(FileSystem& files, Sto
             (directory / rescued_file).string(), rejoin));
     }
     const bool founds = contains(*names, founding_file);
-    if (names->size() > (founds ? 1 : 0) && !contains(*names, creating_file)) {
+    if (holds_log(*names)) {
         if (founds) { // the log was made, and the power went before this name did
             if (auto removed = files.remove(directory / founding_file); !removed) {
                 return std::unexpected(removed.error().message);
@@ -94,18 +90,14 @@ std::expected<void, std::string> Storage::restore(FileSystem& files, StorageOpti
     }
     auto lock = files.lock(directory);
     if (!lock) {
-        return std::unexpected(lock.error().message + "; does a node run on it?");
+        return std::unexpected(lock.error().message);
     }
     storage.lock_ = std::move(*lock);
-    auto names = files.list(directory);
+    auto names = list_own_files(files, directory);
     if (!names) {
         return std::unexpected(names.error().message);
     }
-    std::erase(*names, lock_file);
-    const bool has_group = std::ranges::any_of(*names, [](const std::string& name) {
-        return name != founding_file && !name.ends_with(temporary_suffix);
-    });
-    if (has_group && !contains(*names, creating_file)) {
+    if (holds_log(*names)) {
         return std::unexpected(
             fmt::format("{}: holds a node's log. Move it away, and keep it until "
                         "the new group works",
@@ -129,34 +121,6 @@ std::expected<void, std::string> Storage::restore(FileSystem& files, StorageOpti
     storage.identity_ = {storage.options_.cluster_name, storage.options_.node,
                          storage.options_.new_incarnation};
     return storage.create({{metadata.term, 0}, {}}, metadata.index + 1);
-}
-
-std::expected<void, std::string> Storage::set_aside(FileSystem& files,
-                                                    const FileSystem::Path& directory) {
-    const FileSystem::Path former = directory / former_folder;
-    const auto lock = files.lock(directory);
-    const auto names = files.list(directory);
-    if (!lock || !names) {
-        return std::unexpected((lock ? names.error() : lock.error()).message);
-    }
-    // From the first step to the last the directory counts as one that was never finished.
-    IoResult<void> done =
-        in_order([&] { return replace_file(files, directory / creating_file, ""); },
-                 [&] { return files.create_directories(former); });
-    const auto older = files.list(former);
-    for (const std::string& name : older.value_or(std::vector<std::string>{})) {
-        done = done ? files.remove(former / name) : done;
-    }
-    for (const std::string& name : *names) {
-        if (name != lock_file && name != creating_file) {
-            done = done ? files.rename(directory / name, former / name) : done;
-        }
-    }
-    done = in_order([&] { return done; }, [&] { return files.sync_directory(former); },
-                    [&] { return files.sync_directory(directory); },
-                    [&] { return files.remove(directory / creating_file); },
-                    [&] { return files.sync_directory(directory); });
-    return done ? std::expected<void, std::string>{} : std::unexpected(done.error().message);
 }
 
 std::expected<void, std::string> Storage::clear(const std::vector<std::string>& names) {

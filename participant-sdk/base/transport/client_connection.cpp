@@ -1,6 +1,7 @@
 #include "participant-sdk/base/transport/client_connection.hpp"
 
 #include "participant-sdk/base/transport/keep_alive.hpp"
+#include "participant-sdk/base/transport/tls_session.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -12,6 +13,12 @@ namespace {
 using boost::system::error_code;
 
 constexpr std::size_t most_interim_answers = 8; // 1xx before the real one
+
+// A connection stays with one server. Only a new one follows a changed DNS record, or gets another
+// replica from a load balancer. By default, a connection is reused for one minute.
+constexpr int greatest_age_in_idle_timeouts = 3;
+// Not zero, so that an overloaded server does not pay for a handshake with every refusal.
+constexpr std::chrono::seconds greatest_age_after_server_error{1};
 
 } // namespace
 
@@ -174,12 +181,11 @@ void ClientConnection::read() {
         boost::asio::buffer(in_.get() + in_end_, in_capacity_ - in_end_),
         [self = shared_from_this()](const error_code& error, std::size_t bytes) {
             self->read_pending_ = false;
-            self->on_read(bytes, error == boost::asio::error::eof,
-                          error && self->stream_ ? self->stream_->explain(error) : std::string{});
+            self->on_read(bytes, error);
         });
 }
 
-void ClientConnection::on_read(std::size_t bytes, bool ended, const std::string& broken) {
+void ClientConnection::on_read(std::size_t bytes, const error_code& error) {
     if (state_ == State::closed) {
         return;
     }
@@ -190,8 +196,8 @@ void ClientConnection::on_read(std::size_t bytes, bool ended, const std::string&
         pool->on_closed(*this);
         return;
     }
-    if (!broken.empty()) {
-        on_broken(broken, ended);
+    if (error) {
+        on_broken(error);
         return;
     }
     in_end_ += bytes;
@@ -265,12 +271,12 @@ bool ClientConnection::parse_head() {
     return true;
 }
 
-// What Beast would take in more than one way.
+// What Beast would take in more than one way. It refuses lengths that differ.
 bool ClientConnection::has_sound_framing() const {
     const auto encoding = response_.headers.find("transfer-encoding");
-    return (!encoding || (equals_ignoring_case(*encoding, "chunked") &&
-                          response_.headers.count("transfer-encoding") == 1)) &&
-           response_.headers.count("content-length") <= (encoding ? 0U : 1U);
+    return !encoding || (equals_ignoring_case(*encoding, "chunked") &&
+                         response_.headers.count("transfer-encoding") == 1 &&
+                         response_.headers.count("content-length") == 0);
 }
 
 bool ClientConnection::parse_body() {
@@ -293,8 +299,15 @@ bool ClientConnection::parse_body() {
     return false;
 }
 
-void ClientConnection::on_broken(const std::string& detail, bool ended) {
-    if (ended && parser_ && parser_->need_eof()) {
+void ClientConnection::on_broken(const error_code& cause) {
+    const std::string detail = stream_->explain(cause);
+    if (cause == certificate_refused && !reused_ && !answer_begun_) {
+        sent_ = 0; // the server has not finished its handshake, so it has read no request
+        fail(Kind::connect_failed,
+             pool_->origin().host_header() + " requires another client certificate: " + detail);
+        return;
+    }
+    if (cause == boost::asio::error::eof && parser_ && parser_->need_eof()) {
         ParseError error;
         parser_->put_eof(error);
         if (!error) {
@@ -319,11 +332,17 @@ void ClientConnection::on_broken(const std::string& detail, bool ended) {
 
 // ---- the end of an exchange ----
 
+bool ClientConnection::is_too_old() const {
+    const auto age = Clock::now() - opened_at_;
+    return age >= greatest_age_in_idle_timeouts * shared_->options.idle_timeout ||
+           (response_.status >= 500 && age >= greatest_age_after_server_error);
+}
+
 void ClientConnection::finish() {
     const auto self = shared_from_this();
     const auto idle =
         idle_time(response_.headers.find("keep-alive").value_or(""), shared_->options.idle_timeout);
-    const bool reusable = shared_->options.keeps_connections && idle.count() > 0 &&
+    const bool reusable = shared_->options.keeps_connections && idle.count() > 0 && !is_too_old() &&
                           parser_->keep_alive() && unread().empty() && sent_ == request_size();
     parser_.reset();
     Response response = std::exchange(response_, {});

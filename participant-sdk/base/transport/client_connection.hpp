@@ -49,7 +49,7 @@ private:
     void ready();
     void connect_failed(std::string detail);
     void read();
-    void on_read(std::size_t bytes, bool ended, const std::string& broken);
+    void on_read(std::size_t bytes, const boost::system::error_code& error);
     void flush();
     bool flush_at_once();
     void stop_sending(const boost::system::error_code& error);
@@ -57,7 +57,8 @@ private:
     bool parse_head();
     bool parse_body();
     [[nodiscard]] bool has_sound_framing() const;
-    void on_broken(const std::string& detail, bool ended);
+    void on_broken(const boost::system::error_code& cause);
+    [[nodiscard]] bool is_too_old() const;
     void finish();
     void fail_for_large_body();
     void fail(Kind kind, std::string detail, std::shared_ptr<const Response> head = nullptr);
@@ -78,6 +79,7 @@ private:
     std::vector<Endpoint> endpoints_;  // that have not been connected to
     std::shared_ptr<Dialler> dialler_; // while connecting
 
+    const Time opened_at_ = Clock::now();
     State state_ = State::waiting;
     bool read_pending_ = false;
     bool write_pending_ = false;

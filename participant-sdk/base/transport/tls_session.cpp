@@ -98,6 +98,13 @@ int take_servers_too(int is_right, X509_STORE_CTX* chain) {
     return 1;
 }
 
+bool is_certificate_alert(unsigned long code) {
+    const int alert = ERR_GET_REASON(code) - SSL_AD_REASON_OFFSET;
+    return ERR_GET_LIB(code) == ERR_LIB_SSL &&
+           ((alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
+            alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_CERTIFICATE_REQUIRED);
+}
+
 } // namespace
 
 void remember_sessions(SSL_CTX* client) noexcept {
@@ -273,7 +280,8 @@ std::size_t TlsSession::conclude(int result, std::size_t bytes, Error& error) {
         break;
     default:
         established_ = false;
-        error = boost::asio::error::connection_aborted;
+        error = is_certificate_alert(ERR_peek_error()) ? certificate_refused
+                                                       : boost::asio::error::connection_aborted;
         if (failure_.empty()) { // with TLS 1.3 a server refuses a client after it has begun to talk
             failure_ = "TLS failed: " + take_openssl_error();
         }

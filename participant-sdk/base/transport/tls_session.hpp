@@ -13,6 +13,7 @@
 #include "participant-sdk/base/transport/tls_state.hpp"
 
 #include <boost/asio/buffer.hpp>
+#include <boost/asio/error.hpp>
 #include <boost/system/error_code.hpp>
 #include <sys/types.h>
 
@@ -20,6 +21,10 @@
 #include <string>
 
 namespace concordat::transport::detail {
+
+// The error of a read that got an alert about this side's certificate. With TLS 1.3, a client gets
+// that alert only after it has finished its own half of the handshake.
+inline constexpr auto certificate_refused = boost::asio::error::access_denied;
 
 // The last session with one server, so that the next connection to it is cheaper.
 struct TlsMemory {

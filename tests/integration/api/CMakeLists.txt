@@ -10,3 +10,9 @@ add_library(concordat_sleeping_clock MODULE programs/sleeping_clock.cpp)
 target_link_libraries(concordat_sleeping_clock PRIVATE concordat::build_options)
 set_target_properties(concordat_sleeping_clock PROPERTIES PREFIX "" OUTPUT_NAME sleeping_clock
                                                           LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+
+# What test_connections.py loads into a node.
+add_library(concordat_slow_names MODULE programs/slow_names.cpp)
+target_link_libraries(concordat_slow_names PRIVATE concordat::build_options ${CMAKE_DL_LIBS})
+set_target_properties(concordat_slow_names PROPERTIES PREFIX "" OUTPUT_NAME slow_names
+                                                      LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")

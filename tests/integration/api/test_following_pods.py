@@ -151,8 +151,8 @@ def test_a_removed_node_rejoins_without_an_api_server(tmp_path):
 
         resize(2)
         assert last.terminate() == 0
-        assert not (last.data / "former").exists()
+        assert not (last.data / "former-1").exists()
         last.start()
         resize(3)
         wait_for_members(three, 3)
-        assert (last.data / "former").exists()
+        assert (last.data / "former-1").exists()

@@ -257,6 +257,16 @@ def test_no_group_takes_over_from_a_silent_one(make_shop):
     assert [shop.put("c", stem_for(order)).status for order in ("abc", "cab")] == [200, 200]
 
 
+def test_a_service_registers_with_the_groups_that_answer(make_shop):
+    """The error makes a library repeat its registration, and does not make it unready."""
+    shop = make_shop(names="ab")
+    shop.groups.add("b")
+    shop.groups["a"].close()
+    with FakeParticipant() as deployed:
+        assert shop.api["b"]("PUT", "/v1/participants/stock", {"base_url": deployed.url}).status >= 500
+        assert shop.api["b"]("GET", "/v1/participants/stock").json["base_url"] == deployed.url
+
+
 def test_a_proxy_s_page_is_no_answer_of_a_group(make_shop):
     shop = make_shop(names="ab")
     shop.put("a", stem_for("ab"))

@@ -1,5 +1,6 @@
 """`concordatd --restore` and `--set-aside` verify first, delete no log, and can be repeated."""
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -139,6 +140,32 @@ def test_a_command_that_stays_in_a_start_script_replaces_no_log(stopped):
     offline(node, "--save", backups / "last")
     assert "use --replace" in refusal(node, "--restore", backups)
     assert "former-1" in offline(node, "--restore", backups, "--replace")
+
+
+def test_other_files_in_a_data_directory_are_no_log_and_stay(stopped):
+    node, backups = stopped
+    others = {".gitkeep": b"", "notes.tmp": b"mine", "backup": (backups / "a-second").read_bytes()}
+    for restores in (False, True):
+        shutil.rmtree(node.data)
+        node.data.mkdir()
+        for name, content in (others | {"identity.tmp": b"", "cut.tmp": b""}).items():
+            (node.data / name).write_bytes(content)
+        if restores:
+            offline(node, "--restore", node.data / "backup")
+        node.start()
+        assert knows(node, "two") == restores
+        node.kill()
+        assert [file.name for file in node.data.glob("[cin]*.tmp")] == ["notes.tmp"]
+        offline(node, "--set-aside", "any")
+        assert {name: (node.data / name).read_bytes() for name in others} == others
+
+
+def test_a_disk_that_may_only_be_read_is_not_reported_as_in_use(stopped, tmp_path):
+    node, _ = stopped
+    (node.data / "lock").chmod(0o400)
+    if os.geteuid() == 0:  # root could write to the file in spite of its mode
+        node.command = ["setpriv", "--bounding-set=-dac_override", *node.command]
+    assert "needs the right to write" in offline(node, "--save", tmp_path / "saved", code=REFUSED)
 
 
 def test_a_source_is_verified_before_anything_changes(stopped, tmp_path):

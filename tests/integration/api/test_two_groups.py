@@ -140,4 +140,4 @@ def test_a_former_member_joins_a_group_whose_disks_are_all_new(tmp_path):
             empty(node)
             scale(3)
         scale(4)
-        assert (pods.nodes[3].data / "former").is_dir()
+        assert (pods.nodes[3].data / "former-1").is_dir()

@@ -180,36 +180,32 @@ TEST(Storage, refuses_a_directory_that_is_in_use) {
     EXPECT_FALSE(open(files));
 }
 
-TEST(Storage, sets_a_log_aside_as_a_whole) {
-    // The power goes after each step: the directory holds the whole log, or counts as empty.
-    std::mt19937_64 random{7};
-    bool is_done = false;
-    for (int steps = 0; !is_done; ++steps) {
+TEST(Storage, takes_any_remaining_file_for_a_log) {
+    MemoryFileSystem whole;
+    ASSERT_TRUE(open(whole));
+    for (const auto& [path, content] : whole.contents()) {
         MemoryFileSystem files;
-        {
-            auto opened = open(files);
-            ASSERT_TRUE(opened && append(*opened->storage, batch(2, 9, 1)));
-        }
-        files.set_content(data_directory() / "former" / "older", "x");
-        int left = steps;
-        files.fault = [&left](MemoryFileSystem::Operation, const FileSystem::Path&) {
-            return left-- > 0 ? 0 : EIO;
-        };
-        is_done = Storage::set_aside(files, data_directory()).has_value();
-        files.fault = nullptr;
-        if (!is_done) {
-            files.cut_power(random);
-        }
-        auto opened = open(files);
-        ASSERT_TRUE(opened) << steps << ": " << opened.error();
-        EXPECT_EQ(opened->recovered.entries.size(), opened->recovered.created ? 1U : 10U);
-        if (is_done) {
-            EXPECT_TRUE(opened->recovered.created);
-            const auto former = files.contents();
-            EXPECT_TRUE(former.contains(data_directory() / "former" / "identity"));
-            EXPECT_FALSE(former.contains(data_directory() / "former" / "older"));
-        }
+        files.set_content(path, content);
+        EXPECT_EQ(open(files).has_value(), path.filename() == lock_file) << path;
+        EXPECT_TRUE(files.contents().contains(path));
     }
+}
+
+TEST(Storage, begins_anew_where_an_older_version_was_setting_a_log_aside) {
+    // Up to 0.6.0, a node marked its directory, and then moved one file after the other.
+    MemoryFileSystem files;
+    {
+        auto opened = open(files);
+        ASSERT_TRUE(opened && append(*opened->storage, batch(2, 9, 1)));
+    }
+    const auto moved = data_directory() / "former" / "identity";
+    files.set_content(data_directory() / "creating", "");
+    ASSERT_TRUE(files.rename(data_directory() / "identity", moved));
+    const auto opened = open(files);
+    ASSERT_TRUE(opened) << opened.error();
+    EXPECT_TRUE(opened->recovered.created);
+    EXPECT_EQ(opened->recovered.entries.size(), 1U);
+    EXPECT_TRUE(files.contents().contains(moved));
 }
 
 TEST(Storage, waits_for_space_without_losing_or_tearing_anything) {

@@ -163,6 +163,23 @@ TEST_F(ClientTest, closes_idle_connections_in_time) {
     EXPECT_TRUE(test::eventually([&] { return client_->statistics().connections_open == 0; }));
 }
 
+// Only a new connection follows a changed DNS record, or reaches another replica.
+TEST_F(ClientTest, replaces_a_busy_connection_that_is_old_or_gets_server_errors) {
+    for (const bool is_ready : {true, false}) {
+        Server server(threads_, {}, [is_ready](Request&&, Responder respond) {
+            Response response;
+            response.status = is_ready ? 200 : 503;
+            respond(std::move(response));
+        });
+        ASSERT_TRUE(server.start().has_value());
+        client({.max_connections_per_origin = 1, .idle_timeout = is_ready ? 300ms : 1h});
+        EXPECT_TRUE(test::eventually([&] {
+            return exchange({false, "127.0.0.1", server.port()}, get("/")).has_value() &&
+                   client_->statistics().connections_opened > 1;
+        })) << is_ready;
+    }
+}
+
 // An early refusal of a large upload is delivered although the upload was not finished.
 TEST_F(ClientTest, delivers_an_answer_that_comes_before_the_request_is_sent) {
     Server server(threads_, {.body_limit_bytes = 1000},

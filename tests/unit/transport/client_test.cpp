@@ -123,6 +123,7 @@ TEST_F(ClientTest, understands_every_framing_of_answers) {
     const std::vector<std::pair<std::string, std::string>> answers{
         {"HTTP/1.1 200 OK\r\n\r\nuntil the end", "until the end"},
         {"HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\nold", "old"},
+        {"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\na", "a"},
         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1;x\r\nc\r\n0\r\nT: "
          "u\r\n\r\n",
          "abc"},
@@ -156,7 +157,6 @@ TEST_F(ClientTest, refuses_garbage) {
           "HTTP/2.0 200 OK\r\n\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 xyz OK\r\n\r\n",
           "HTTP/1.1 101 Switching\r\n\r\n", "HTTP/1.1 200 OK\r\nbad header\r\n\r\n",
           "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab",
-          "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\na",
           "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n",
           "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
           "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n",

@@ -86,6 +86,7 @@ TEST_F(TlsTest, knows_clients_by_their_certificate) {
     ASSERT_FALSE(refused.has_value());
     EXPECT_NE(refused.error().detail.find("unknown ca"), std::string::npos)
         << refused.error().detail;
+    EXPECT_EQ(refused.error().effect, Effect::none);
 }
 
 // Nodes and services show the certificate that they serve with, and public authorities sign those
