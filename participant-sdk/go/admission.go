@@ -46,7 +46,11 @@ func (p *Participants[Tx]) answerInPlace(ctx context.Context, c *participant.Cal
 // placeForPart waits for the place of a joined part. A stop refuses only the requests of other services, because the
 // application may still be draining the requests and records for which it begins parts itself.
 func (p *Participants[Tx]) placeForPart(ctx context.Context, part *joining.Part) (participant.Place, error) {
-	if place := p.places.TakeForRequest(ctx, part.XID); place != participant.NoPlace {
+	take := p.places.TakeForRequest
+	if part.IsLocal {
+		take = p.places.TakeForCaller
+	}
+	if place := take(ctx, part.XID); place != participant.NoPlace {
 		if p.takesWork() || part.IsLocal && p.canTrackMore() {
 			return place, nil
 		}

@@ -1,11 +1,13 @@
 """The caller of a joined transaction. The scene plays the endpoints that it calls."""
 
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from partners import LOST
 from stack import call, wait_until
 from stage import new_id, repeat
+from test_joining_callee import receipts, request
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
@@ -52,6 +54,31 @@ def test_a_caller_commits_its_work_with_its_calls(play, node, peer, transaction)
         commits = [sent for sent in node.requests[told["xid"]] if sent.path.endswith("/commit")]
         assert commits[0].body["wait_for"] == "completion"
         assert wait_until(lambda: store.notes(item), "the hook runs") == [":commit"]
+
+
+def test_a_request_joins_while_callers_have_all_places(play, node, peer, transaction):
+    """Otherwise two services that call each other would wait for each other."""
+
+    @play
+    def _(store):
+        places = 8 if store.name.startswith("cpp/") else 4
+        calling, served = [], threading.Event()
+
+        def wait(sent):
+            calling.append(sent.xid)
+            served.wait()
+
+        with ThreadPoolExecutor(places) as threads:
+            try:
+                actions = [(["insert", new_id()], peer.reads(wait)) for _ in range(places)]
+                callers = [threads.submit(transaction, store, *own) for own in actions]
+                wait_until(lambda: len(calling) == places, "callers have all places")
+                xid = node.open()
+                answer = request(store, xid, ["insert", xid])
+            finally:
+                served.set()
+        assert node.commit(xid, receipts(answer)) == "committed"
+        assert [caller.result()["result"] for caller in callers] == ["committed"] * places
 
 
 def test_a_caller_needs_no_database(play, node, peer, transaction):

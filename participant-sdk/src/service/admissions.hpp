@@ -54,10 +54,12 @@ class PartPlaces {
 public:
     struct Leave {
         bool is_open;
+        bool is_caller;
         void operator()(PartPlaces* self) const {
             const std::lock_guard lock(self->mutex_);
             --self->taken_;
             self->open_ -= is_open ? 1 : 0;
+            self->callers_ -= is_caller ? 1 : 0;
             self->changed_at_ = Clock::now();
             self->changed_.notify_all();
         }
@@ -66,13 +68,19 @@ public:
 
     explicit PartPlaces(std::size_t count) : count_(count) {}
 
-    [[nodiscard]] std::expected<Place, store::PartFailure>
-    take(std::chrono::milliseconds patience) {
+    /// While callers have all places, one request of another service may run too, because they may
+    /// be waiting for that service. A service with one place may rely on one function at a time.
+    [[nodiscard]] static std::size_t with_spare(std::size_t count) noexcept {
+        return count > 1 ? count + 1 : count;
+    }
+
+    [[nodiscard]] std::expected<Place, store::PartFailure> take(std::chrono::milliseconds patience,
+                                                                bool is_caller) {
         // Open parts wait for their callers, which may be the very requests that wait here.
         constexpr std::chrono::milliseconds standstill{500};
         const auto end = Clock::now() + patience;
         std::unique_lock lock(mutex_);
-        while (taken_ == count_) {
+        while (taken_ >= (!is_caller && callers_ == count_ ? with_spare(count_) : count_)) {
             const bool are_open = open_ == count_;
             const auto until = are_open ? std::min(end, changed_at_ + standstill) : end;
             if (Clock::now() >= until) {
@@ -84,8 +92,11 @@ public:
             changed_.wait_until(lock, until);
         }
         ++taken_;
+        if (is_caller && ++callers_ == count_) {
+            changed_.notify_all();
+        }
         changed_at_ = Clock::now();
-        return Place(this, Leave{false});
+        return Place(this, Leave{false, is_caller});
     }
 
     void mark_as_open(Place& place) {
@@ -103,7 +114,8 @@ private:
     std::mutex mutex_;
     std::condition_variable changed_;
     std::size_t taken_ = 0;
-    std::size_t open_ = 0; ///< of those
+    std::size_t open_ = 0;    ///< of those
+    std::size_t callers_ = 0; ///< of those too
     Clock::time_point changed_at_;
 };
 

@@ -62,7 +62,7 @@ PartRunner::PartRunner(const std::string& name, std::shared_ptr<Resource> resour
                        const JoiningOptions& options)
     : name_(name),
       resource_(std::move(resource)),
-      database_(database_of(resource_.get(), name, options.max_prepares)),
+      database_(database_of(resource_.get(), name, PartPlaces::with_spare(options.max_prepares))),
       issuer_(TicketIssuer::create(name, options.instance_url, options.secret_file)),
       places_(options.max_prepares),
       open_parts_(database_ && !options.instance_url.empty() ? options.max_prepares : 0) {}
@@ -106,7 +106,7 @@ PartRunner::Result PartRunner::run_first(const InteractiveSaga& saga, const Part
     if (!admission) {
         return std::unexpected(admission.error());
     }
-    auto place = places_.take(database_->patience());
+    auto place = places_.take(database_->patience(), order.is_caller);
     if (!place) {
         return std::unexpected(place.error());
     }

@@ -176,10 +176,11 @@ class Participants {
    * @param {(whileOpen: WhileOpen) => Promise<T>} task
    */
   async #inPlace({ xid, isLocal }, task) {
-    const taken = await this.#places.takeForPart(xid);
+    const taken = await this.#places.takeForPart(xid, !isLocal);
     const place = isLocal ? taken : this.#unlessStopping(taken);
     if (!place) throw new Unavailable(this.#overload() + (this.#places.isFullOfOpenParts ? `, and ${ALL_OPEN}` : ""));
-    return this.#work(place, () => task((waiting) => this.#places.whileOpen(place, waiting)));
+    const work = () => task((waiting) => this.#places.whileOpen(place, waiting));
+    return this.#work(place, isLocal ? () => this.#places.whileCalling(place, work) : work);
   }
 
   /** Gives a place back if the service has begun to stop. @param {Place | undefined} place */

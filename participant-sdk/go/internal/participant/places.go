@@ -34,7 +34,8 @@ const (
 	ordinaryPlace
 	sparePlace
 	blockerPass
-	openPlace // an ordinary one that an open part has
+	openPlace   // an ordinary one that an open part has
+	callerPlace // an ordinary one that a caller has
 )
 
 // patience says when a waiting call is refused.
@@ -44,6 +45,7 @@ const (
 	untilStandstill patience = iota
 	brief                    // the call may not wait, but may be one that the work in the places waits for
 	untilLongestWait
+	ofCaller // the same, for work that this process has begun
 )
 
 type waiter struct {
@@ -66,6 +68,7 @@ type Places struct {
 	queue    []*waiter
 	queued   int       // waiters that count for MaxQueued
 	open     int       // ordinary places that open parts have
+	callers  int       // ordinary places that callers have
 	openedAt time.Time // when such a part has last become open
 	freedAt  time.Time // when an ordinary place has last come free
 	failedAt time.Time // when a call has last waited in vain
@@ -86,6 +89,20 @@ func (p *Places) TakeForCall(ctx context.Context, xid string) Place {
 // unless open parts have all places.
 func (p *Places) TakeForRequest(ctx context.Context, xid string) Place {
 	return p.take(ctx, xid, untilLongestWait)
+}
+
+// TakeForCaller does the same for a part that this process has begun.
+func (p *Places) TakeForCaller(ctx context.Context, xid string) Place {
+	place := p.take(ctx, xid, ofCaller)
+	if place != ordinaryPlace {
+		return place
+	}
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if p.callers++; p.callers == p.Count {
+		p.serveQueue()
+	}
+	return callerPlace
 }
 
 func (p *Places) take(ctx context.Context, xid string, patience patience) Place {
@@ -114,7 +131,7 @@ func (p *Places) take(ctx context.Context, xid string, patience patience) Place 
 func (p *Places) arrive(xid string, patience patience) (Place, *waiter) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	if place := p.claim(xid); place != NoPlace {
+	if place := p.claim(xid, patience); place != NoPlace {
 		p.schedule()
 		return place, nil
 	}
@@ -143,7 +160,7 @@ func (p *Places) leaveIfDue(w *waiter, isCancelled bool) time.Duration {
 		limit = briefWait
 	case untilStandstill:
 		limit = min(limit, max(0, p.freedAt.Sub(w.arrivedAt))+standstillWait)
-	case untilLongestWait:
+	case untilLongestWait, ofCaller:
 		if p.open >= p.Count {
 			limit = min(limit, p.openedAt.Sub(w.arrivedAt)+standstillWait)
 		}
@@ -162,11 +179,14 @@ func (p *Places) leaveIfDue(w *waiter, isCancelled bool) time.Duration {
 
 // KeepOpen notes that an open part has the place. Release the result instead of the argument.
 func (p *Places) KeepOpen(place Place) Place {
-	if place != ordinaryPlace {
+	if place != ordinaryPlace && place != callerPlace {
 		return place
 	}
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
+	if place == callerPlace {
+		p.callers--
+	}
 	p.open, p.openedAt = p.open+1, time.Now()
 	return openPlace
 }
@@ -181,6 +201,9 @@ func (p *Places) AreAllOpen() bool {
 func (p *Places) Release(place Place) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
+	if place == callerPlace {
+		p.callers, place = p.callers-1, ordinaryPlace
+	}
 	if place == openPlace {
 		p.open, place = p.open-1, ordinaryPlace
 	}
@@ -221,7 +244,7 @@ func (p *Places) ask() {
 // The remaining methods need the mutex.
 
 // claim takes what a call of the transaction may have now. No ordinary place is free while calls wait.
-func (p *Places) claim(xid string) (place Place) {
+func (p *Places) claim(xid string, patience patience) (place Place) {
 	switch {
 	case p.taken[ordinaryPlace] < p.Count:
 		place = ordinaryPlace
@@ -231,6 +254,8 @@ func (p *Places) claim(xid string) (place Place) {
 		place = blockerPass
 	case p.Room.HasSpare && p.taken[sparePlace] == 0 && (p.IsHolder(xid) || slices.Contains(p.blockers.XIDs, xid)):
 		place = sparePlace
+	case p.taken[sparePlace] == 0 && patience == untilLongestWait && p.callers == p.Count:
+		place = sparePlace // the callers may be waiting for the service that has sent this request
 	default:
 		return NoPlace
 	}
@@ -243,7 +268,7 @@ func (p *Places) claim(xid string) (place Place) {
 
 func (p *Places) serveQueue() {
 	p.queue = slices.DeleteFunc(p.queue, func(w *waiter) bool {
-		place := p.claim(w.xid)
+		place := p.claim(w.xid, w.patience)
 		if place != NoPlace {
 			p.grant(w, place)
 		}

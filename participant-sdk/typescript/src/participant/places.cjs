@@ -6,7 +6,7 @@ const { UNKNOWN } = require("./blockers.cjs");
 
 /** @typedef {"ordinary" | "spare" | "not needed"} Place the right to run */
 /** @typedef {{ standstill: number, total: number }} Limits of a wait */
-/** @typedef {{ xid: string, since: number, limits: Limits, resolve(place: Place | undefined): void }} Waiter */
+/** @typedef {{ xid: string, since: number, limits: Limits, isCallee: boolean, resolve(place?: Place): void }} Waiter */
 
 const FIRST_QUESTION = 10;
 const LONGEST_QUESTION_PAUSE = 80;
@@ -24,6 +24,8 @@ class Places {
   #openedAt = 0;
   /** The ordinary places that no open part has. */
   #notOpen;
+  /** The ordinary places that no caller has. */
+  #notOfCallers;
   #latest = UNKNOWN;
   #freedAt = 0;
   #pausedUntil = 0;
@@ -45,7 +47,7 @@ class Places {
    * @param {() => Promise<Blockers>} blockers must not reject
    */
   constructor(count, maxQueued, isPreparedHere, blockers) {
-    this.#free = this.#notOpen = count;
+    this.#free = this.#notOpen = this.#notOfCallers = count;
     this.#letsPass = count > 1; // a service with one place may rely on one function at a time
     this.#maxQueued = maxQueued;
     this.#isPreparedHere = isPreparedHere;
@@ -63,8 +65,20 @@ class Places {
   }
 
   /** Returns undefined if the joined request is refused. @param {string} xid */
-  takeForPart(xid) {
-    return this.#take(xid, OF_PART);
+  takeForPart(xid, isCallee = false) {
+    return this.#take(xid, OF_PART, isCallee);
+  }
+
+  /** Counts a place as that of a caller. @template T @param {Place} place @param {() => Promise<T>} work */
+  async whileCalling(place, work) {
+    if (place !== "ordinary") return work();
+    this.#notOfCallers -= 1;
+    if (this.#notOfCallers === 0) this.#admitWaiters();
+    try {
+      return await work();
+    } finally {
+      this.#notOfCallers += 1;
+    }
   }
 
   /** Open parts have had all places for a while. They may wait for their callers for long, so no request waits. */
@@ -91,35 +105,41 @@ class Places {
   }
 
   /** @param {string} xid @param {Limits} limits @returns {Promise<Place | undefined>} */
-  #take(xid, limits) {
-    const place = this.#grant(xid);
+  #take(xid, limits, isCallee = false) {
+    const place = this.#grant(xid, isCallee);
     if (place || (limits === OF_PART && this.isFullOfOpenParts)) return Promise.resolve(place);
     if (limits === IN_QUEUE) this.#queued += 1;
     this.#timer ??= this.#nextTimer();
-    return new Promise((resolve) => this.#waiting.add({ xid, since: performance.now(), limits, resolve }));
+    return new Promise((resolve) => this.#waiting.add({ xid, since: performance.now(), limits, isCallee, resolve }));
   }
 
-  /** Returns undefined if the transaction must wait. @param {string} xid @returns {Place | undefined} */
-  #grant(xid) {
-    const place = this.#placeFor(xid);
+  /**
+   * Returns undefined if the transaction must wait.
+   * @param {string} xid
+   * @param {boolean} isCallee
+   * @returns {Place | undefined}
+   */
+  #grant(xid, isCallee) {
+    const place = this.#placeFor(xid, isCallee);
     if (place === "ordinary") this.#free -= 1;
     if (place === "spare") this.#isSpareTaken = true;
     if (place) this.#putQuestionOff(FIRST_QUESTION);
     return place;
   }
 
-  /** @param {string} xid */
-  #placeFor(xid) {
+  /** @param {string} xid @param {boolean} isCallee */
+  #placeFor(xid, isCallee) {
     if (this.#free > 0) return "ordinary";
     if (!this.#letsPass) return undefined;
     const isListed = this.#latest.xids.includes(xid);
     if (isListed && this.#latest.isExact) return "not needed";
-    return !this.#isSpareTaken && (isListed || this.#isPreparedHere(xid)) ? "spare" : undefined;
+    const isBehindCallers = isCallee && this.#notOfCallers === 0;
+    return !this.#isSpareTaken && (isListed || isBehindCallers || this.#isPreparedHere(xid)) ? "spare" : undefined;
   }
 
   #admitWaiters() {
     for (const waiter of this.#waiting) {
-      const place = this.#grant(waiter.xid);
+      const place = this.#grant(waiter.xid, waiter.isCallee);
       if (place) this.#endWait(waiter, place);
     }
   }

@@ -44,7 +44,7 @@ class PlacesTest {
         assertThat(repeat(places, "one")).isEqualTo(Place.SPARE);
         assertThat(places.takeForCall("two")).isNull();
         places.release(Place.SPARE);
-        assertThat(places.takeForPart("two")).isEqualTo(Place.SPARE);
+        assertThat(places.takeForPart("two", false)).isEqualTo(Place.SPARE);
     }
 
     @Test

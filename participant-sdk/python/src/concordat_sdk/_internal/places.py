@@ -81,6 +81,7 @@ class Places:
         self._lock = threading.RLock()  # a signal handler may call stop()
         self._count = self._free = count
         self._open = 0  # places of open parts
+        self._callers = 0  # places of work that the application has begun
         self._opened_at = 0.0
         self._has_spare = True
         self._waiting: dict[Ticket, None] = {}  # the oldest first
@@ -130,6 +131,7 @@ class Places:
             if right is Right.PLACE:
                 self._free += 1
                 self._open -= ticket.is_open
+                self._callers -= ticket.is_local
                 self._freed_at = time.monotonic()
                 self._ask_soon(self._freed_at)
             decided = self._decide()
@@ -158,18 +160,23 @@ class Places:
         """A place is free only while nothing waits, so a new ticket overtakes none."""
         if self._free > 0:
             self._free -= 1
+            self._callers += ticket.is_local
             ticket.right = Right.PLACE
         elif not self._lets_pass:
             return False
         elif ticket.xid in self._answer.blocking:
             ticket.right = Right.PASS
-        elif self._has_spare and (self._holds(ticket.xid) or ticket.xid in self._answer.prepared):
+        elif self._has_spare and (self._may_take_spare(ticket) or ticket.xid in self._answer.prepared):
             self._has_spare = False
             ticket.right = Right.SPARE
         else:
             return False
         self.working += 1
         return True
+
+    def _may_take_spare(self, ticket: Ticket) -> bool:
+        is_behind_callers = self._callers == self._count and ticket.is_joined and not ticket.is_local
+        return is_behind_callers or self._holds(ticket.xid)
 
     def _enqueue(self, ticket: Ticket, seconds: float | None) -> None:
         now = ticket.arrived_at = time.monotonic()
@@ -198,11 +205,11 @@ class Places:
         """Returns the tickets that no longer wait."""
         refused = self._refuse(spares_local=True) if self._is_closed() else []
         granted = []
-        holds, named = self._holds, self._answer.blocking | self._answer.prepared
+        named = self._answer.blocking | self._answer.prepared
         candidates = list(itertools.islice(self._waiting, self._free))
         if self._has_spare or named:
             others = itertools.islice(self._waiting, self._free, None)
-            candidates += [ticket for ticket in others if holds(ticket.xid) or ticket.xid in named]
+            candidates += [ticket for ticket in others if self._may_take_spare(ticket) or ticket.xid in named]
         for ticket in candidates:
             if self._grant(ticket):
                 self._remove(ticket)

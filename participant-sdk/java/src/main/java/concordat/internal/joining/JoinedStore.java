@@ -216,8 +216,8 @@ public final class JoinedStore {
         return transaction.refusal().map("endpoints need prepared transactions to join: "::concat);
     }
 
-    Places.Place takePlace(String xid) {
-        Places.Place place = places.takeForPart(xid);
+    Places.Place takePlace(String xid, boolean isCaller) {
+        Places.Place place = places.takeForPart(xid, isCaller);
         if (place == null && Thread.currentThread().isInterrupted()) {
             throw unavailable("the thread was interrupted");
         } else if (place == null) {

@@ -132,7 +132,7 @@ final class JoinedWork implements Attempt.Steps {
         Seat taken = new Seat(store, part.xid(), store.newTransaction(), lent);
         try {
             if (!isLazy) {
-                taken.takePlace();
+                taken.takePlace(role.isOfCaller());
             }
             // A stop refuses only new requests of other services. Callers and further databases
             // belong to work that the application is still finishing.
@@ -218,7 +218,7 @@ final class JoinedWork implements Attempt.Steps {
                                 ? unlent.get()
                                 : opening(
                                         () -> {
-                                            seat.takePlace();
+                                            seat.takePlace(role.isOfCaller());
                                             return PoolWait.connect(unlent);
                                         }),
                 store.hasAutoCommit(),
@@ -296,7 +296,7 @@ final class JoinedWork implements Attempt.Steps {
         }
         isDeferred = isLent && loan.isUnused();
         if (!isDeferred) {
-            seat.takePlace();
+            seat.takePlace(role.isOfCaller());
         }
         return isDeferred || join(connection);
     }

@@ -31,9 +31,9 @@ final class Seat {
     }
 
     /** Waits for a place, unless the part has one. */
-    void takePlace() {
+    void takePlace(boolean isCaller) {
         if (place == null) {
-            place = store.takePlace(xid);
+            place = store.takePlace(xid, isCaller);
         }
     }
 

@@ -27,17 +27,27 @@ public final class Places {
     /** The right to run. Pass it to {@link #release}. */
     public enum Place {
         ORDINARY,
+        /** An ordinary place that a caller has. */
+        OF_CALLER,
         SPARE,
         NOT_NEEDED
     }
 
+    private enum Work {
+        CALL,
+        CALLER,
+        CALLEE
+    }
+
     private final class Waiter {
         final String xid;
+        final Work work;
         final Condition admitted = lock.newCondition();
         Place place; // null while it waits
 
-        Waiter(String xid) {
+        Waiter(String xid, Work work) {
             this.xid = xid;
+            this.work = work;
         }
     }
 
@@ -52,6 +62,7 @@ public final class Places {
     private final int count;
     private int free;
     private int open; // the ordinary places that open parts keep
+    private int callers; // the ordinary places that callers have
     private int running;
     private int queued; // the waiters that count against maxQueued
     private boolean isSpareTaken;
@@ -81,10 +92,10 @@ public final class Places {
         lock.lock();
         try {
             if (queued >= maxQueued || System.nanoTime() - pausedUntil < 0) {
-                return take(xid, BRIEF_WAIT, BRIEF_WAIT, false);
+                return take(xid, BRIEF_WAIT, BRIEF_WAIT, Work.CALL);
             }
             queued++;
-            Place place = take(xid, LONGEST_STANDSTILL, LONGEST_WAIT, false);
+            Place place = take(xid, LONGEST_STANDSTILL, LONGEST_WAIT, Work.CALL);
             queued--;
             if (place == null && System.nanoTime() - freedAt >= LONGEST_STANDSTILL) {
                 pausedUntil = System.nanoTime() + QUEUE_PAUSE;
@@ -96,10 +107,10 @@ public final class Places {
     }
 
     /** Returns null after the longest wait. Nothing repeats a joined request that is refused. */
-    public Place takeForPart(String xid) {
+    public Place takeForPart(String xid, boolean isCaller) {
         lock.lock();
         try {
-            return take(xid, LONGEST_WAIT, LONGEST_WAIT, true);
+            return take(xid, LONGEST_WAIT, LONGEST_WAIT, isCaller ? Work.CALLER : Work.CALLEE);
         } finally {
             lock.unlock();
         }
@@ -143,8 +154,8 @@ public final class Places {
         return LONGEST_STANDSTILL - (open == count ? System.nanoTime() - keptAt : 0);
     }
 
-    private Place take(String xid, long longestStandstill, long longestWait, boolean isPart) {
-        Place place = grant(xid);
+    private Place take(String xid, long longestStandstill, long longestWait, Work work) {
+        Place place = grant(xid, work);
         if (place != null) {
             return place;
         }
@@ -152,12 +163,12 @@ public final class Places {
             Threads.start("concordat-places", this::watch);
             isWatched = true;
         }
-        Waiter waiter = new Waiter(xid);
+        Waiter waiter = new Waiter(xid, work);
         waiting.add(waiter);
         try {
             long arrivedAt = System.nanoTime();
             for (long left = longestStandstill; waiter.place == null && left > 0; ) {
-                long pause = isPart ? Math.min(left, patienceWithOpenParts()) : left;
+                long pause = work == Work.CALL ? left : Math.min(left, patienceWithOpenParts());
                 if (pause <= 0) {
                     break;
                 }
@@ -174,16 +185,17 @@ public final class Places {
     }
 
     /** Returns null if the transaction must wait. */
-    private Place grant(String xid) {
+    private Place grant(String xid, Work work) {
         Place place;
         if (free > 0) {
             free--;
-            place = Place.ORDINARY;
+            callers += work == Work.CALLER ? 1 : 0;
+            place = work == Work.CALLER ? Place.OF_CALLER : Place.ORDINARY;
         } else if (!letsPass) {
             return null;
         } else if (latest.isExact() && latest.xids().contains(xid)) {
             place = Place.NOT_NEEDED;
-        } else if (!isSpareTaken && (latest.xids().contains(xid) || isPreparedHere.test(xid))) {
+        } else if (!isSpareTaken && mayTakeSpare(xid, work)) {
             isSpareTaken = true;
             place = Place.SPARE;
         } else {
@@ -194,6 +206,11 @@ public final class Places {
         return place;
     }
 
+    private boolean mayTakeSpare(String xid, Work work) {
+        boolean isBehindCallers = work == Work.CALLEE && callers == count;
+        return isBehindCallers || latest.xids().contains(xid) || isPreparedHere.test(xid);
+    }
+
     private void putQuestionOff(long pause) {
         questionPause = pause;
         questionAt = System.nanoTime() + pause;
@@ -202,7 +219,7 @@ public final class Places {
     private void admitWaiters() {
         for (Iterator<Waiter> waiters = waiting.iterator(); waiters.hasNext(); ) {
             Waiter waiter = waiters.next();
-            waiter.place = grant(waiter.xid);
+            waiter.place = grant(waiter.xid, waiter.work);
             if (waiter.place != null) {
                 waiters.remove();
                 waiter.admitted.signal();
@@ -213,8 +230,9 @@ public final class Places {
     public void release(Place place) {
         lock.lock();
         try {
-            if (place == Place.ORDINARY) {
+            if (place == Place.ORDINARY || place == Place.OF_CALLER) {
                 free++;
+                callers -= place == Place.OF_CALLER ? 1 : 0;
                 freedAt = pausedUntil = System.nanoTime();
             } else if (place == Place.SPARE) {
                 isSpareTaken = false;
