@@ -7539,7 +7539,7 @@ components:
         short-recheck, no-spot-checks, no-relay,
         old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret, participant-without-tls,
         file-refused, not-pinned, paused, owners-not-enforced, not-renewed, unreachable-node, unreachable-peer, shared-pooler,
-        names-not-protected or shared-database-id.
+        names-not-protected, unlisted-members or shared-database-id.
         Later versions may add values.
       x-known-values:
       - no-facts
@@ -7600,6 +7600,7 @@ components:
       - not-renewed
       - unreachable-node
       - unreachable-peer
+      - unlisted-members
       - shared-pooler
       - shared-database-id
     NodeFacts:

@@ -184,7 +184,7 @@ constexpr Setting api_settings[] = {
      "503.",
      duration<&Configuration::api, &ApiOptions::leader_wait>},
     {"api.max_forwards", "256",
-     "Reads that wait for the leader's answer at once, and as many changes; more take turns.",
+     "Submissions forwarded at once, and as many steps, lock claims and long polls; more queue.",
      count<1, million, &Configuration::api, &ApiOptions::max_forwards>},
     {"api.max_event_streams", "64", "Readers of /v1/events at once.",
      count<0, million, &Configuration::api, &ApiOptions::max_event_streams>},

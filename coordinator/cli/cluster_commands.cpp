@@ -1,6 +1,7 @@
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/group_findings.hpp"
+#include "coordinator/cli/groups/listed_groups.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/wait_commands.hpp"
 
@@ -120,12 +121,17 @@ void add_admission(CommandLine& line, CLI::App& group) {
         if (auto missing = missing_consent(arguments->consent, "changes the group")) {
             return *missing;
         }
-        return carry_out(session,
-                         {.method = "POST",
-                          .target = "/v1/cluster/members",
-                          .body = reason_body(arguments->consent.reason,
-                                              {{"id", std::to_string(arguments->node)}})},
-                         "it has begun; see concordat cluster status");
+        const ExitCode code =
+            carry_out(session,
+                      {.method = "POST",
+                       .target = "/v1/cluster/members",
+                       .body = reason_body(arguments->consent.reason,
+                                           {{"id", std::to_string(arguments->node)}})},
+                      "it has begun; see concordat cluster status");
+        if (code == ExitCode::ok && !session.settings().curl) {
+            compare_members_with_list(session, arguments->node);
+        }
+        return code;
     });
 }
 

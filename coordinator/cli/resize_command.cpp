@@ -4,6 +4,7 @@
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/groups/listed_groups.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <fmt/format.h>
@@ -105,6 +106,7 @@ ExitCode resize(Session& session, const WantedGroup& wanted) {
     if (!group) {
         return ExitCode::unhealthy;
     }
+    compare_members_with_list(session);
     fmt::print("the group has {} nodes\n", group->members.size());
     return ExitCode::ok;
 }
@@ -139,6 +141,7 @@ ExitCode remove_member(Session& session, const Removal& wanted) {
     if (!left) {
         return ExitCode::unhealthy;
     }
+    compare_members_with_list(all);
     fmt::print("node {} has left: you may switch it off\n", wanted.node);
     return ExitCode::ok;
 }

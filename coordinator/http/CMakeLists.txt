@@ -18,8 +18,8 @@ concordat_add_library(
             body_reading.cpp
             event_streams.cpp
             file_download.cpp
-            forward_watch.cpp
             forwarder.cpp
+            forwarding.cpp
             leader_probe.cpp
             leader_wait.cpp
             overload.cpp

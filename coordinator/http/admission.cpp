@@ -184,7 +184,7 @@ std::optional<Problem> Api::objection(const Route& route, transport::Request& re
                            ". Use other credentials, or add the role in the nodes' access file"};
     }
     // A browser sends no token by itself.
-    if (!changes_nothing(request) && caller.proof != Proof::token &&
+    if (!route.changes_nothing() && caller.proof != Proof::token &&
         transport::comes_from_another_site(request)) {
         return Problem{.code = ProblemCode::forbidden,
                        .detail = std::string{transport::another_site_may_not}};

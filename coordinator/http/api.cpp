@@ -49,28 +49,6 @@ std::string xid_of(const Exchange& exchange) {
     return about_transaction ? exchange.parameter : std::string();
 }
 
-bool is_about_locks(std::string_view route) {
-    return std::ranges::any_of(lock_routes(),
-                               [route](const Route& known) { return known.pattern == route; });
-}
-
-/// Requests about a transaction that name what they are about, or change nothing but the moment.
-bool is_about_known_work(std::string_view route) {
-    constexpr std::array endings{"/commit", "/abort", "/steps", "/settle", "/retry", "/resolve"};
-    return std::ranges::any_of(endings, [route](auto ending) { return route.ends_with(ending); });
-}
-
-/// Twice is the same as once: it reads, or xid, step, key, session or claim say which request it
-/// is. The key says it of a submission only: a leader before 0.6.0 ignores that of an enlistment.
-bool may_be_repeated(const Exchange& exchange) {
-    const transport::Request& request = exchange.request;
-    const std::string_view route = exchange.route->pattern;
-    return request.method == "GET" || request.method == "PUT" || is_about_known_work(route) ||
-           route.starts_with("/v1/cuts") || route.starts_with("/v1/participants/{name}/") ||
-           route.starts_with("/v1/hooks/") || is_about_locks(route) ||
-           (exchange.route->begins && request.headers.contains("Idempotency-Key"));
-}
-
 /// Whether the answer to a repetition also tells what earlier tries have done. A refusal without
 /// effect speaks for the last try alone, unless it says how the transaction stands.
 bool tells_of_earlier_tries(const transport::Response& response) {
@@ -108,31 +86,13 @@ void name_transaction(Exchange& exchange, const transport::Response& begun) {
     exchange.parameter = std::move(match.parameter);
 }
 
-Forwarder::Place place_of(const ClusterView& view, core::NodeId node, bool has_moved) {
-    const auto found = std::ranges::find(view.nodes, node, &NodeView::id);
-    return found == view.nodes.end()
-               ? Forwarder::Place{}
-               : Forwarder::Place{found->api_url, has_moved ? found->address : std::string()};
-}
-
-/// Empty when no other node is known.
-std::string url_of_any_other(const ClusterView& view, std::size_t turn) {
-    std::vector<std::string> urls;
-    for (const NodeView& node : view.nodes) {
-        if (node.id != view.self && !node.api_url.empty()) {
-            urls.push_back(node.api_url);
-        }
-    }
-    return urls.empty() ? std::string() : urls[turn % urls.size()];
-}
-
 } // namespace
 
 Problem completed(const Exchange& exchange, Problem problem) {
     if (problem.xid.empty()) {
         problem.xid = xid_of(exchange);
     }
-    problem.counts_once = exchange.route == nullptr || may_be_repeated(exchange);
+    problem.counts_once = exchange.route == nullptr || exchange.is_repeatable();
     return problem;
 }
 
@@ -141,15 +101,12 @@ Api::Api(Gateway& core_gateway, ApiOptions api_options, transport::IoThreads& io
       options(std::move(api_options)),
       events(core_gateway, io_threads, options.max_event_streams, options.event_keep_alive),
       inspector(std::make_shared<check::Inspector>(core_gateway, io_threads, options)),
-      courier(io_threads, options),
       access_(std::make_shared<const AccessTable>(options.access)),
       threads_(io_threads),
       forwarder_(io_threads, options),
-      forward_watch_(std::make_shared<ForwardWatch>(core_gateway, io_threads)),
       leader_wait_(std::make_shared<LeaderWait>(core_gateway, io_threads, options.leader_wait,
                                                 options.max_forwards_waiting)),
-      leader_probe_(std::make_shared<LeaderProbe>(core_gateway, io_threads, options,
-                                                  [this] { forwarder_.give_up(); })),
+      leader_probe_(std::make_shared<LeaderProbe>(core_gateway, io_threads, options, forwarder_)),
       inboxes_(io_threads.size()) {
     for (std::size_t index = 0; index < io_threads.size(); ++index) {
         socket_probes_.emplace_back(io_threads, index);
@@ -161,14 +118,13 @@ void Api::stop() {
     inspector->stop();
     leader_probe_->stop();
     leader_wait_->stop();
-    forward_watch_->stop();
     forwarder_.stop();
-    courier.stop();
 }
 
 void Api::handle(transport::Request&& request, transport::Responder responder) {
     auto exchange = std::make_shared<Exchange>();
     exchange->request = std::move(request);
+    exchange->has_hung_up = responder.hang_up_flag();
     exchange->responder = std::move(responder);
     exchange->io_thread = threads_.current().value_or(0);
     exchange->started = std::chrono::steady_clock::now();
@@ -185,7 +141,7 @@ void Api::handle(transport::Request&& request, transport::Responder responder) {
         refuse(*exchange, std::move(*problem));
         return;
     }
-    if (match.route->begins && !admit(*exchange)) {
+    if (match.route->begins() && !admit(*exchange)) {
         refuse(*exchange, {.code = ProblemCode::overloaded,
                            .detail = "more transactions come than this node can carry out",
                            .limit = core::Limit::processors});
@@ -366,7 +322,7 @@ void Api::try_later(const ExchangePtr& exchange, Effect effect, transport::Respo
         return sender_of(request) != Sender::member || view.leader == view.self;
     };
     const bool may_try =
-        has_time && (effect == Effect::none || may_be_repeated(*exchange)) && waits_here();
+        has_time && (effect == Effect::none || exchange->is_repeatable()) && waits_here();
     const auto again = [self = shared_from_this(), exchange] {
         self->threads_.post(exchange->io_thread, [self, exchange] { self->dispatch(exchange); });
     };
@@ -378,128 +334,6 @@ void Api::try_later(const ExchangePtr& exchange, Effect effect, transport::Respo
 void Api::try_later(const ExchangePtr& exchange, Problem problem) {
     const Effect effect = kind_of(problem.code).effect;
     try_later(exchange, effect, render(completed(*exchange, std::move(problem))));
-}
-
-void Api::forward(const ExchangePtr& exchange) {
-    const ClusterView view = gateway.cluster();
-    // Not the one that the core names: that is the leader of the last entry that was applied.
-    const std::optional<core::NodeId> leader = view.leader;
-    Problem problem;
-    problem.code = view.role == "candidate" ? ProblemCode::no_quorum : ProblemCode::no_leader;
-    const Sender sender = sender_of(exchange->request);
-    const bool has_moved = leader_has_moved_;
-    Forwarder::Place place;
-    const std::size_t turn = turn_;
-    if (view.has_left && sender != Sender::client) {
-        problem.detail = "the group has let this node go";
-        refuse(*exchange, std::move(problem));
-        return;
-    }
-    if (view.has_left) {
-        place.url = url_of_any_other(view, turn);
-    } else if (!leader || *leader == view.self) {
-        problem.detail = leader ? "this node was elected and is not ready yet"
-                                : "no leader is known to this node";
-        try_later(exchange, std::move(problem));
-        return;
-    } else {
-        place = place_of(view, *leader, has_moved);
-    }
-    if (place.url.empty() || sender == Sender::member) {
-        problem.code = ProblemCode::no_leader;
-        problem.detail = place.url.empty()
-                             ? "the leader's api_url is not configured"
-                             : "the request was forwarded here, but another node leads";
-        refuse(*exchange, std::move(problem));
-        return;
-    }
-    if (std::string cause = leader_probe_->unreachable(view); !cause.empty()) {
-        problem.detail = std::move(cause);
-        try_later(exchange, std::move(problem));
-        return;
-    }
-    send_on(exchange, view, place, has_moved, turn);
-}
-
-void Api::send_on(const ExchangePtr& exchange, const ClusterView& view,
-                  const Forwarder::Place& place, bool has_moved, std::size_t turn) {
-    const std::optional<core::NodeId> leader = view.leader;
-    const auto wait = std::chrono::duration_cast<std::chrono::milliseconds>(exchange->wait);
-    const auto limit = (wait.count() == 0 ? options.max_wait : wait) + options.forward_margin;
-    const auto lost = [self = shared_from_this(), exchange] {
-        Problem silence;
-        silence.code = changes_nothing(exchange->request) ? ProblemCode::no_leader
-                                                          : ProblemCode::outcome_unknown;
-        silence.detail = "the leader fell silent";
-        self->try_later(exchange, std::move(silence));
-    };
-    const auto watched = leader ? std::optional(forward_watch_->add(*leader, lost)) : std::nullopt;
-    forwarder_.send(
-        exchange->request, place, view.has_left ? Sender::former_member : Sender::member,
-        completed(*exchange, {}), limit,
-        [self = shared_from_this(), exchange, watched, has_moved, turn,
-         others = view.has_left ? view.nodes.size() - 1 : 0](Forwarder::Answer answer) {
-            if (answer.is_from_a_node) {
-                self->leader_probe_->leader_answered();
-            }
-            if (answer.is_unreachable) {
-                bool before = has_moved; // or another request has found out
-                self->leader_has_moved_.compare_exchange_strong(before, !has_moved);
-            }
-            if (watched && !self->forward_watch_->remove(*watched)) {
-                return; // given up
-            }
-            if (others > 0 && answer.leaderless == Effect::none &&
-                self->ask_next_member(exchange, turn, others)) {
-                return;
-            }
-            if (answer.leaderless) {
-                self->try_later(exchange, *answer.leaderless, std::move(answer.response));
-            } else {
-                self->leader_wait_->answered();
-                self->settle(exchange, std::move(answer.response));
-            }
-        });
-}
-
-bool Api::forward_if_possible(const ExchangePtr& exchange) {
-    if (exchange->may_answer_here || sender_of(exchange->request) != Sender::client) {
-        return false;
-    }
-    const ClusterView view = gateway.cluster();
-    if (view.has_left || !view.leader || *view.leader == view.self ||
-        place_of(view, *view.leader, false).url.empty()) {
-        return false;
-    }
-    exchange->may_answer_here = true;
-    forward(exchange);
-    return true;
-}
-
-void Api::forward_to(const ExchangePtr& exchange, core::NodeId member) {
-    const auto relay = [self = shared_from_this(), exchange](Forwarder::Answer answer) {
-        if (answer.is_from_a_node) {
-            self->answer(*exchange, std::move(answer.response));
-        } else {
-            self->refuse(*exchange, Problem{.code = ProblemCode::not_ready,
-                                            .detail = "that node does not answer at its api_url"});
-        }
-    };
-    if (sender_of(exchange->request) != Sender::client) { // its api_url has led to this node
-        relay({});
-        return;
-    }
-    forwarder_.send(exchange->request, place_of(gateway.cluster(), member, false), Sender::member,
-                    {}, options.probe.timeout, relay);
-}
-
-bool Api::ask_next_member(const ExchangePtr& exchange, std::size_t turn, std::size_t others) {
-    turn_.compare_exchange_strong(turn, turn + 1); // for later requests, too
-    if (++exchange->members_asked >= others) {
-        return false;
-    }
-    forward(exchange);
-    return true;
 }
 
 void Api::answer(Exchange& exchange, transport::Response response) {

@@ -18,7 +18,6 @@
 #include "coordinator/http/api_options.hpp"
 #include "coordinator/http/check/inspector.hpp"
 #include "coordinator/http/event_streams.hpp"
-#include "coordinator/http/forward_watch.hpp"
 #include "coordinator/http/forwarder.hpp"
 #include "coordinator/http/gateway.hpp"
 #include "coordinator/http/groups/courier.hpp"
@@ -33,6 +32,7 @@
 #include "participant-sdk/base/transport/server.hpp"
 #include "participant-sdk/base/transport/socket_probe.hpp"
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -54,6 +54,7 @@ namespace concordat::http {
 struct Exchange {
     transport::Request request;
     transport::Responder responder;
+    Forwarder::Flag has_hung_up{};
     const Route* route = nullptr;
     std::string parameter; ///< xid or participant name of the path
     Identity caller;
@@ -61,11 +62,14 @@ struct Exchange {
     std::chrono::steady_clock::time_point started;
     tracing::Span span;
     std::size_t tries = 0;         ///< that found no leader
-    std::size_t members_asked = 0; ///< by a node that has left the group
+    std::size_t members_asked = 0; ///< of a group whose leader this node does not know
     bool is_counted = false;       ///< among the transactions on their way
     bool may_answer_here = false;  ///< if the leader does not: see forward_if_possible()
     std::shared_ptr<const core::GroupList> groups{}; ///< by which it is routed; null: one group
     bool stays_here = false;                         ///< another node has routed it
+    bool is_joined = false;     ///< a submission of work that its services have begun already
+    ExchangePtr relayed_for{};  ///< the client's exchange, if this one goes to another group
+    std::size_t relayed_to = 0; ///< that group's place in the list
     // What the renderer has to know about the request.
     bool opens = false;                     ///< interactive submission: 201 when not decided
     bool to_completion = false;             ///< wait_for: completion
@@ -78,6 +82,10 @@ struct Exchange {
     /// Takes the answer, on any thread, if the node itself has made the request.
     std::function<void(transport::Response)> on_answer;
 
+    [[nodiscard]] bool is_repeatable() const {
+        return route->repeat == Repeat::safe ||
+               (route->repeat == Repeat::with_key && request.headers.contains("Idempotency-Key"));
+    }
     [[nodiscard]] std::size_t group_count() const { return groups ? groups->groups.size() : 0; }
 };
 
@@ -135,22 +143,19 @@ public:
     [[nodiscard]] std::uint64_t forwarded_requests() const noexcept { return forwarder_.count(); }
     [[nodiscard]] const LeaderProbe& leader_probe() const noexcept { return *leader_probe_; }
     /// To the leader as this node knows it; refuses when there is none or it was forwarded before.
+    /// A relayed exchange goes to a node of its group instead.
     void forward(const ExchangePtr& exchange);
     /// For a read that the leader answers best. False: the handler must answer from this node's
     /// state. If the leader does not answer, the handler is called again and gets false.
     [[nodiscard]] bool forward_if_possible(const ExchangePtr& exchange);
     /// Passes a read on to another member, once and with a short timeout.
     void forward_to(const ExchangePtr& exchange, core::NodeId member);
-    /// Of a node that has left the group, when the one that it asked has left as well. False: all
-    /// `others` were asked.
-    bool ask_next_member(const ExchangePtr& exchange, std::size_t turn, std::size_t others);
 
     Gateway& gateway;
     const ApiOptions options;
     RequestMetrics metrics;
     EventStreams events;
     const std::shared_ptr<check::Inspector> inspector;
-    groups::Courier courier;
 
 private:
     using Renderer = transport::Response (*)(const Exchange&, const core::Reply&);
@@ -193,8 +198,15 @@ private:
     /// Counts a new transaction in, unless the node is overloaded.
     [[nodiscard]] bool admit(Exchange& exchange);
     void probe(std::size_t io_thread);
-    void send_on(const ExchangePtr& exchange, const ClusterView& view,
-                 const Forwarder::Place& place, bool has_moved, std::size_t turn);
+    // forwarding.cpp
+    struct Hop;
+    void send_to_any(const ExchangePtr& exchange, const std::vector<std::string>& urls,
+                     std::atomic<std::size_t>& turn);
+    void send_on(const ExchangePtr& exchange, const Hop& hop);
+    void take_answer(const ExchangePtr& exchange, const Hop& hop, Forwarder::Answer got);
+    /// Passes the turn on after a failure. False: this request may not go to the next node.
+    bool ask_next_member(const ExchangePtr& exchange, const Hop& hop, const Forwarder::Answer& got);
+
     void hand_over(Arrived&& arrived);
     void drain_inbox(std::size_t index);
     void respond(Arrived& arrived);
@@ -212,10 +224,10 @@ private:
     Overload overload_;
     std::atomic<std::size_t> on_their_way_{0}; ///< transactions without an answer
     Forwarder forwarder_;
-    std::shared_ptr<ForwardWatch> forward_watch_;
     std::shared_ptr<LeaderWait> leader_wait_;
     std::shared_ptr<LeaderProbe> leader_probe_;
-    std::atomic<std::size_t> turn_{0};          ///< which member a former one asks
+    std::atomic<std::size_t> turn_{0}; ///< which member a former one asks
+    std::array<std::atomic<std::size_t>, core::max_groups> group_turns_{}; ///< and of each group
     std::atomic<bool> leader_has_moved_{false}; ///< away from the address that the lists name
     std::vector<Inbox> inboxes_;
     std::vector<transport::SocketProbe> socket_probes_; ///< of each io thread

@@ -56,8 +56,8 @@ struct ApiOptions {
     std::function<std::size_t()> connections{};
     /// The URLs that a PREPARE names; null: participants cannot carry their votes.
     std::function<std::shared_ptr<const std::vector<std::string>>()> coordinators{};
-    /// To the leader at once, each on a connection of its own: as many reads, which may wait for
-    /// long, and as many changes.
+    /// To one node at once, each on a connection of its own: so many submissions, and as many
+    /// steps, claims of locks and long polls.
     std::size_t max_forwards = 256;
     std::size_t max_forwards_waiting = 4096;
     std::size_t max_forwarded_answer_bytes = 16UL << 20;

@@ -1,7 +1,6 @@
 #include "coordinator/http/forwarder.hpp"
 
 #include "coordinator/http/problem.hpp"
-#include "coordinator/http/routes.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <algorithm>
@@ -16,10 +15,16 @@ constexpr std::string_view from_former_member = "former member";
 constexpr std::string_view for_caller = "member; caller=";
 constexpr std::string_view for_caller_of_group = "group; caller=";
 
-transport::ClientOptions client_options(const ApiOptions& options) {
+/// For requests that end the waits of others. With the defaults, all kinds together stay below the
+/// leader's api.max_connections_per_address.
+constexpr std::size_t urgent_connections = 1024;
+
+transport::ClientOptions client_options(const ApiOptions& options, Waits waits) {
+    const bool is_urgent = waits == Waits::no || waits == Waits::for_decision;
     transport::ClientOptions out;
     out.max_queued_per_origin = options.max_forwards_waiting;
-    out.max_connections_per_origin = options.max_forwards;
+    out.max_connections_per_origin =
+        is_urgent ? std::max(options.max_forwards, urgent_connections) : options.max_forwards;
     out.connect_timeout = std::chrono::milliseconds{1000};
     out.response_body_limit_bytes = options.max_forwarded_answer_bytes;
     out.tls = options.tls;
@@ -87,6 +92,28 @@ std::optional<Effect> leaderless(const transport::TransportError& error) {
     return error.effect;
 }
 
+bool is_raised(const Forwarder::Flag& flag) {
+    return flag && *flag;
+}
+
+Forwarder::Answer answer_after(const transport::TransportError& error, Forwarder::Terms terms,
+                               bool is_stopping) {
+    using Kind = transport::TransportError::Kind;
+    const Effect effect = terms.has_effect ? error.effect : Effect::none;
+    Problem& lost = terms.lost;
+    lost.code = effect == Effect::unknown ? ProblemCode::outcome_unknown : ProblemCode::no_leader;
+    if (error.kind != Kind::stopped || is_stopping) {
+        lost.detail = "the leader did not answer: " + error.detail;
+        return {render(lost), leaderless(error), error.kind == Kind::connect_failed};
+    }
+    if (is_raised(terms.is_given_up)) {
+        lost.detail = "this node cannot reach the API of the leader";
+        return {render(lost), effect};
+    }
+    lost.detail = "the client closed its side of the connection while other requests were waiting";
+    return {.response = render(lost), .is_unwanted = true};
+}
+
 } // namespace
 
 Sender sender_of(const transport::Request& request) {
@@ -97,11 +124,6 @@ Sender sender_of(const transport::Request& request) {
     return *sender == from_former_member ? Sender::former_member : Sender::member;
 }
 
-bool changes_nothing(const transport::Request& request) {
-    return request.method == "GET" && !request.path().starts_with("/v1/inquiry/") &&
-           !stamp_in(request.path());
-}
-
 std::optional<std::string> caller_named_in(const transport::Request& request) {
     const std::string_view sender = request.headers.find(forwarded_header).value_or("");
     return sender.starts_with(for_caller) || sender.starts_with(for_caller_of_group)
@@ -109,27 +131,49 @@ std::optional<std::string> caller_named_in(const transport::Request& request) {
                : std::nullopt;
 }
 
-Forwarder::Forwarder(transport::IoThreads& threads, const ApiOptions& options)
-    : reads_(threads, client_options(options)), changes_(threads, client_options(options)) {}
+Forwarder::Place place_of(const ClusterView& view, std::optional<core::NodeId> node,
+                          bool has_moved) {
+    const auto found =
+        node ? std::ranges::find(view.nodes, *node, &NodeView::id) : view.nodes.end();
+    return found == view.nodes.end()
+               ? Forwarder::Place{}
+               : Forwarder::Place{found->api_url, has_moved ? found->address : std::string()};
+}
 
-void Forwarder::give_up() {
-    reads_.cancel_all();
-    changes_.cancel_all();
+Forwarder::Forwarder(transport::IoThreads& threads, const ApiOptions& options) {
+    for (int kind = 0; kind <= std::to_underlying(Waits::for_change); ++kind) {
+        clients_.emplace_back(threads, client_options(options, static_cast<Waits>(kind)));
+    }
+}
+
+std::uint64_t Forwarder::count() const noexcept {
+    std::uint64_t sum = 0;
+    for (const transport::Client& client : clients_) {
+        sum += client.statistics().in_flight;
+    }
+    return sum;
+}
+
+void Forwarder::cancel_abandoned(bool closes_idle) {
+    for (transport::Client& client : clients_) {
+        if (closes_idle || client.statistics().in_flight > 0) {
+            client.cancel_abandoned(closes_idle);
+        }
+    }
 }
 
 void Forwarder::stop() {
     is_stopping_ = true;
-    reads_.stop();
-    changes_.stop();
+    std::ranges::for_each(clients_, &transport::Client::stop);
 }
 
-void Forwarder::send(const transport::Request& request, const Place& place, Sender self,
-                     Problem lost, std::chrono::milliseconds timeout, Callback callback) {
-    lost.code = ProblemCode::no_leader;
+void Forwarder::send(const transport::Request& request, const Place& place, Terms terms,
+                     Callback callback) {
     auto url = transport::parse_base_url(place.url);
     if (!url) {
-        lost.detail = "the leader's api_url cannot be used: " + url.error();
-        callback({render(lost)});
+        terms.lost.code = ProblemCode::no_leader;
+        terms.lost.detail = "the leader's api_url cannot be used: " + url.error();
+        callback({render(terms.lost)});
         return;
     }
     if (!place.address.empty()) { // whose certificate is still for the name
@@ -143,38 +187,30 @@ void Forwarder::send(const transport::Request& request, const Place& place, Send
             out.headers.add(header.name, header.value);
         }
     }
-    out.headers.add(forwarded_header,
-                    self == Sender::former_member
-                        ? std::string{from_former_member}
-                        : std::string{self == Sender::member ? for_caller : for_caller_of_group} +
-                              transport::percent_encode(request.peer_identity));
+    out.headers.add(
+        forwarded_header,
+        terms.self == Sender::former_member
+            ? std::string{from_former_member}
+            : std::string{terms.self == Sender::member ? for_caller : for_caller_of_group} +
+                  transport::percent_encode(request.peer_identity));
     out.body = request.body;
-    out.timeout = timeout;
-    const bool reads = request.method == "GET";
-    out.idempotent = reads;
-    transport::Client& client = reads ? reads_ : changes_;
-    client.send(
-        url->origin, std::move(out),
-        [this, has_effect = !changes_nothing(request), lost = std::move(lost),
-         callback = std::move(callback)](transport::Client::Result result) mutable {
-            if (result) {
-                const auto effect = leaderless(*result);
-                const bool is_from_a_node = result->status < 500 || read_problem(*result);
-                callback({relayed(std::move(*result)), effect, false, is_from_a_node});
-                return;
-            }
-            if (result.error().effect == Effect::unknown && has_effect) {
-                lost.code = ProblemCode::outcome_unknown;
-            }
-            if (result.error().kind == transport::TransportError::Kind::stopped && !is_stopping_) {
-                lost.detail = "this node cannot reach the API of the leader";
-                callback({render(lost), result.error().effect});
-                return;
-            }
-            lost.detail = "the leader did not answer: " + result.error().detail;
-            callback({render(lost), leaderless(result.error()),
-                      result.error().kind == transport::TransportError::Kind::connect_failed});
-        });
+    out.timeout = terms.timeout;
+    out.idempotent = request.method == "GET";
+    out.is_abandoned = [node = terms.is_given_up, caller = terms.has_hung_up](bool is_pool_full) {
+        return is_raised(node) || (is_pool_full && is_raised(caller));
+    };
+    transport::Client& client = clients_.at(std::to_underlying(terms.waits));
+    client.send(url->origin, std::move(out),
+                [this, terms = std::move(terms),
+                 callback = std::move(callback)](transport::Client::Result result) mutable {
+                    if (result) {
+                        const auto effect = leaderless(*result);
+                        const bool is_from_a_node = result->status < 500 || read_problem(*result);
+                        callback({relayed(std::move(*result)), effect, false, is_from_a_node});
+                        return;
+                    }
+                    callback(answer_after(result.error(), std::move(terms), is_stopping_));
+                });
 }
 
 } // namespace concordat::http

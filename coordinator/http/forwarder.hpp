@@ -1,6 +1,6 @@
 #pragma once
 
-// Sends a request on to the leader and its answer back.
+// Sends a request on to another node, of this group or of another one, and its answer back.
 //
 // Why one hop: two nodes that each believe the other leads would send a request in circles. A
 // forwarded request carries Concordat-Forwarded and is never forwarded again. One exception: a node
@@ -17,12 +17,15 @@
 #include "coordinator/http/api_options.hpp"
 #include "coordinator/http/gateway.hpp"
 #include "coordinator/http/problem.hpp"
+#include "coordinator/http/routes.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -33,8 +36,6 @@ inline constexpr const char* forwarded_header = "Concordat-Forwarded";
 enum class Sender : std::uint8_t { client, former_member, member, other_group };
 /// A node of another group counts as a client, because it does not know who leads here.
 [[nodiscard]] Sender sender_of(const transport::Request& request);
-/// An inquiry does not: what nobody knows it aborts.
-[[nodiscard]] bool changes_nothing(const transport::Request& request);
 /// The name in the certificate of the member's own caller, empty for callers without one; nothing
 /// when the request does not say. To be believed from members alone.
 [[nodiscard]] std::optional<std::string> caller_named_in(const transport::Request& request);
@@ -47,30 +48,42 @@ public:
         std::string url;
         std::string address{}; ///< that counts instead of the URL's host, if there is one
     };
+    using Flag = std::shared_ptr<const std::atomic<bool>>;
+    struct Terms {
+        Sender self = Sender::member;
+        std::chrono::milliseconds timeout{};
+        Waits waits = Waits::no;
+        bool has_effect = false;
+        Problem lost{};     ///< is told when no answer comes, with code and detail
+        Flag is_given_up{}; ///< the node has fallen silent
+        /// Counts only while connections are scarce, because a client that has closed just its
+        /// sending side still wants the answer.
+        Flag has_hung_up{};
+    };
     struct Answer {
         transport::Response response;
         /// Nobody who leads has answered: what the request may have done. Another try makes sense.
         std::optional<Effect> leaderless{};
         bool is_unreachable = false; ///< no connection came about
         bool is_from_a_node = false; ///< not made up here, and no error page of a proxy
+        bool is_unwanted = false;    ///< the client has hung up, so the node is not to blame
     };
     using Callback = std::move_only_function<void(Answer)>;
-    /// `request` is left as it is; `lost` is told when no answer comes, with code and detail.
-    void send(const transport::Request& request, const Place& place, Sender self, Problem lost,
-              std::chrono::milliseconds timeout, Callback callback);
+    void send(const transport::Request& request, const Place& place, Terms terms,
+              Callback callback);
     /// On their way to another node, those included that wait for their turn.
-    [[nodiscard]] std::uint64_t count() const noexcept {
-        return reads_.statistics().in_flight + changes_.statistics().in_flight;
-    }
-    /// Ends all requests as if their connections broke. Those that were not sent have no effect.
-    void give_up();
+    [[nodiscard]] std::uint64_t count() const noexcept;
+    /// Ends the requests whose flags are set. Those that were not sent have no effect.
+    void cancel_abandoned(bool closes_idle);
     void stop();
 
 private:
     std::atomic<bool> is_stopping_{false};
-    // Apart, so that reads that wait for something keep no change from its way.
-    transport::Client reads_;
-    transport::Client changes_;
+    std::deque<transport::Client> clients_; ///< one for each value of Waits
 };
+
+/// Empty for an unknown node. `has_moved` prefers the address at which the log reaches it.
+[[nodiscard]] Forwarder::Place place_of(const ClusterView& view, std::optional<core::NodeId> node,
+                                        bool has_moved);
 
 } // namespace concordat::http

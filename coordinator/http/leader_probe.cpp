@@ -13,12 +13,13 @@ namespace {
 constexpr std::chrono::milliseconds leader_poll_interval{100};
 /// One probe may fail because this process stood still, or because the leader has a new address.
 constexpr std::size_t fewest_failed_probes = 2;
+/// A leader that hands over still answers the requests that it has.
+constexpr std::chrono::seconds patience_with_former_leader{1};
 
 transport::ClientOptions probe_client_options(const ApiOptions& options) {
     transport::ClientOptions out;
     out.max_connections_per_origin = 1;
     out.keeps_connections = false;
-    out.resolver_threads = 1;
     out.connect_timeout = std::chrono::seconds{1};
     out.request_timeout = options.probe.timeout;
     out.tls = options.tls;
@@ -82,11 +83,11 @@ std::optional<Problem> why_not_ready(const ClusterView& view) {
 }
 
 LeaderProbe::LeaderProbe(const Gateway& gateway, transport::IoThreads& threads,
-                         const ApiOptions& options, std::function<void()> give_up)
+                         const ApiOptions& options, Forwarder& forwarder)
     : gateway_(gateway),
       options_(options.probe),
       grace_(options.leader_wait),
-      give_up_(std::move(give_up)),
+      forwarder_(forwarder),
       client_(threads, probe_client_options(options)),
       timer_(threads, 0) {}
 
@@ -122,6 +123,13 @@ void LeaderProbe::poll() {
     if (follows_another_node(view) && !is_probing_ && now >= findings_.next_probe) {
         probe(view);
     }
+    std::erase_if(watches_, [](const auto& entry) { return entry.second.expired(); });
+    for (const auto& [node, weak] : watches_) {
+        if (const auto held = weak.lock(); held && !held->is_given_up) {
+            look_after(node.first, held, view);
+        }
+    }
+    forwarder_.cancel_abandoned(false);
     timer_.start(std::min(leader_poll_interval, options_.interval), [weak = weak_from_this()] {
         if (const auto self = weak.lock()) {
             self->poll();
@@ -129,31 +137,87 @@ void LeaderProbe::poll() {
     });
 }
 
-void LeaderProbe::probe(const ClusterView& view) {
-    const auto leader = std::ranges::find(
-        view.nodes, view.leader, [](const NodeView& node) { return std::optional(node.id); });
-    auto url = transport::parse_base_url(leader == view.nodes.end() ? "" : leader->api_url);
-    if (!url) {
-        findings_.unreachable = "the leader's api_url is missing or cannot be used";
-        report(findings_.unreachable);
-        return;
+std::shared_ptr<LeaderProbe::Watch> LeaderProbe::watch(const std::string& url,
+                                                       std::optional<core::NodeId> leader) {
+    const std::lock_guard lock(mutex_);
+    std::weak_ptr<Watch>& known = watches_[{url, leader}];
+    auto held = known.lock();
+    if (!held || held->is_given_up) {
+        known = held = std::make_shared<Watch>();
+        held->findings = {.leader = leader, .next_probe = Clock::now() + options_.interval};
     }
-    if (findings_.tries_address && !leader->address.empty()) {
-        url->origin.certificate_name = std::exchange(url->origin.host, leader->address);
+    return held;
+}
+
+void LeaderProbe::answered(Watch& watch) noexcept {
+    (watch.findings.leader ? has_answered_ : watch.has_answered)
+        .store(true, std::memory_order_relaxed);
+}
+
+void LeaderProbe::look_after(const std::string& url, const std::shared_ptr<Watch>& watch,
+                             const ClusterView& view) {
+    const auto now = Clock::now();
+    if (watch->findings.leader && watch->findings.leader == view.leader) {
+        watch->led_at = now;
+        watch->is_given_up = !findings_.unreachable.empty();
+    } else if (watch->findings.leader) {
+        watch->is_given_up = now - watch->led_at > patience_with_former_leader;
+    } else if (now >= watch->findings.next_probe) {
+        watch->findings.next_probe = Clock::time_point::max();
+        watch->has_answered = watch->has_answered && watch->findings.failures > 0;
+        // Any answer counts, because a proxy before another group may not pass /healthz on.
+        send_probe({url}, [this, watch](const transport::Client::Result& result) {
+            const std::lock_guard lock(mutex_); // stop() waits for this callback
+            if (!stopped_ &&
+                note_probe(watch->findings, watch->has_answered.exchange(false) || result)) {
+                watch->is_given_up = true;
+                forwarder_.cancel_abandoned(true);
+            }
+        });
+    }
+}
+
+bool LeaderProbe::send_probe(const Forwarder::Place& place, transport::Client::Callback callback) {
+    auto url = transport::parse_base_url(place.url);
+    if (!url) {
+        return false;
+    }
+    if (!place.address.empty()) {
+        url->origin.certificate_name = std::exchange(url->origin.host, place.address);
     }
     transport::OutboundRequest request;
     request.method = "GET";
     request.target = url->base_path + "/healthz";
-    is_probing_ = true;
+    client_.send(url->origin, std::move(request), std::move(callback));
+    return true;
+}
+
+bool LeaderProbe::note_probe(Findings& findings, bool has_answered) const {
+    const auto now = Clock::now();
+    findings.failures = has_answered ? 0 : findings.failures + 1;
+    if (findings.failures == 1) {
+        findings.failing_since = now;
+    }
+    findings.next_probe = now + (has_answered ? options_.interval : options_.interval / 4);
+    return findings.failures >= fewest_failed_probes &&
+           now - findings.failing_since >= options_.patience;
+}
+
+void LeaderProbe::probe(const ClusterView& view) {
     if (findings_.failures == 0) {
         has_answered_ = false; // earlier answers say nothing about this probe
     }
-    client_.send(url->origin, std::move(request),
-                 [weak = weak_from_this(), view](const transport::Client::Result& result) {
-                     if (const auto self = weak.lock()) {
-                         self->take(view, result);
-                     }
-                 });
+    is_probing_ =
+        send_probe(place_of(view, view.leader, findings_.tries_address),
+                   [weak = weak_from_this(), view](const transport::Client::Result& result) {
+                       if (const auto self = weak.lock()) {
+                           self->take(view, result);
+                       }
+                   });
+    if (!is_probing_) {
+        findings_.unreachable = "the leader's api_url is missing or cannot be used";
+        report(findings_.unreachable);
+    }
 }
 
 void LeaderProbe::take(const ClusterView& view, const transport::Client::Result& result) {
@@ -163,35 +227,27 @@ void LeaderProbe::take(const ClusterView& view, const transport::Client::Result&
         !findings_.are_about(gateway_.cluster())) {
         return;
     }
-    const auto now = Clock::now();
     const std::string failure = failure_of_probe(result);
     if (!result && result.error().kind == transport::TransportError::Kind::connect_failed) {
         findings_.tries_address = !findings_.tries_address;
     }
-    if (has_answered_.exchange(false) || failure.empty()) {
+    const bool has_answered = has_answered_.exchange(false) || failure.empty();
+    const bool is_silent = note_probe(findings_, has_answered);
+    if (has_answered) {
         const auto problem = result ? read_problem(*result) : std::nullopt;
         // A leader whose disk stands still goes on sending heartbeats, but does not say it leads.
         findings_.lacks_quorum =
             problem && (problem->code == kind_of(ProblemCode::no_quorum).name ||
                         problem->code == kind_of(ProblemCode::no_leader).name);
         findings_.was_reached = true;
-        findings_.failures = 0;
         findings_.unreachable.clear();
-        findings_.next_probe = now + options_.interval;
         report({});
-        return;
-    }
-    if (findings_.failures++ == 0) {
-        findings_.failing_since = now;
-    }
-    findings_.next_probe = now + options_.interval / 4;
-    if (findings_.failures >= fewest_failed_probes &&
-        now - findings_.failing_since >= options_.patience) {
+    } else if (is_silent) {
         findings_.unreachable =
             fmt::format("this node cannot reach the API of the leader, node {}: {}",
                         view.leader->value(), failure);
         report(findings_.unreachable);
-        give_up_();
+        forwarder_.cancel_abandoned(true); // the next poll gives the requests up
     }
 }
 

@@ -27,7 +27,8 @@ void write_refusal(Api& api, const ExchangePtr& note) {
                                                     {}}});
 }
 
-constexpr Route refusal_route{"GET", "/v1/caller", everybody, write_refusal};
+constexpr Route refusal_route{"GET",        "/v1/caller", everybody,       write_refusal,
+                              Repeat::safe, Waits::no,    Reach::one_group};
 
 } // namespace
 

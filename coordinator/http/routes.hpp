@@ -1,7 +1,8 @@
 #pragma once
 
-// The routes of the API: method, path, who may use it and what handles it. Each source of handlers
-// ends with the table of its own routes; a test compares all of them with openapi.yaml.
+// The routes of the API: method, path, who may use it, what handles it, and how it is forwarded.
+// Each source of handlers ends with the table of its own routes; a test compares all of them with
+// openapi.yaml.
 //
 // A handler runs on the io thread that took the request and never blocks: it decodes the request,
 // and either refuses it or hands it on.
@@ -10,6 +11,7 @@
 
 #include "coordinator/http/access.hpp"
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -33,14 +35,57 @@ inline constexpr RoleSet everybody = readers | Role::participant | Role::cut;
 inline constexpr RoleSet cutters = Role::cut | Role::operations;
 inline constexpr RoleSet operators = set_of(Role::operations);
 
+/// Whether a node may send a request again that may have had an effect.
+enum class Repeat : std::uint8_t {
+    never,
+    with_key, ///< if it has an Idempotency-Key
+    safe,     ///< it reads, or its xid, step, session or claim says which request it is
+};
+
+/// What the leader may hold the answer for. Each kind is forwarded on connections of its own, so a
+/// request never queues behind requests that wait for it.
+enum class Waits : std::uint8_t {
+    no,
+    for_decision, ///< that the request itself asks for
+    for_outcome,  ///< of a new transaction
+    for_step,
+    for_lock,
+    for_change, ///< a long poll, if the request has a query
+};
+
+/// Which of several groups serve a request.
+enum class Reach : std::uint8_t {
+    one_group,                   ///< this one, or the one that Concordat-Group names
+    own_group,                   ///< the answer is an endless stream, which cannot be relayed
+    first_group,                 ///< which has all sessions and locks
+    home,                        ///< of a new transaction: the handler calls groups/submissions.hpp
+    holder,                      ///< the group that has the transaction
+    holder_or_named,             ///< if no group has it, the one that the xid names
+    holder_or_named_by_operator, ///< the same, but only if the body says by_operator
+    branch,                      ///< never routed: only the group that a branch asks may answer it
+    branch_or_holder, ///< the same, but like holder_or_named for work that has no branch yet
+    all_groups,       ///< by Route::to_all, unless Concordat-Group names one
+    always_all,       ///< ignores that header: a cut of one group would show half transactions
+};
+
 struct Route {
     std::string_view method;
     std::string_view pattern; ///< at most one "{parameter}" segment
     RoleSet roles;            ///< 0: no credentials needed
     void (*handler)(Api&, const ExchangePtr&);
+    Repeat repeat;
+    Waits waits;
+    Reach reach;
     bool takes_query = false; ///< otherwise any query parameter is refused
-    bool begins = false;      ///< a transaction: refused while the node is overloaded
-    bool takes_stamp = false; ///< it is also served under /v1/g/{stamp}
+    bool (*to_all)(Api&, const ExchangePtr&) = nullptr; ///< of groups/all_groups.hpp
+    bool takes_stamp = false;                           ///< it is also served under /v1/g/{stamp}
+
+    /// It begins a transaction, and is refused while the node is overloaded.
+    [[nodiscard]] bool begins() const { return reach == Reach::home; }
+    /// An inquiry is no mere read, because it aborts a transaction that nobody knows.
+    [[nodiscard]] bool changes_nothing() const {
+        return method == "GET" && reach != Reach::branch_or_holder;
+    }
 };
 
 [[nodiscard]] std::span<const Route> transaction_routes() noexcept;   ///< transactions/

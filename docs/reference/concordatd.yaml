@@ -55,7 +55,7 @@ api:
   max_wait: "60s"
   # How long requests wait for a leader after one went missing, before they are refused with 503.
   leader_wait: "3s"
-  # Reads that wait for the leader's answer at once, and as many changes; more take turns.
+  # Submissions forwarded at once, and as many steps, lock claims and long polls; more queue.
   max_forwards: "256"
   # Readers of /v1/events at once.
   max_event_streams: "64"

@@ -1,6 +1,7 @@
 #include "coordinator/cli/groups/listed_groups.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -42,6 +43,33 @@ Json json_of(const ListedGroup& group) {
             {"id", group.id},
             {"urls", group.urls},
             {"remembers_from", group.remembers_from}};
+}
+
+void compare_members_with_list(Session& session, std::uint64_t joining) {
+    const auto list = ask_any(session, {.target = "/v1/groups"});
+    const GroupsView view = groups_in(list ? list->body : "{}");
+    const auto own = std::ranges::find(view.groups, view.id, &ListedGroup::id);
+    if (own == view.groups.end()) {
+        return;
+    }
+    const auto cluster = ask_for_cluster(session);
+    const Json document = parse(cluster ? cluster->body : "{}").value_or(Json::object());
+    std::vector<std::string> urls;
+    for (const Json& node : items(document, "nodes")) {
+        if (!cell(node, "api_url").empty()) {
+            urls.push_back(cell(node, "api_url"));
+            joining = number_in(node, "id") == joining ? 0 : joining;
+        }
+    }
+    if (joining != 0) {
+        urls.push_back(fmt::format("URL_OF_NODE_{}", joining));
+    }
+    if (cluster && !std::ranges::is_permutation(urls, own->urls)) {
+        fmt::print(stderr,
+                   "concordat: the other groups still use {}. Unless that is a load balancer, run: "
+                   "concordat group add {} {}\n",
+                   fmt::join(own->urls, ","), own->name, fmt::join(urls, ","));
+    }
 }
 
 Settings settings_for(Settings settings, const ListedGroup& group) {

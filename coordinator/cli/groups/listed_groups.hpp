@@ -34,6 +34,10 @@ struct GroupsView {
 [[nodiscard]] std::expected<GroupsView, ExitCode> read_groups(Session& session);
 [[nodiscard]] Json json_of(const ListedGroup& group);
 
+/// After a change of members, prints the command that brings the list up to date, if it differs.
+/// `joining` is the id of a node that may not be a member yet.
+void compare_members_with_list(Session& session, std::uint64_t joining = 0);
+
 /// Settings for requests that go to the group's own nodes, and concern only that group.
 [[nodiscard]] Settings settings_for(Settings settings, const ListedGroup& group);
 /// The same for --group: asks the servers of the settings for that group's nodes.

@@ -4,6 +4,7 @@
 #include "coordinator/http/check/rules.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -90,6 +91,24 @@ void advise_on_copies(const Observations& seen, const Service& service, Report& 
     }
 }
 
+/// A list without any member's URL names a load balancer, which follows the members by itself.
+void advise_on_listed_urls(const Observations& seen, Report& report) {
+    std::vector<std::string> urls;
+    for (const NodeView& node : seen.cluster.nodes) {
+        if (!node.api_url.empty()) {
+            urls.push_back(node.api_url);
+        }
+    }
+    if (std::ranges::find_first_of(urls, seen.listed.urls) != urls.end() &&
+        !std::ranges::is_permutation(urls, seen.listed.urls)) {
+        report.advise(
+            Condition::unlisted_members, {},
+            "the list of groups has other URLs than this group's members, and other groups reach "
+            "and trust only the listed nodes",
+            fmt::format("concordat group add {} {}", seen.listed.name, fmt::join(urls, ",")));
+    }
+}
+
 } // namespace
 
 void give_advice(const Observations& seen, Report& report) {
@@ -106,6 +125,7 @@ void give_advice(const Observations& seen, Report& report) {
                           "Set participants.protect_names to true, and restart the node");
         }
     }
+    advise_on_listed_urls(seen, report);
     advise_on_names(seen.registry, report);
     for (const Service& service : seen.services) {
         if (service.facts) {

@@ -1,6 +1,7 @@
 // The check of the guarantees, and the facts that the leader asks each node for.
 
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/query_reading.hpp"
 
 #include <array>
@@ -49,8 +50,10 @@ void handle_node_facts(Api& api, const ExchangePtr& exchange) {
 // Nodes have no tokens for each other. So these facts are only booleans, and name no file or
 // caller.
 constexpr std::array check_table{
-    Route{"GET", "/v1/check", observers, handle_check, true},
-    Route{"GET", "/v1/node/facts", anyone, handle_node_facts},
+    Route{"GET", "/v1/check", observers, handle_check, Repeat::safe, Waits::no, Reach::all_groups,
+          true, groups::check_all},
+    Route{"GET", "/v1/node/facts", anyone, handle_node_facts, Repeat::safe, Waits::no,
+          Reach::one_group},
 };
 
 } // namespace

@@ -199,6 +199,7 @@ private:
     /// A node refuses any request that is routed by another list, even one without credentials.
     void ask_groups(const core::GroupList& list) {
         seen_.groups = list.groups.size();
+        seen_.listed = list.groups[list.own];
         for (const core::GroupList::Group& group : list.groups) {
             for (const std::string& node : group.urls) {
                 const auto url = transport::parse_base_url(node);

@@ -99,6 +99,7 @@ enum class Condition : std::uint8_t {
     not_renewed,
     unreachable_node,
     unreachable_peer,
+    unlisted_members,
     shared_pooler,
     shared_database_id,
 };
@@ -115,7 +116,7 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<60> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<61> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -173,6 +174,7 @@ inline constexpr Spellings<60> spellings<http::check::Condition>{"no-facts",
                                                                  "not-renewed",
                                                                  "unreachable-node",
                                                                  "unreachable-peer",
+                                                                 "unlisted-members",
                                                                  "shared-pooler",
                                                                  "shared-database-id"};
 template <>

@@ -41,7 +41,8 @@ struct Probe {
 struct Observations {
     core::WallTime at;
     ClusterView cluster;
-    std::size_t groups = 1; ///< in the list
+    std::size_t groups = 1;          ///< in the list
+    core::GroupList::Group listed{}; ///< this group, as the list has it
     std::set<std::string> groups_with_other_lists{};
     std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
     core::ParticipantsReply registry{};

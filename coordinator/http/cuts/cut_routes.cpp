@@ -2,6 +2,7 @@
 
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/body_reading.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/reply_text.hpp"
 
 #include <array>
@@ -95,9 +96,12 @@ void handle_cut_state(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array cut_table{
-    Route{"POST", "/v1/cuts", cutters, handle_begin_cut},
-    Route{"DELETE", "/v1/cuts/{cut}", cutters, handle_end_cut},
-    Route{"GET", "/v1/cuts/{cut}/state", operators, handle_cut_state},
+    Route{"POST", "/v1/cuts", cutters, handle_begin_cut, Repeat::safe, Waits::no, Reach::always_all,
+          false, groups::open_cuts},
+    Route{"DELETE", "/v1/cuts/{cut}", cutters, handle_end_cut, Repeat::safe, Waits::no,
+          Reach::always_all, false, groups::close_cuts},
+    Route{"GET", "/v1/cuts/{cut}/state", operators, handle_cut_state, Repeat::safe, Waits::no,
+          Reach::one_group},
 };
 
 } // namespace

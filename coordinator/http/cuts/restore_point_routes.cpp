@@ -3,6 +3,7 @@
 #include "coordinator/core/command_declarations.hpp"
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/body_reading.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/reply_text.hpp"
 
 #include <array>
@@ -112,8 +113,10 @@ void handle_get_restore_point(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array restore_point_table{
-    Route{"PUT", "/v1/restore-point", operators, handle_put_restore_point},
-    Route{"GET", "/v1/restore-point", observers, handle_get_restore_point},
+    Route{"PUT", "/v1/restore-point", operators, handle_put_restore_point, Repeat::safe, Waits::no,
+          Reach::all_groups, false, groups::change_all},
+    Route{"GET", "/v1/restore-point", observers, handle_get_restore_point, Repeat::safe, Waits::no,
+          Reach::one_group},
 };
 
 } // namespace

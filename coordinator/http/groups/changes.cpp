@@ -44,7 +44,7 @@ bool passes_refusal_on(Api& api, const ExchangePtr& exchange,
     }
     const auto group = static_cast<std::size_t>(refusal - answers.begin());
     transport::Response problem = blamed(std::move(*refusal), exchange->groups->groups[group].name);
-    api.answer(*exchange, is_begun && !changes_nothing(exchange->request)
+    api.answer(*exchange, is_begun && !exchange->route->changes_nothing()
                               ? as_half_done(std::move(problem))
                               : std::move(problem));
     return true;
@@ -56,13 +56,13 @@ bool change_all(Api& api, const ExchangePtr& exchange) {
         kind_of(exchange->request.method == "DELETE" ? ProblemCode::participant_not_found
                                                      : ProblemCode::already_exists)
             .name;
-    api.courier.send_all(
-        api, exchange, copies_of(*exchange),
-        [self = api.shared_from_this(), exchange, harmless](auto answers) {
-            if (!passes_refusal_on(*self, exchange, answers, harmless)) {
-                self->answer(*exchange, std::move(*std::ranges::find_if(answers, is_confirmed)));
-            }
-        });
+    send_all(api, exchange, copies_of(*exchange),
+             [self = api.shared_from_this(), exchange, harmless](auto answers) {
+                 if (!passes_refusal_on(*self, exchange, answers, harmless)) {
+                     self->answer(*exchange,
+                                  std::move(*std::ranges::find_if(answers, is_confirmed)));
+                 }
+             });
     return true;
 }
 
@@ -74,20 +74,19 @@ bool pass_hook(Api& api, const ExchangePtr& exchange) {
         request.headers.set("Content-Type", "application/json");
     }
     if (const auto named = spelling_of(*exchange->groups, exchange->parameter).named) {
-        api.courier.relay(api, exchange, *named, request);
+        relay(api, exchange, *named, request);
         return true;
     }
-    api.courier.send_all(api, exchange, copies_of(*exchange),
-                         [self = api.shared_from_this(), exchange](auto answers) {
-                             if (const auto done = std::ranges::find_if(answers, is_confirmed);
-                                 done != answers.end()) {
-                                 self->answer(*exchange, std::move(*done));
-                             } else {
-                                 passes_refusal_on(
-                                     *self, exchange, answers,
-                                     kind_of(ProblemCode::transaction_not_found).name);
-                             }
-                         });
+    send_all(api, exchange, copies_of(*exchange),
+             [self = api.shared_from_this(), exchange](auto answers) {
+                 if (const auto done = std::ranges::find_if(answers, is_confirmed);
+                     done != answers.end()) {
+                     self->answer(*exchange, std::move(*done));
+                 } else {
+                     passes_refusal_on(*self, exchange, answers,
+                                       kind_of(ProblemCode::transaction_not_found).name);
+                 }
+             });
     return true;
 }
 

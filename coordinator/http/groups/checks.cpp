@@ -155,17 +155,16 @@ bool check_all(Api& api, const ExchangePtr& exchange) {
         return false;
     }
     exchange->request.headers.set("Prefer", "wait=2");
-    api.courier.send_all(api, exchange, copies_of(*exchange),
-                         [self = api.shared_from_this(), exchange, accepted](const auto& answers) {
-                             JointReport joint(answers.size());
-                             for (std::size_t group = 0; group < answers.size(); ++group) {
-                                 joint.take(exchange->groups->groups[group].name, answers[group]);
-                             }
-                             check::Report report = std::move(joint).finish();
-                             report.accept(accepted);
-                             self->answer(*exchange,
-                                          {.status = 200, .headers = {}, .body = report.json()});
-                         });
+    send_all(api, exchange, copies_of(*exchange),
+             [self = api.shared_from_this(), exchange, accepted](const auto& answers) {
+                 JointReport joint(answers.size());
+                 for (std::size_t group = 0; group < answers.size(); ++group) {
+                     joint.take(exchange->groups->groups[group].name, answers[group]);
+                 }
+                 check::Report report = std::move(joint).finish();
+                 report.accept(accepted);
+                 self->answer(*exchange, {.status = 200, .headers = {}, .body = report.json()});
+             });
     return true;
 }
 

@@ -17,17 +17,16 @@ constexpr std::string_view list_parameter = "; list=";
 constexpr std::string_view route_parameter = "; route";
 
 /// A group may wait for its own leader first. A read may name its wait in the query instead.
-std::chrono::milliseconds patience_for(const transport::Request& request,
-                                       const ApiOptions& options) {
+core::Duration patience_for(const transport::Request& request, const ApiOptions& options) {
     std::vector<Complaint> ignored;
     const auto preferred = parse_prefer(request.headers, ignored).wait;
-    const core::Duration wait = preferred && !request.query().contains("wait=")
-                                    ? std::min<core::Duration>(*preferred, options.max_wait)
-                                    : options.max_wait;
-    return std::chrono::ceil<std::chrono::milliseconds>(wait) + options.forward_margin;
+    return preferred && !request.query().contains("wait=")
+               ? std::min<core::Duration>(*preferred, options.max_wait)
+               : options.max_wait;
 }
 
-void serve_here(Api& api, const Exchange& outer, transport::Request request, Answered answered) {
+void serve_at(Api& api, const ExchangePtr& outer, std::size_t group, transport::Request request,
+              Answered answered) {
     const auto inner = std::make_shared<Exchange>();
     inner->request = std::move(request);
     RouteMatch match = match_route(inner->request.method, inner->request.path());
@@ -37,23 +36,26 @@ void serve_here(Api& api, const Exchange& outer, transport::Request request, Ans
     }
     inner->route = match.route;
     inner->parameter = std::move(match.parameter);
-    inner->caller = outer.caller;
-    inner->io_thread = outer.io_thread;
+    inner->caller = outer->caller;
+    inner->io_thread = outer->io_thread;
     inner->started = std::chrono::steady_clock::now();
     inner->on_answer = std::move(answered);
-    api.dispatch(inner);
+    if (inner->route->waits != Waits::no) { // a change of all groups must not stop halfway
+        inner->has_hung_up = outer->has_hung_up;
+    }
+    if (group == outer->groups->own) {
+        api.dispatch(inner);
+        return;
+    }
+    inner->groups = outer->groups;
+    inner->relayed_for = outer;
+    inner->relayed_to = group;
+    inner->is_joined = outer->is_joined;
+    inner->wait = patience_for(inner->request, api.options);
+    api.forward(inner);
 }
 
 } // namespace
-
-struct Courier::Errand {
-    std::shared_ptr<Api> api; ///< owns the courier
-    ExchangePtr exchange;
-    std::size_t group = 0;
-    transport::Request request;
-    Answered answered;
-    std::size_t tries = 0;
-};
 
 Address parse_address(std::string_view field) {
     Address address{.group = field, .list = {}, .is_routed = field.ends_with(route_parameter)};
@@ -69,8 +71,8 @@ std::string address_of(const GroupList& list, std::string_view group) {
     return std::string(group).append(list_parameter).append(fingerprint_of(list));
 }
 
-void Courier::send(Api& api, const ExchangePtr& exchange, std::size_t group,
-                   transport::Request request, Delivery delivery, Answered answered) {
+void send(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
+          Delivery delivery, Answered answered) {
     const GroupList& list = *exchange->groups;
     request.headers.set(group_header,
                         address_of(list, list.groups[group].name)
@@ -81,58 +83,19 @@ void Courier::send(Api& api, const ExchangePtr& exchange, std::size_t group,
             answered(std::move(kept));
         });
     };
-    if (group == list.own) {
-        serve_here(api, *exchange, std::move(request), std::move(later));
-    } else {
-        try_node(std::make_shared<Errand>(
-            Errand{api.shared_from_this(), exchange, group, std::move(request), std::move(later)}));
-    }
+    serve_at(api, exchange, group, std::move(request), std::move(later));
 }
 
-void Courier::try_node(const std::shared_ptr<Errand>& errand) {
-    const GroupList::Group& group = errand->exchange->groups->groups[errand->group];
-    const std::size_t turn = turns_.at(errand->group);
-    const std::string& url = group.urls[turn % group.urls.size()];
-    // The answer holds the list, because the exchange may get a newer one meanwhile.
-    forwarder_.send(
-        errand->request, {url}, Sender::other_group, {},
-        patience_for(errand->request, errand->api->options),
-        [this, errand, list = errand->exchange->groups, &group, &url,
-         turn](Forwarder::Answer answer) {
-            const auto problem = read_problem(answer.response);
-            const bool is_from_group = problem ? answer.is_from_a_node && !answer.leaderless
-                                               : answer.response.headers.contains(group_header);
-            if (is_from_group) {
-                errand->answered(std::move(answer.response));
-                return;
-            }
-            std::size_t failed = turn; // or another request has found out
-            turns_.at(errand->group).compare_exchange_strong(failed, turn + 1);
-            const bool is_harmless =
-                changes_nothing(errand->request) || (problem && problem->effect == Effect::none);
-            if (is_harmless && ++errand->tries < group.urls.size()) {
-                try_node(errand);
-                return;
-            }
-            errand->answered(render(completed(
-                *errand->exchange,
-                {.code = is_harmless ? ProblemCode::not_ready : ProblemCode::outcome_unknown,
-                 .detail = "no leader of group " + group.name + " answers at " + url +
-                           (problem ? "" : ": the answer is not that of a node")})));
-        });
-}
-
-void Courier::relay(Api& api, const ExchangePtr& exchange, std::size_t group,
-                    transport::Request request, Delivery delivery) {
+void relay(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
+           Delivery delivery) {
     send(api, exchange, group, std::move(request), delivery,
          [self = api.shared_from_this(), exchange](transport::Response response) {
              self->answer(*exchange, std::move(response));
          });
 }
 
-void Courier::send_all(Api& api, const ExchangePtr& exchange,
-                       std::vector<transport::Request> requests, AllAnswered answered,
-                       std::size_t first) {
+void send_all(Api& api, const ExchangePtr& exchange, std::vector<transport::Request> requests,
+              AllAnswered answered, std::size_t first) {
     struct Gathered {
         std::vector<transport::Response> answers;
         std::size_t missing = 0;

@@ -1,6 +1,7 @@
 #pragma once
 
-// Takes a request to a group of the list, with its caller's credentials.
+// Takes a request to a group of the list, with its caller's credentials. Api::forward() carries it
+// to another group, as it does to the own leader.
 //
 // The field Concordat-Group names the group, and the list by which the sender has chosen it. A node
 // with another name or list refuses. Its answers have the same field, so a proxy's page never
@@ -9,11 +10,9 @@
 // Threading: any thread. A callback runs later, on the io thread of the exchange. Errors: problem
 // documents. A group that is silent gives 503, or 504 if the request may have had an effect.
 
-#include "coordinator/http/forwarder.hpp"
+#include "coordinator/core/commands.hpp"
 #include "coordinator/http/routes.hpp"
 
-#include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -43,29 +42,15 @@ using Answered = std::function<void(transport::Response)>;
 /// By the places of the groups in the list.
 using AllAnswered = std::function<void(std::vector<transport::Response>)>;
 
-class Courier {
-public:
-    Courier(transport::IoThreads& threads, const ApiOptions& options)
-        : forwarder_(threads, options) {}
-
-    /// The exchange must have a list. The own group gets the request without a connection.
-    void send(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
-              Delivery delivery, Answered answered);
-    /// Answers the exchange with what the group says.
-    void relay(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
-               Delivery delivery = Delivery::here);
-    /// Sends one request to each group from `first` on, all at once.
-    void send_all(Api& api, const ExchangePtr& exchange, std::vector<transport::Request> requests,
-                  AllAnswered answered, std::size_t first = 0);
-    void stop() { forwarder_.stop(); }
-
-private:
-    struct Errand;
-    void try_node(const std::shared_ptr<Errand>& errand);
-
-    Forwarder forwarder_;
-    std::array<std::atomic<std::size_t>, core::max_groups> turns_{}; ///< which node is asked
-};
+/// The exchange must have a list. The own group gets the request without a connection.
+void send(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
+          Delivery delivery, Answered answered);
+/// Answers the exchange with what the group says.
+void relay(Api& api, const ExchangePtr& exchange, std::size_t group, transport::Request request,
+           Delivery delivery = Delivery::here);
+/// Sends one request to each group from `first` on, all at once.
+void send_all(Api& api, const ExchangePtr& exchange, std::vector<transport::Request> requests,
+              AllAnswered answered, std::size_t first = 0);
 
 /// A request of the node's own, with the credentials of the exchange's caller.
 [[nodiscard]] transport::Request request_for(const Exchange& exchange, std::string method,

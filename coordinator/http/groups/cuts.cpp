@@ -41,8 +41,8 @@ bool gives_up(Api& api, const ExchangePtr& exchange, std::vector<transport::Resp
     for (std::size_t group = 0; group < answers.size() && exchange->request.method == "POST";
          ++group) {
         if (const Cut cut = cut_in(answers[group]); !cut.empty()) {
-            api.courier.send(api, exchange, group, closing(*exchange, cut.value("cut", "")),
-                             Delivery::here, [](const transport::Response&) {});
+            send(api, exchange, group, closing(*exchange, cut.value("cut", "")), Delivery::here,
+                 [](const transport::Response&) {});
         }
     }
     const auto group = static_cast<std::size_t>(refusal - answers.begin());
@@ -73,22 +73,22 @@ transport::Response opened_together(const std::vector<transport::Response>& answ
 
 /// The first group goes first, so that it puts callers in order.
 bool open_cuts(Api& api, const ExchangePtr& exchange) {
-    api.courier.send(api, exchange, 0, exchange->request, Delivery::here,
-                     [self = api.shared_from_this(), exchange](transport::Response first) {
-                         if (cut_in(first).empty()) {
-                             self->answer(*exchange, std::move(first));
-                             return;
-                         }
-                         self->courier.send_all(
-                             *self, exchange, copies_of(*exchange),
-                             [self, exchange, first](auto answers) {
-                                 answers.front() = first;
-                                 if (!gives_up(*self, exchange, answers)) {
-                                     self->answer(*exchange, opened_together(answers));
-                                 }
-                             },
-                             1);
-                     });
+    send(api, exchange, 0, exchange->request, Delivery::here,
+         [self = api.shared_from_this(), exchange](transport::Response first) {
+             if (cut_in(first).empty()) {
+                 self->answer(*exchange, std::move(first));
+                 return;
+             }
+             send_all(
+                 *self, exchange, copies_of(*exchange),
+                 [self, exchange, first](auto answers) {
+                     answers.front() = first;
+                     if (!gives_up(*self, exchange, answers)) {
+                         self->answer(*exchange, opened_together(answers));
+                     }
+                 },
+                 1);
+         });
     return true;
 }
 
@@ -103,18 +103,17 @@ bool close_cuts(Api& api, const ExchangePtr& exchange) {
                                          "cut again"});
         return true;
     }
-    api.courier.send_all(
-        api, exchange, std::move(requests),
-        [self = api.shared_from_this(), exchange](auto answers) {
-            if (gives_up(*self, exchange, answers)) {
-                return;
-            }
-            Cut whole{{"cut", exchange->parameter}, {"held_ms", 0}};
-            for (const transport::Response& answer : answers) {
-                whole["held_ms"] = std::max<Cut>(whole["held_ms"], cut_in(answer)["held_ms"]);
-            }
-            self->answer(*exchange, {.status = 200, .headers = {}, .body = whole.dump()});
-        });
+    send_all(api, exchange, std::move(requests),
+             [self = api.shared_from_this(), exchange](auto answers) {
+                 if (gives_up(*self, exchange, answers)) {
+                     return;
+                 }
+                 Cut whole{{"cut", exchange->parameter}, {"held_ms", 0}};
+                 for (const transport::Response& answer : answers) {
+                     whole["held_ms"] = std::max<Cut>(whole["held_ms"], cut_in(answer)["held_ms"]);
+                 }
+                 self->answer(*exchange, {.status = 200, .headers = {}, .body = whole.dump()});
+             });
     return true;
 }
 

@@ -176,9 +176,12 @@ void handle_lookup(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array group_table{
-    Route{"GET", "/v1/groups", readers, handle_get_groups},
-    Route{"PUT", "/v1/groups", operators, handle_put_groups},
-    Route{"GET", "/v1/groups/lookup", readers | Role::participant, handle_lookup, true},
+    Route{"GET", "/v1/groups", readers, handle_get_groups, Repeat::safe, Waits::no,
+          Reach::one_group},
+    Route{"PUT", "/v1/groups", operators, handle_put_groups, Repeat::safe, Waits::no,
+          Reach::one_group},
+    Route{"GET", "/v1/groups/lookup", readers | Role::participant, handle_lookup, Repeat::safe,
+          Waits::no, Reach::one_group, true},
 };
 
 } // namespace

@@ -1,7 +1,9 @@
 // A search in the lists of all groups. Its cursor consists of a cursor for each group.
+// A long xid runs under its hash, so a long term takes a second search, with cursors of its own.
 
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/groups/all_groups.hpp"
+#include "coordinator/http/groups/homes.hpp"
 #include "coordinator/http/reply_text.hpp"
 #include "coordinator/http/transactions/list_query.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -11,6 +13,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <map>
 #include <ranges>
 #include <tuple>
@@ -91,7 +94,7 @@ bool comes_before(const core::ListPosition& left, const core::ListPosition& righ
 /// has a successor.
 std::vector<std::string_view> take_items(std::vector<Page>& pages,
                                          std::vector<std::string>& cursors,
-                                         const core::ListRequest& request) {
+                                         const core::ListRequest& request, std::size_t groups) {
     std::vector<std::string_view> items;
     for (bool has_gap = false; items.size() < request.limit && !has_gap;) {
         const auto next = std::ranges::min_element(pages, [&](const Page& left, const Page& right) {
@@ -103,29 +106,38 @@ std::vector<std::string_view> take_items(std::vector<Page>& pages,
         if (next->items.empty()) {
             break;
         }
-        const Listed& item = next->items.front();
+        const Listed item = next->items.front();
         if (!item.is_claim) {
             items.push_back(item.text);
         }
-        cursors[static_cast<std::size_t>(next - pages.begin())] =
-            request.newest_first ? make_cursor(item.position) : make_cursor(item.position.xid);
-        next->items.pop_front();
-        has_gap = next->items.empty() && !next->next_cursor.empty();
+        // Both searches of a group may have found it.
+        for (auto at = static_cast<std::size_t>(next - pages.begin()) % groups; at < pages.size();
+             at += groups) {
+            Page& page = pages[at];
+            if (!page.items.empty() && page.items.front().position.xid == item.position.xid) {
+                cursors[at] = request.newest_first ? make_cursor(item.position)
+                                                   : make_cursor(item.position.xid);
+                page.items.pop_front();
+                has_gap |= page.items.empty() && !page.next_cursor.empty();
+            }
+        }
     }
     return items;
 }
 
 transport::Response merged(const std::vector<transport::Response>& answers,
-                           std::vector<std::string> cursors, const core::ListRequest& request) {
+                           std::vector<std::string> cursors, const core::ListRequest& request,
+                           std::size_t groups) {
     Totals totals;
+    Totals repeated;
     std::vector<Page> pages;
     pages.reserve(answers.size());
     for (const transport::Response& answer : answers) {
-        pages.push_back(read_page(answer.body, totals));
+        pages.push_back(read_page(answer.body, pages.size() < groups ? totals : repeated));
     }
     transport::Response response;
     wire::ObjectWriter writer(response.body);
-    append_list(response.body, writer, "transactions", take_items(pages, cursors, request),
+    append_list(response.body, writer, "transactions", take_items(pages, cursors, request, groups),
                 [&response](std::string_view item) { response.body += item; });
     bool has_more = false;
     for (std::size_t group = 0; group < pages.size(); ++group) {
@@ -151,44 +163,72 @@ transport::Response merged(const std::vector<transport::Response>& answers,
     return response;
 }
 
+struct ListSearch {
+    core::ListRequest request;
+    std::string filters; ///< the query without term and cursor
+    std::vector<std::string> terms;
+    std::vector<std::string> cursors;         ///< for each term, those of all groups
+    std::vector<transport::Response> answers; ///< in the same order
+};
+
+void search_next_term(Api& api, const ExchangePtr& exchange,
+                      const std::shared_ptr<ListSearch>& state) {
+    const std::size_t groups = exchange->group_count();
+    const std::size_t done = state->answers.size();
+    if (done == state->cursors.size()) {
+        api.answer(*exchange, merged(state->answers, state->cursors, state->request, groups));
+        return;
+    }
+    std::vector<transport::Request> requests;
+    requests.reserve(groups);
+    for (const std::string& cursor : std::span(state->cursors).subspan(done, groups)) {
+        requests.push_back(request_for(
+            *exchange, "GET",
+            fmt::format("/v1/transactions?search={}{}{}{}",
+                        transport::percent_encode(state->terms[done / groups]), state->filters,
+                        cursor.empty() ? "" : "&cursor=", transport::percent_encode(cursor))));
+        requests.back().headers.add("Prefer", "wait=5");
+    }
+    send_all(api, exchange, std::move(requests),
+             [self = api.shared_from_this(), exchange, state](auto answers) {
+                 if (!passes_refusal_on(*self, exchange, answers)) {
+                     std::ranges::move(answers, std::back_inserter(state->answers));
+                     search_next_term(*self, exchange, state);
+                 }
+             });
+}
+
 } // namespace
 
 bool search_lists(Api& api, const ExchangePtr& exchange) {
-    std::vector<std::string> cursors;
+    const auto state = std::make_shared<ListSearch>();
     std::string query;
     for (const auto& [name, value] :
          transport::parse_query(exchange->request.query()).value_or(transport::QueryParameters{})) {
         if (name != "cursor") {
-            query += (query.empty() ? "" : "&") + transport::percent_encode(name) + "=" +
-                     transport::percent_encode(value);
+            const auto pair =
+                transport::percent_encode(name) + "=" + transport::percent_encode(value);
+            query += (query.empty() ? "" : "&") + pair;
+            state->filters += name == "search" ? "" : "&" + pair;
             continue;
         }
         for (const auto cursor : std::views::split(value, '~')) {
-            cursors.emplace_back(std::string_view(cursor));
+            state->cursors.emplace_back(std::string_view(cursor));
         }
     }
-    core::ListRequest request;
+    core::ListRequest& request = state->request;
     std::vector<Complaint> complaints;
     parse_list_query(query, request, complaints);
     if (!complaints.empty() || request.search.empty() || request.stale_allowed) {
         return false;
     }
-    cursors.resize(exchange->groups->groups.size());
-    std::vector<transport::Request> requests;
-    requests.reserve(cursors.size());
-    for (const std::string& cursor : cursors) {
-        requests.push_back(request_for(
-            *exchange, "GET",
-            fmt::format("/v1/transactions?{}{}{}", query,
-                        cursor.empty() ? "" : "&cursor=", transport::percent_encode(cursor))));
-        requests.back().headers.add("Prefer", "wait=5");
+    state->terms = {request.search};
+    if (const Spelling xid = spelling_of(*exchange->groups, request.search);
+        xid.stem != xid.plain) {
+        state->terms.push_back(xid.stem.substr(0, xid.stem.find('.'))); // without the run's number
     }
-    api.courier.send_all(api, exchange, std::move(requests),
-                         [self = api.shared_from_this(), exchange, cursors, request](auto answers) {
-                             if (!passes_refusal_on(*self, exchange, answers)) {
-                                 self->answer(*exchange, merged(answers, cursors, request));
-                             }
-                         });
+    state->cursors.resize(state->terms.size() * exchange->group_count());
+    search_next_term(api, exchange, state);
     return true;
 }
 

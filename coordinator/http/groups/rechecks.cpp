@@ -59,12 +59,12 @@ transport::Response sum_of(const std::vector<transport::Response>& answers) try 
 }
 
 void sum_rechecks(Api& api, const ExchangePtr& exchange, const transport::Request& request) {
-    api.courier.send_all(api, exchange, {exchange->groups->groups.size(), request},
-                         [self = api.shared_from_this(), exchange](auto answers) {
-                             if (!passes_refusal_on(*self, exchange, answers)) {
-                                 self->answer(*exchange, sum_of(answers));
-                             }
-                         });
+    send_all(api, exchange, {exchange->groups->groups.size(), request},
+             [self = api.shared_from_this(), exchange](auto answers) {
+                 if (!passes_refusal_on(*self, exchange, answers)) {
+                     self->answer(*exchange, sum_of(answers));
+                 }
+             });
 }
 
 } // namespace
@@ -82,17 +82,16 @@ bool repair_all(Api& api, const ExchangePtr& exchange) {
     // Only one group has lost an xid.
     const std::string_view harmless =
         repair->xid ? kind_of(ProblemCode::nothing_to_settle).name : "";
-    api.courier.send_all(
-        api, exchange, copies_of(*exchange),
-        [self = api.shared_from_this(), exchange, harmless](auto answers) {
-            if (!passes_refusal_on(*self, exchange, answers, harmless)) {
-                sum_rechecks(*self, exchange,
-                             request_for(*exchange, "GET",
-                                         "/v1/participants/" +
-                                             transport::percent_encode(exchange->parameter) +
-                                             "/recheck"));
-            }
-        });
+    send_all(api, exchange, copies_of(*exchange),
+             [self = api.shared_from_this(), exchange, harmless](auto answers) {
+                 if (!passes_refusal_on(*self, exchange, answers, harmless)) {
+                     sum_rechecks(*self, exchange,
+                                  request_for(*exchange, "GET",
+                                              "/v1/participants/" +
+                                                  transport::percent_encode(exchange->parameter) +
+                                                  "/recheck"));
+                 }
+             });
     return true;
 }
 

@@ -1,13 +1,10 @@
 #include "coordinator/http/groups/routing.hpp"
 
 #include "coordinator/http/api.hpp"
-#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/groups/search.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 
-#include <algorithm>
-#include <array>
 #include <utility>
 
 namespace concordat::http::groups {
@@ -16,16 +13,14 @@ namespace {
 /// It has neither stamp nor branch, so it is about joined work that has not voted (H2). Its service
 /// may not know the group.
 bool is_about_unvoted_work(const Exchange& exchange) {
-    return exchange.route->pattern.starts_with("/v1/inquiry/") &&
-           !stamp_in(exchange.request.path()) &&
+    return exchange.route->reach == Reach::branch_or_holder && !stamp_in(exchange.request.path()) &&
            !exchange.request.headers.contains(wire::branch_header);
 }
 
 /// Operators also decide branches that no group knows.
-bool decides_unknown_xids(const Exchange& exchange) {
-    const std::string_view route = exchange.route->pattern;
-    if (!route.ends_with("/abort")) {
-        return route.ends_with("/resolve") || is_about_unvoted_work(exchange);
+bool needs_no_holder(const Exchange& exchange) {
+    if (exchange.route->reach != Reach::holder_or_named_by_operator) {
+        return exchange.route->reach != Reach::holder;
     }
     const auto body = decode_abort(exchange.request.body);
     return body && body->by_operator;
@@ -44,10 +39,9 @@ void search_all_groups(Api& api, const ExchangePtr& exchange) {
     search(api, exchange, std::move(wanted),
            [self = api.shared_from_this(), exchange, owner](const Found& found) {
                if (found.as > core::Known::claim) {
-                   self->courier.relay(*self, exchange, found.group,
-                                       with_xid(*exchange, found.xid));
-               } else if (decides_unknown_xids(*exchange)) {
-                   self->courier.relay(*self, exchange, owner, exchange->request);
+                   relay(*self, exchange, found.group, with_xid(*exchange, found.xid));
+               } else if (needs_no_holder(*exchange)) {
+                   relay(*self, exchange, owner, exchange->request);
                } else {
                    self->refuse(*exchange, {.code = ProblemCode::transaction_not_found,
                                             .detail = "no group has such a transaction"});
@@ -73,35 +67,6 @@ bool find_transaction(Api& api, const ExchangePtr& exchange) {
                                .detail = "too many requests are waiting for the core"});
     }
     return true;
-}
-
-struct Spread {
-    std::string_view method;
-    std::string_view pattern;
-    bool (*to_all)(Api&, const ExchangePtr&);
-};
-
-constexpr std::array spread_routes{
-    Spread{"GET", "/v1/transactions", search_lists},
-    Spread{"POST", "/v1/hooks/{xid}", pass_hook},
-    Spread{"PUT", "/v1/hooks/{xid}", pass_hook},
-    Spread{"PUT", "/v1/participants/{name}", change_all},
-    Spread{"DELETE", "/v1/participants/{name}", change_all},
-    Spread{"POST", "/v1/participants/{name}/pause", change_all},
-    Spread{"POST", "/v1/participants/{name}/resume", change_all},
-    Spread{"POST", "/v1/participants/{name}/recheck", recheck_all},
-    Spread{"GET", "/v1/participants/{name}/recheck", recheck_all},
-    Spread{"DELETE", "/v1/participants/{name}/recheck", recheck_all},
-    Spread{"POST", "/v1/participants/{name}/repairs", repair_all},
-    Spread{"POST", "/v1/cuts", open_cuts},
-    Spread{"DELETE", "/v1/cuts/{cut}", close_cuts},
-    Spread{"PUT", "/v1/restore-point", change_all},
-    Spread{"GET", "/v1/check", check_all},
-};
-
-bool is_about_locks(const Route& route) {
-    return std::ranges::any_of(lock_routes(),
-                               [&route](const Route& one) { return one.handler == route.handler; });
 }
 
 /// G2: another group has chosen this one, perhaps by another list.
@@ -136,8 +101,13 @@ bool goes_to_named_group(Api& api, const ExchangePtr& exchange, std::string_view
     } else if (!group) {
         api.refuse(*exchange, {{Complaint::Place::header, group_header,
                                 "names no group of the list: see concordat group list"}});
+    } else if (*group != list->own && exchange->route->reach == Reach::own_group) {
+        api.refuse(
+            *exchange,
+            {{Complaint::Place::header, group_header,
+              "names another group, but a stream is not relayed: ask a node of that group"}});
     } else if (*group != list->own) {
-        api.courier.relay(api, exchange, *group, exchange->request);
+        relay(api, exchange, *group, exchange->request);
     }
     return !group || *group != list->own;
 }
@@ -148,7 +118,8 @@ bool route(Api& api, const ExchangePtr& exchange) {
     exchange->groups = api.gateway.groups();
     const auto field = exchange->request.headers.find(group_header);
     const Route& route = *exchange->route;
-    if ((!exchange->groups && !field) || (route.takes_stamp && !is_about_unvoted_work(*exchange))) {
+    if ((!exchange->groups && !field) || route.reach == Reach::branch ||
+        (route.reach == Reach::branch_or_holder && !is_about_unvoted_work(*exchange))) {
         return false;
     }
     const Address address = parse_address(field.value_or(""));
@@ -156,25 +127,20 @@ bool route(Api& api, const ExchangePtr& exchange) {
         return true;
     }
     exchange->stays_here = !address.list.empty() && !address.is_routed;
-    if (exchange->stays_here || route.begins) {
+    if (exchange->stays_here || route.begins()) {
         return false;
     }
-    if (is_about_locks(route)) {
+    if (route.reach == Reach::first_group) {
         return exchange->groups &&
                goes_to_named_group(api, exchange, exchange->groups->groups.front().name);
     }
-    // A cut of one group would show half transactions, so its header is ignored.
-    const bool is_whole = route.pattern.starts_with("/v1/cuts") && route.method != "GET";
-    if (field && !(exchange->groups && is_whole)) {
+    if (field && !(exchange->groups && route.reach == Reach::always_all)) {
         return goes_to_named_group(api, exchange, address.group);
     }
-    if (route.pattern.starts_with("/v1/transactions/") || route.takes_stamp) {
-        return find_transaction(api, exchange);
+    if (route.reach == Reach::one_group || route.reach == Reach::own_group) {
+        return false;
     }
-    return std::ranges::any_of(spread_routes, [&](const Spread& spread) {
-        return spread.pattern == route.pattern && spread.method == route.method &&
-               spread.to_all(api, exchange);
-    });
+    return route.to_all != nullptr ? route.to_all(api, exchange) : find_transaction(api, exchange);
 }
 
 } // namespace concordat::http::groups

@@ -1,15 +1,7 @@
 #pragma once
 
-// Which groups a request concerns. This runs before the handler of its route.
-//
-//   a new or repeated transaction     its home: submissions.hpp, which the handler calls
-//   an existing transaction           the group that has it
-//   sessions and locks                the first group
-//   participants, cuts, the check,
-//   a search, a restore point         all groups: all_groups.hpp
-//   anything else                     this group, or the one that Concordat-Group names
-//
-// Inquiries and ballots of a branch are never routed: only the group that it names may answer them.
+// Takes a request to the groups that its route declares (Reach in routes.hpp). This runs before the
+// handler of the route.
 //
 // Threading: on the io thread of the exchange.
 

@@ -56,12 +56,11 @@ public:
             done_(found_);
         } else {
             asked_.set(*next);
-            api_->courier.send(
-                *api_, exchange_, *next, lookup_at(*next), Delivery::here,
-                [self = shared_from_this(), group = *next](transport::Response answer) {
-                    self->take(group, std::move(answer));
-                    self->ask_next();
-                });
+            send(*api_, exchange_, *next, lookup_at(*next), Delivery::here,
+                 [self = shared_from_this(), group = *next](transport::Response answer) {
+                     self->take(group, std::move(answer));
+                     self->ask_next();
+                 });
         }
     }
 

@@ -89,19 +89,19 @@ private:
 
     /// If a request has the xid `other` already, this one may repeat it.
     void claim(transport::Request claim, Delivery delivery, Step next, std::string other = {}) {
-        api_->courier.send(*api_, exchange_, list_->own, std::move(claim), delivery,
-                           [self = shared_from_this(), next,
-                            other = std::move(other)](transport::Response answer) {
-                               const auto problem = read_problem(answer);
-                               if (answer.status < 300) {
-                                   ((*self).*next)();
-                               } else if (!other.empty() && problem &&
-                                          problem->code == kind_of(ProblemCode::xid_reused).name) {
-                                   self->deliver(self->list_->own, other, Delivery::routed);
-                               } else {
-                                   self->api_->answer(*self->exchange_, std::move(answer));
-                               }
-                           });
+        send(*api_, exchange_, list_->own, std::move(claim), delivery,
+             [self = shared_from_this(), next,
+              other = std::move(other)](transport::Response answer) {
+                 const auto problem = read_problem(answer);
+                 if (answer.status < 300) {
+                     ((*self).*next)();
+                 } else if (!other.empty() && problem &&
+                            problem->code == kind_of(ProblemCode::xid_reused).name) {
+                     self->deliver(self->list_->own, other, Delivery::routed);
+                 } else {
+                     self->api_->answer(*self->exchange_, std::move(answer));
+                 }
+             });
     }
 
     /// Beside an xid, the key belongs to its claim.
@@ -110,7 +110,7 @@ private:
         if (wanted_.xid) {
             request.headers.remove(key_header);
         }
-        api_->courier.relay(*api_, exchange_, group, std::move(request), delivery);
+        relay(*api_, exchange_, group, std::move(request), delivery);
     }
 
     [[nodiscard]] std::string xid_at(std::size_t group) const {
@@ -150,8 +150,7 @@ void grant_claim(Api& api, const ExchangePtr& exchange, const core::BeginRequest
     search(api, exchange, {{list.own}, list.own, spelling_of(list, exchange->parameter)},
            [self = api.shared_from_this(), exchange, granted](const Found& found) {
                if (found.as == core::Known::transaction) {
-                   self->courier.relay(*self, exchange, found.group,
-                                       with_xid(*exchange, found.xid));
+                   relay(*self, exchange, found.group, with_xid(*exchange, found.xid));
                } else {
                    self->answer(*exchange, render_progress(granted, Awaited::decision));
                }
@@ -171,14 +170,14 @@ void repeat_anywhere(Api& api, const ExchangePtr& exchange, const Spelling& xid)
                                      "not in the list of the nodes: see concordat group list"});
                    return;
                }
-               self->courier.relay(*self, exchange, found.group,
-                                   with_xid(*exchange, found.xid.empty() ? xid.plain : found.xid));
+               relay(*self, exchange, found.group,
+                     with_xid(*exchange, found.xid.empty() ? xid.plain : found.xid));
            });
 }
 
 bool admits_at(Api& api, const ExchangePtr& exchange, std::size_t group) {
     if (group != exchange->groups->own) {
-        api.courier.relay(api, exchange, group, exchange->request);
+        relay(api, exchange, group, exchange->request);
     }
     return group == exchange->groups->own;
 }
@@ -190,7 +189,7 @@ bool admits_at_home(Api& api, const ExchangePtr& exchange, core::BeginRequest& r
     const Homes homes(list, wanted.xid ? wanted.xid->stem : wanted.idempotency_key);
     wanted.home = homes.current();
     if (wanted.home != list.own) {
-        api.courier.relay(api, exchange, wanted.home, exchange->request, Delivery::routed);
+        relay(api, exchange, wanted.home, exchange->request, Delivery::routed);
         return false;
     }
     wanted.groups = homes.former(list);

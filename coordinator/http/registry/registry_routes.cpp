@@ -1,5 +1,6 @@
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/registry/registry_replies.hpp"
@@ -247,20 +248,31 @@ void handle_audit(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array registry_table{
-    Route{"GET", "/v1/participants", readers, handle_list_participants, true},
-    Route{"GET", "/v1/participants/{name}", readers, handle_get_participant, true},
-    Route{"PUT", "/v1/participants/{name}", registrars, handle_put_participant, true},
-    Route{"DELETE", "/v1/participants/{name}", operators, handle_delete_participant, true},
-    Route{"POST", "/v1/participants/{name}/pause", operators, handle_pause<true>},
-    Route{"POST", "/v1/participants/{name}/resume", operators, handle_pause<false>},
+    Route{"GET", "/v1/participants", readers, handle_list_participants, Repeat::safe, Waits::no,
+          Reach::one_group, true},
+    Route{"GET", "/v1/participants/{name}", readers, handle_get_participant, Repeat::safe,
+          Waits::no, Reach::one_group, true},
+    Route{"PUT", "/v1/participants/{name}", registrars, handle_put_participant, Repeat::safe,
+          Waits::no, Reach::all_groups, true, groups::change_all},
+    Route{"DELETE", "/v1/participants/{name}", operators, handle_delete_participant, Repeat::never,
+          Waits::no, Reach::all_groups, true, groups::change_all},
+    Route{"POST", "/v1/participants/{name}/pause", operators, handle_pause<true>, Repeat::safe,
+          Waits::no, Reach::all_groups, false, groups::change_all},
+    Route{"POST", "/v1/participants/{name}/resume", operators, handle_pause<false>, Repeat::safe,
+          Waits::no, Reach::all_groups, false, groups::change_all},
     Route{"POST", "/v1/participants/{name}/recheck", operators,
-          handle_recheck<core::RecheckRequest::Action::start, render_started_recheck>},
+          handle_recheck<core::RecheckRequest::Action::start, render_started_recheck>, Repeat::safe,
+          Waits::no, Reach::all_groups, false, groups::recheck_all},
     Route{"GET", "/v1/participants/{name}/recheck", observers,
-          handle_recheck<core::RecheckRequest::Action::read, render_recheck>},
+          handle_recheck<core::RecheckRequest::Action::read, render_recheck>, Repeat::safe,
+          Waits::no, Reach::all_groups, false, groups::recheck_all},
     Route{"DELETE", "/v1/participants/{name}/recheck", operators,
-          handle_recheck<core::RecheckRequest::Action::clear, render_recheck>, true},
-    Route{"POST", "/v1/participants/{name}/repairs", operators, handle_repair},
-    Route{"GET", "/v1/audit", observers, handle_audit, true},
+          handle_recheck<core::RecheckRequest::Action::clear, render_recheck>, Repeat::safe,
+          Waits::no, Reach::all_groups, true, groups::recheck_all},
+    Route{"POST", "/v1/participants/{name}/repairs", operators, handle_repair, Repeat::safe,
+          Waits::no, Reach::all_groups, false, groups::repair_all},
+    Route{"GET", "/v1/audit", observers, handle_audit, Repeat::safe, Waits::no, Reach::one_group,
+          true},
 };
 
 } // namespace

@@ -1,4 +1,5 @@
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/groups/submissions.hpp"
 #include "coordinator/http/locks/lock_requests.hpp"
 #include "coordinator/http/plain/bodies.hpp"
@@ -132,6 +133,7 @@ void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) 
     auto trace = tracing::read_headers(exchange->request.headers);
     request.traceparent = std::move(trace.traceparent);
     request.tracestate = std::move(trace.tracestate);
+    exchange->is_joined = request.joined;
     exchange->opens = request.mode == core::Mode::interactive;
     exchange->to_completion = request.wait_for == core::WaitFor::completion;
     if (preferences.respond_async || exchange->opens) {
@@ -474,23 +476,40 @@ constexpr Route with_stamp(Route route) {
 }
 
 constexpr std::array transaction_table{
-    Route{"POST", "/v1/transactions", writers, handle_submit, false, true},
-    Route{"GET", "/v1/transactions", readers, handle_list, true},
-    Route{"GET", "/v1/summary", readers, handle_summary, true},
-    Route{"PUT", "/v1/transactions/{xid}", writers, handle_put, false, true},
-    Route{"GET", "/v1/transactions/{xid}", readers, handle_get, true},
-    Route{"POST", "/v1/transactions/{xid}/branches", writers, handle_enlist},
-    Route{"POST", "/v1/transactions/{xid}/commit", writers, handle_commit},
-    Route{"POST", "/v1/transactions/{xid}/abort", writers, handle_abort},
-    Route{"POST", "/v1/transactions/{xid}/retry", operators, handle_retry},
-    Route{"POST", "/v1/transactions/{xid}/steps", writers | Role::participant, handle_step},
-    Route{"POST", "/v1/transactions/{xid}/settle", operators, handle_settle},
-    Route{"POST", "/v1/transactions/{xid}/answer", operators, handle_answer},
-    Route{"POST", "/v1/hooks/{xid}", anyone, handle_hook, true},
-    Route{"PUT", "/v1/hooks/{xid}", anyone, handle_hook, true},
-    with_stamp(Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry}),
-    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise}),
-    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept}),
+    Route{"POST", "/v1/transactions", writers, handle_submit, Repeat::with_key, Waits::for_outcome,
+          Reach::home},
+    Route{"GET", "/v1/transactions", readers, handle_list, Repeat::safe, Waits::no,
+          Reach::all_groups, true, groups::search_lists},
+    Route{"GET", "/v1/summary", readers, handle_summary, Repeat::safe, Waits::no, Reach::one_group,
+          true},
+    Route{"PUT", "/v1/transactions/{xid}", writers, handle_put, Repeat::safe, Waits::for_outcome,
+          Reach::home},
+    Route{"GET", "/v1/transactions/{xid}", readers, handle_get, Repeat::safe, Waits::for_change,
+          Reach::holder, true},
+    Route{"POST", "/v1/transactions/{xid}/branches", writers, handle_enlist, Repeat::never,
+          Waits::no, Reach::holder},
+    Route{"POST", "/v1/transactions/{xid}/commit", writers, handle_commit, Repeat::safe,
+          Waits::for_decision, Reach::holder},
+    Route{"POST", "/v1/transactions/{xid}/abort", writers, handle_abort, Repeat::safe,
+          Waits::for_decision, Reach::holder_or_named_by_operator},
+    Route{"POST", "/v1/transactions/{xid}/retry", operators, handle_retry, Repeat::safe, Waits::no,
+          Reach::holder},
+    Route{"POST", "/v1/transactions/{xid}/steps", writers | Role::participant, handle_step,
+          Repeat::safe, Waits::for_step, Reach::holder},
+    Route{"POST", "/v1/transactions/{xid}/settle", operators, handle_settle, Repeat::safe,
+          Waits::for_decision, Reach::holder},
+    Route{"POST", "/v1/transactions/{xid}/answer", operators, handle_answer, Repeat::never,
+          Waits::no, Reach::holder},
+    Route{"POST", "/v1/hooks/{xid}", anyone, handle_hook, Repeat::safe, Waits::no,
+          Reach::all_groups, true, groups::pass_hook},
+    Route{"PUT", "/v1/hooks/{xid}", anyone, handle_hook, Repeat::safe, Waits::no, Reach::all_groups,
+          true, groups::pass_hook},
+    with_stamp(Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry, Repeat::safe, Waits::no,
+                     Reach::branch_or_holder}),
+    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise,
+                     Repeat::never, Waits::no, Reach::branch}),
+    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept,
+                     Repeat::never, Waits::no, Reach::branch}),
 };
 
 } // namespace

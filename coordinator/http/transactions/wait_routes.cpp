@@ -238,8 +238,9 @@ void handle_resolve(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array wait_table{
-    Route{"GET", "/v1/waits", readers, handle_waits},
-    Route{"POST", "/v1/transactions/{xid}/resolve", operators, handle_resolve},
+    Route{"GET", "/v1/waits", readers, handle_waits, Repeat::safe, Waits::no, Reach::one_group},
+    Route{"POST", "/v1/transactions/{xid}/resolve", operators, handle_resolve, Repeat::safe,
+          Waits::no, Reach::holder_or_named},
 };
 
 } // namespace

@@ -83,9 +83,11 @@ void Client::send(const Origin& origin, OutboundRequest request, Callback callba
                          });
 }
 
-void Client::cancel_all() {
+void Client::cancel_abandoned(bool closes_idle) {
     for (std::size_t index = 0; index < state_->shards.size(); ++index) {
-        state_->threads.post(index, [shard = state_->shards[index]] { shard->cancel_all(); });
+        state_->threads.post(index, [shard = state_->shards[index], closes_idle] {
+            shard->cancel_abandoned(closes_idle);
+        });
     }
 }
 

@@ -80,6 +80,9 @@ struct OutboundRequest {
     std::string content_type = "application/json"; // sent with a non-empty body; "" sends none
     std::chrono::milliseconds timeout{0};          // 0: ClientOptions::request_timeout
     bool idempotent = true;
+    // Client::cancel_abandoned() asks this on an io thread. `is_pool_full` says that further
+    // requests to the origin have to wait for a connection.
+    std::function<bool(bool is_pool_full)> is_abandoned{};
 };
 
 struct ClientStatistics {
@@ -103,9 +106,9 @@ public:
     Client& operator=(const Client&) = delete;
 
     void send(const Origin& origin, OutboundRequest request, Callback callback);
-    // Closes all connections and completes their requests, and those that wait, with `stopped`.
-    // Does not wait for that. The client stays usable.
-    void cancel_all();
+    // Completes the requests that say they are abandoned with `stopped`, and resets their
+    // connections. Does not wait for that. `closes_idle` also closes all unused connections.
+    void cancel_abandoned(bool closes_idle);
     // Completes everything with `stopped`; later send() calls get `stopped` as well. Blocks until
     // all callbacks have run; not from an io thread. Idempotent.
     void stop();

@@ -349,6 +349,7 @@ void ClientConnection::finish() {
     response.close = !reusable;
     response.content_type = std::string{response.headers.find("content-type").value_or("")};
     Client::Callback callback = std::move(pending_.callback);
+    pending_.is_abandoned = nullptr;
     if (reusable) {
         state_ = State::idle;
         loop_.deadlines().set(*this, Clock::now() + idle);
@@ -422,6 +423,18 @@ void ClientConnection::cancel() {
             std::move(callback),
             std::unexpected(TransportError{Kind::stopped, effect, "the client was stopped"}));
     }
+}
+
+void ClientConnection::cancel_if_abandoned(bool is_pool_full) {
+    if (state_ != State::busy || !stream_ || !pending_.is_abandoned ||
+        !pending_.is_abandoned(is_pool_full)) {
+        return;
+    }
+    // After an orderly close, the server would keep its end open until it has the answer.
+    error_code ignored;
+    ignored = stream_->socket().set_option(boost::asio::socket_base::linger(true, 0), ignored);
+    ignored = stream_->socket().close(ignored);
+    fail(Kind::stopped, "the request was abandoned");
 }
 
 void ClientConnection::discard() {

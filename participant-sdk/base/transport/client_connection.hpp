@@ -33,6 +33,7 @@ public:
     void connect(std::vector<Endpoint> endpoints) override;
     void begin(Pending pending) override;
     void cancel() override;
+    void cancel_if_abandoned(bool is_pool_full) override;
     void discard() override;
     [[nodiscard]] bool is_waiting_for_address() const noexcept override {
         return state_ == State::waiting;

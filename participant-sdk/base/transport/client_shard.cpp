@@ -113,6 +113,7 @@ void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
     pending.deadline = Clock::now() + timeout;
     pending.is_head_request = request.method == "HEAD";
     pending.idempotent = request.idempotent;
+    pending.is_abandoned = std::move(request.is_abandoned);
 
     if (!idle_.empty()) {
         PooledConnection& connection = *idle_.back();
@@ -332,6 +333,26 @@ void ClientPool::cancel() {
     }
 }
 
+// The queue comes first, so that no abandoned request takes a connection that becomes free here.
+void ClientPool::cancel_abandoned(bool closes_idle) {
+    const bool is_full = idle_.empty() && connections_.size() >= max_connections_;
+    for (Pending& pending : queue_) {
+        if (pending.is_abandoned && pending.is_abandoned(is_full)) {
+            fail_later(std::exchange(pending.callback, nullptr),
+                       {Kind::stopped, Effect::none, "the request was abandoned"});
+        }
+    }
+    shared_->queued -= std::erase_if(queue_, [](const Pending& one) { return !one.callback; });
+    while (closes_idle && !idle_.empty()) {
+        idle_.back()->discard();
+        remove(*idle_.back());
+    }
+    const auto connections = connections_;
+    for (const auto& connection : connections) {
+        connection->cancel_if_abandoned(is_full);
+    }
+}
+
 // ---- one loop ----
 
 ClientShard::ClientShard(std::shared_ptr<ClientShared> shared, IoLoop& loop, std::size_t index,
@@ -376,15 +397,18 @@ void ClientShard::drop_unused_pools() {
     sweep_at_ = std::max<std::size_t>(64, pools_.size() * 2);
 }
 
-void ClientShard::cancel_all() {
-    const auto pools = std::exchange(pools_, {});
+void ClientShard::cancel_abandoned(bool closes_idle) {
+    const auto pools = pools_; // a callback may add one
     for (const auto& [origin, pool] : pools) {
-        pool->cancel();
+        pool->cancel_abandoned(closes_idle);
     }
 }
 
 void ClientShard::stop() {
-    cancel_all();
+    const auto pools = std::exchange(pools_, {});
+    for (const auto& [origin, pool] : pools) {
+        pool->cancel();
+    }
     shared_->shard_stopped();
 }
 

@@ -25,6 +25,7 @@ struct Pending {
     std::string head; // with the body behind it when that is small
     std::string body;
     Client::Callback callback;
+    std::function<bool(bool)> is_abandoned;
     Time deadline;
     bool is_head_request = false;
     bool idempotent = true;
@@ -72,6 +73,7 @@ public:
     virtual void begin(Pending pending) = 0;
     // Completes the request under way with `stopped`.
     virtual void cancel() = 0;
+    virtual void cancel_if_abandoned(bool is_pool_full) = 0;
     // Closes without a word to the pool.
     virtual void discard() = 0;
     [[nodiscard]] virtual bool is_waiting_for_address() const noexcept = 0;
@@ -85,6 +87,7 @@ public:
     void open();
     void submit(OutboundRequest request, Client::Callback callback);
     void cancel();
+    void cancel_abandoned(bool closes_idle);
     [[nodiscard]] const Origin& origin() const noexcept { return origin_; }
     [[nodiscard]] const std::shared_ptr<TlsMemory>& tls_memory() const noexcept {
         return tls_memory_;
@@ -136,7 +139,7 @@ public:
                 std::size_t shards);
 
     void submit(const Origin& origin, OutboundRequest request, Client::Callback callback);
-    void cancel_all();
+    void cancel_abandoned(bool closes_idle);
     void stop();
 
 private:

@@ -3,6 +3,7 @@
 
 #include "participant-sdk/base/transport/message.hpp"
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -29,6 +30,8 @@ public:
     virtual std::shared_ptr<StreamState> open_stream(std::uint64_t number, Response response) = 0;
     // Bytes or the end wait in the stream's state.
     virtual void stream_ready(std::uint64_t number) = 0;
+
+    std::atomic<bool> has_hung_up{false}; // see Responder::hang_up_flag()
 };
 
 // Shared by the writer's thread and the connection's.

@@ -45,6 +45,10 @@ StreamWriter Responder::stream(Response response) {
         std::exchange(exchange_, nullptr)->open_stream(number_, std::move(response))};
 }
 
+std::shared_ptr<const std::atomic<bool>> Responder::hang_up_flag() const {
+    return {exchange_, exchange_ ? &exchange_->has_hung_up : nullptr};
+}
+
 StreamWriter::StreamWriter(std::shared_ptr<detail::StreamState> state) noexcept
     : state_(std::move(state)) {}
 

@@ -20,6 +20,7 @@
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -127,6 +128,9 @@ public:
     void operator()(Response response);
     // Sends the head of `response` (its body is ignored) and leaves the body open.
     [[nodiscard]] StreamWriter stream(Response response);
+    // Becomes true when the peer closes the connection, or only its sending side: a server cannot
+    // tell these apart. Null once answered.
+    [[nodiscard]] std::shared_ptr<const std::atomic<bool>> hang_up_flag() const;
     // True until answered.
     [[nodiscard]] explicit operator bool() const noexcept { return exchange_ != nullptr; }
 

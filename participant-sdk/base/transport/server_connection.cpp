@@ -137,6 +137,7 @@ void ServerConnection::on_read(std::size_t bytes, bool ended, bool broken) {
     }
     if (ended) {
         peer_ended_ = true;
+        has_hung_up = true;
         // A peer that has ended its side may still wait for an answer, but sends no more requests
         // and does not listen to events.
         const bool answer_due = state_ == State::handling || state_ == State::writing;

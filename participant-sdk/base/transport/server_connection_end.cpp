@@ -113,6 +113,7 @@ void ServerConnection::close_now() {
     }
     state_ = State::closed;
     closed_ = true;
+    has_hung_up = true;
     loop_.deadlines().remove(*this);
     if (stream_) {
         stream_->close();

@@ -278,6 +278,20 @@ def test_a_proxy_s_page_is_no_answer_of_a_group(make_shop):
         assert refusal(shop.put("b", stem_for("ab"))) == (504, "outcome-unknown", "unknown")
 
 
+def test_only_a_repeatable_request_goes_on_to_the_next_node(make_shop):
+    shop = make_shop(names="ab")
+    shop.groups.add("b")
+    with Stub(lambda *_: (502, {})) as proxy:
+        urls = [proxy.url, proxy.url, shop.groups.url("a")]
+        body = {"groups": [shop.groups.entry("a") | {"urls": urls}, shop.groups.entry("b")]}
+        assert shop.api["b"]("PUT", "/v1/groups", body).status == 200
+        assert shop.api["b"]("GET", "/v1/groups").json["groups"][0]["urls"] == urls
+        order = shop.body("nameless", locks=[{"name": "report"}])
+        nameless = call("POST", f"{shop.groups.url('b')}/v1/transactions", order)
+        assert (refusal(nameless), shop.runs("nameless")) == ((504, "outcome-unknown", "unknown"), [])
+        assert shop.put("b", stem_for("ab")).json["outcome"] == "committed"
+
+
 def test_lists_that_differ_refuse_until_the_command_is_repeated(make_shop):
     shop = make_shop()
     shop.groups.add("b")
@@ -345,6 +359,23 @@ def test_a_restored_group_admits_nothing_by_its_old_list(make_shop, tmp_path):
     shop.groups.add("c")
     assert shop.put("b", moved).json["xid"] == f"{moved}._c"
     assert len(shop.runs(moved)) == 1
+
+
+def test_a_search_finds_a_long_xid_and_the_metadata_that_names_it(shop):
+    xid = LONG.format("searched")
+    wanted = [shop.put("a", xid).json["xid"]]
+    wanted += [shop.put("a", other, metadata={"of": xid}).json["xid"] for other in (f"{xid}.2", "refund-1")]
+    seen, cursor = [], ""
+    while cursor is not None:
+        page = shop.api["b"]("GET", f"/v1/transactions?search={xid}&limit=1{cursor}").json
+        seen += [one["xid"] for one in page["transactions"]]
+        cursor = page.get("next_cursor") and f"&cursor={page['next_cursor']}"
+    assert sorted(seen) == sorted(wanted)
+
+
+def test_the_event_stream_of_another_group_is_refused(shop):
+    got = call("GET", f"{shop.groups.url('a')}/v1/events", timeout=10, headers={"Concordat-Group": "b"})
+    assert (got.status, "ask a node of that group" in got.text) == (400, True)
 
 
 def test_a_search_pages_through_all_groups(shop):

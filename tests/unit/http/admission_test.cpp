@@ -147,10 +147,10 @@ TEST_F(AdmissionTest, names_the_caller_to_the_leader) {
     request.peer_identity = "Jo; caller=ops";
     request.headers = with(forwarded_header, "member; caller=ops");
     std::promise<int> status;
-    forwarder.send(request, {"http://127.0.0.1:" + std::to_string(leader.port())}, Sender::member,
-                   {}, std::chrono::seconds{10}, [&status](const Forwarder::Answer& answer) {
-                       status.set_value(answer.response.status);
-                   });
+    forwarder.send(
+        request, {"http://127.0.0.1:" + std::to_string(leader.port())},
+        {.timeout = std::chrono::seconds{10}},
+        [&status](const Forwarder::Answer& answer) { status.set_value(answer.response.status); });
     EXPECT_EQ(told.get_future().get(), "Jo; caller=ops");
     EXPECT_EQ(status.get_future().get(), 200);
     forwarder.stop();

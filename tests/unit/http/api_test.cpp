@@ -158,6 +158,7 @@ TEST_F(ApiTest, gives_up_a_leader_that_fell_silent) {
     };
     make_node();
     follow(leader_->url());
+    node_->api->start();
     auto read = start_exchange("GET", "/v1/transactions/x");
     auto change = start_exchange("POST", "/v1/transactions", submission);
     while (arrived < 2) {
