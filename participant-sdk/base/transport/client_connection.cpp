@@ -432,8 +432,8 @@ void ClientConnection::cancel_if_abandoned(bool is_pool_full) {
     }
     // After an orderly close, the server would keep its end open until it has the answer.
     error_code ignored;
-    ignored = stream_->socket().set_option(boost::asio::socket_base::linger(true, 0), ignored);
-    ignored = stream_->socket().close(ignored);
+    stream_->socket().set_option(boost::asio::socket_base::linger(true, 0), ignored);
+    stream_->socket().close(ignored);
     fail(Kind::stopped, "the request was abandoned");
 }
 
