@@ -118,8 +118,12 @@ void Registry::put(Registration&& registration) {
                          " MiB, which is the limit: remove those that are not needed");
         return;
     }
-    audit(std::move(request.who), std::string(put_action), request.name.value(),
-          change_of(state_.find_participant(request.name), request.definition));
+    // While another group is down, a service repeats its registration every few seconds.
+    if (request.databases.empty() || !knows(request.name) || before == nullptr ||
+        *before != request.definition) {
+        audit(std::move(request.who), std::string(put_action), request.name.value(),
+              change_of(state_.find_participant(request.name), request.definition));
+    }
     propose(request.name, request.definition);
     if (request.is_from_service()) { // what is stored may differ from what it has sent
         reply_later(token, request.name, request.definition);

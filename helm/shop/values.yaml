@@ -72,6 +72,8 @@ concordat:
   config:
     api:
       enforce_owners: true
+    participants:
+      protect_names: true
   test:
     check: true
     # The shop's single PostgreSQL server has no standby and no backups. With your own servers, set this to [].

@@ -4,6 +4,7 @@ Bugs in migrations/functions need no clone. The jobs `postgres` and `mysql` inst
 """
 
 import functools
+import re
 import subprocess
 from xml.etree import ElementTree
 
@@ -37,7 +38,7 @@ run_once = functools.cache(run)
 def has_failed(clone, name):
     """A build or a set-up that breaks has caught nothing."""
     return any(
-        case.get("name").partition("[")[0] == name and "cannot be built" not in failure.get("message", "")
+        re.split(r"[\[/]", case.get("name"))[0] == name and "cannot be built" not in failure.get("message", "")
         for report in clone.glob(REPORTS)
         for case in ElementTree.parse(report).iter("testcase")
         for failure in case.iter("failure")

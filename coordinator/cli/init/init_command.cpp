@@ -21,6 +21,7 @@
 #include <fstream>
 #include <iterator>
 #include <memory>
+#include <set>
 #include <stdexcept>
 #include <system_error>
 
@@ -133,9 +134,12 @@ void add_caller(const Plan& plan, const Folder& folder) {
 }
 
 void renew_certificates(const Plan& plan, const Credentials& ca) {
+    const std::set<fs::path> kinds{"nodes", "services", "relays"};
     std::map<fs::path, std::string> renewed;
     for (const auto& entry : fs::recursive_directory_iterator(plan.directory)) {
-        if (const fs::path& file = entry.path(); file.filename() == "tls.crt") {
+        if (const fs::path& file = entry.path();
+            file.filename() == "tls.crt" &&
+            kinds.contains(file.parent_path().parent_path().filename())) {
             renewed[file] = renew_certificate(ca, or_throw(wire::read_text_file(file)),
                                               valid_for(std::chrono::days{plan.days}));
             if (renewed[file].empty()) {

@@ -54,7 +54,10 @@
 {{- if include "concordat.followsPods" . -}}
 {{- $_ = set $own "kubernetes" (dict "stateful_set" (printf "%s/%s" .Release.Namespace (include "concordat.name" .))) -}}
 {{- end -}}
-{{- toYaml (mergeOverwrite $usual (deepCopy .Values.config) $own) -}}
+{{- $all := mergeOverwrite $usual (deepCopy .Values.config) $own -}}
+{{- /* An earlier image, as in a rollback, would not start with this setting. */}}
+{{- if include "concordat.isImageBefore" (dict "root" . "version" "0.7.0") }}{{ $_ = unset $all.participants "protect_names" }}{{ end -}}
+{{- toYaml $all -}}
 {{- end -}}
 
 {{/* A node that stops has this long: what the values say, and never less than it needs to drain. */}}

@@ -51,6 +51,10 @@ def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> Non
     assert needed_secrets(generated) <= set(secrets(generated))
 
 
+def test_an_earlier_image_gets_no_protected_names() -> None:
+    assert "protect_names" not in settings_of(render({**FROM_INIT, "image": {"tag": "0.5.0"}}))["participants"]
+
+
 def test_explicit_values_win() -> None:
     items = render(
         {

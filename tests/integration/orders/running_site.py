@@ -22,7 +22,8 @@ PATIENCE = 180
 class Site:
     """`clusters` has the number of nodes of each cluster. The shop uses the first. `stack` ends everything."""
 
-    def __init__(self, stack, folder, clusters=(3,), standby=False):
+    def __init__(self, stack, folder, clusters=(3,), standby=False, settings=()):
+        self.settings = [f"--set={setting}" for setting in settings]
         self.stack, self.folder, self.files = stack, folder, folder / "site"
         self.postgres = stack.enter_context(PostgresCluster(settings=UNSYNCED | {"wal_level": "logical"}))
         self.servers = f"127.0.0.1:{self.postgres.port}"
@@ -66,7 +67,7 @@ class Site:
             "".join(line for line in lines if "api_url" not in line or any(f"/{one}:" in line for one in members))
         )
         options = ["--config", settings, "--data", self.folder / host, "--cluster", f"shop-{members[0][-1]}"]
-        node = self._start("node", f"https://{host}:18700", [program("concordatd"), *options])
+        node = self._start("node", f"https://{host}:18700", [program("concordatd"), *options, *self.settings])
         node.data = self.folder / host
         return node
 

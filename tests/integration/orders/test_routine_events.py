@@ -165,6 +165,14 @@ def canary(site, customers):
     replica.kill()
 
 
+@event("A canary is withdrawn, and names are not protected", settings=["participants.protect_names=false"])
+def unprotected_canary(site, customers):
+    replica = site.deploy("inventory")
+    assert site.registration("inventory")["base_url"] == replica.url
+    customers.wait_for_orders()
+    replica.terminate()
+
+
 @event("A deployment names the wrong database")
 def wrong_database(site, _):
     site.inventory.terminate()
@@ -294,7 +302,7 @@ def separate_copy(site, _):
     assert site.api("POST", "/v1/transactions", sale, site.clusters[1][0]).member("outcome") == "committed"
 
 
-@event("A service on a copy of the database uses the production nodes")
+@event("A service on a copy of the database uses the production nodes", settings=["participants.connect_timeout=3s"])
 def careless_copy(site, customers):
     copy_inventory(site)
     replica = site.deploy("inventory", "copy")
@@ -338,12 +346,16 @@ class Gateway(Stub):
         return answer.status, answer.text.encode(), {"content-length": len(answer.text.encode())}  # a second one
 
 
+def order_through(site, customers, node):
+    old, site.order = site.order, site.deploy("order", nodes=sorted(site.nodes, key=lambda other: other is not node))
+    old.terminate()
+    customers.wait_for_orders()
+
+
 @event("Hundreds of clients wait for a slow service behind a shared gateway")
 def slow_neighbour(site, customers):
     gateway, follower = Gateway(site), site.follower()
-    old, site.order = site.order, site.deploy("order", nodes=[site.leader()])
-    old.terminate()
-    customers.wait_for_orders()
+    order_through(site, customers, follower)
     body = json.dumps({"branches": [{"participant": "slow", "payload": {}}], "timeout": "10m"})
     head = f"Host: node\r\nAuthorization: {site.as_operator['Authorization']}\r\nContent-Length: {len(body)}"
     head += "\r\nContent-Type: application/json"
@@ -364,11 +376,13 @@ def unready_replica(site, customers):
 
 
 @event("A follower freezes")
-def frozen_follower(site, _):
-    site.follower().pause()
+def frozen_follower(site, customers):
+    follower = site.follower()
+    order_through(site, customers, follower)
+    follower.pause()
 
 
-@event("A follower of another shard freezes", clusters=(3, 3))
+@event("A follower of another shard freezes", clusters=(3, 3), settings=["api.max_wait=10m"])
 def frozen_shard(site, customers):
     follower = site.follower(site.clusters[1])
     nodes = sorted(site.clusters[1], key=lambda node: node is not follower)

@@ -24,9 +24,9 @@ struct Replica {
 };
 
 /// The parameter is participants.protect_names.
-class NameRule : public testing::WithParamInterface<bool>, public OneNode {
+class ParticipantNames : public testing::WithParamInterface<bool>, public OneNode {
 protected:
-    NameRule() : OneNode(options()) { ask(RaiseLevelRequest{"test", ""}); }
+    ParticipantNames() : OneNode(options()) { ask(RaiseLevelRequest{"test", ""}); }
     static CoordinatorOptions options() {
         CoordinatorOptions all = defaults();
         all.protects_names = GetParam();
@@ -122,7 +122,7 @@ protected:
     std::set<std::string> found_silent;
 };
 
-TEST_P(NameRule, end_at_a_live_replica_after_any_deployments) {
+TEST_P(ParticipantNames, end_at_a_live_replica_after_any_deployments) {
     const char* const chosen = std::getenv("CONCORDAT_SEED");
     const std::string seed = chosen != nullptr ? chosen : "1";
     SCOPED_TRACE("CONCORDAT_SEED=" + seed);
@@ -167,7 +167,7 @@ TEST_P(NameRule, end_at_a_live_replica_after_any_deployments) {
     }
 }
 
-TEST_P(NameRule, go_to_the_last_start_unless_they_are_protected) {
+TEST_P(ParticipantNames, go_to_the_last_start_unless_they_are_protected) {
     start(blue);
     start(green);
     renew_all();
@@ -175,7 +175,7 @@ TEST_P(NameRule, go_to_the_last_start_unless_they_are_protected) {
     EXPECT_EQ(holder().pinned, GetParam());
 }
 
-TEST_P(NameRule, do_not_move_between_replicas_that_the_leader_cannot_reach) {
+TEST_P(ParticipantNames, do_not_move_between_replicas_that_the_leader_cannot_reach) {
     start(blue);
     start(green);
     renew_all();
@@ -185,7 +185,14 @@ TEST_P(NameRule, do_not_move_between_replicas_that_the_leader_cannot_reach) {
     EXPECT_EQ(index, before);
 }
 
-TEST_P(NameRule, keep_what_an_operator_has_set) {
+TEST_P(ParticipantNames, do_not_fill_the_audit_trail_with_equal_registrations) {
+    start(blue);
+    const std::size_t before = core.state().registry().audit().size();
+    start(blue);
+    EXPECT_EQ(core.state().registry().audit().size(), before);
+}
+
+TEST_P(ParticipantNames, keep_what_an_operator_has_set) {
     start(blue);
     ask(PutParticipantRequest{name, {"http://gateway", "stock.example", 25s, 8}, "operator"});
     renew_all();
@@ -199,7 +206,7 @@ TEST_P(NameRule, keep_what_an_operator_has_set) {
     EXPECT_EQ(kept.max_concurrent_calls, 8U);
 }
 
-TEST_P(NameRule, move_again_one_renewal_after_a_leader_of_an_earlier_version) {
+TEST_P(ParticipantNames, move_again_one_renewal_after_a_leader_of_an_earlier_version) {
     start(blue);
     start(green);
     renew_all();
@@ -212,7 +219,7 @@ TEST_P(NameRule, move_again_one_renewal_after_a_leader_of_an_earlier_version) {
     EXPECT_NE(holder().base_url, before);
 }
 
-INSTANTIATE_TEST_SUITE_P(ByDefaultAndProtected, NameRule, testing::Bool());
+INSTANTIATE_TEST_SUITE_P(ByDefaultAndProtected, ParticipantNames, testing::Bool());
 
 } // namespace
 } // namespace concordat::core
