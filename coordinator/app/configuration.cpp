@@ -4,6 +4,7 @@
 #include "coordinator/app/settings.hpp"
 #include "coordinator/app/tls_settings.hpp"
 #include "coordinator/http/plain/answers.hpp"
+#include "coordinator/log/storage/data_files.hpp"
 #include "participant-sdk/base/transport/addresses.hpp"
 
 #include <fmt/format.h>
@@ -143,7 +144,7 @@ void distribute(Configuration& c) {
                         .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value(),
                         .enforces_owners = c.api.enforces_owners,
                         .protects_names = c.transactions.protects_names};
-    c.api.check.backup_marker = c.data_directory + "/last-backup";
+    c.api.check.backup_marker = c.data_directory + "/" + log::backup_marker_file;
     c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
     c.server.tls = c.serves_tls() ? c.tls : nullptr;
     c.server.accepts_plain = c.tls_accepts_plain;

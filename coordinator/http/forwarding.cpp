@@ -4,6 +4,8 @@
 // former member. They ask one member, which forwards the request, and stay with it until it fails.
 
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/request_headers.hpp"
+#include "coordinator/http/transactions/transaction_requests.hpp"
 
 #include <utility>
 
@@ -20,10 +22,26 @@ std::vector<std::string> urls_of_other_members(const ClusterView& view) {
     return urls;
 }
 
+/// Whether the leader holds the answer until the submission has its outcome or its locks.
+bool is_submission_held(const Exchange& exchange) {
+    if ((exchange.relayed_for ? *exchange.relayed_for : exchange).awaits_outcome) {
+        return true; // the usual case needs no second decoding
+    }
+    const auto request = decode_begin(exchange.request.body);
+    if (request && request->mode == core::Mode::interactive) {
+        return !request->locks.empty();
+    }
+    std::vector<Complaint> ignored;
+    return !parse_prefer(exchange.request.headers, ignored).respond_async;
+}
+
 Waits kind_of_wait(const Exchange& exchange) {
     const Waits waits = exchange.route->waits;
     if (waits == Waits::for_outcome && exchange.is_joined) {
         return Waits::for_decision; // others may wait for the rows that its work has locked
+    }
+    if (waits == Waits::for_outcome && !is_submission_held(exchange)) {
+        return Waits::no;
     }
     return waits == Waits::for_change && exchange.request.query().empty() ? Waits::no : waits;
 }

@@ -38,7 +38,8 @@ asio::awaitable<Resolver::Result> look_up(asio::io_context& context, Resolver& r
     if (const auto address = asio::ip::make_address(host, is_name); !is_name) {
         co_return std::vector<tcp::endpoint>(1, tcp::endpoint{address, port});
     }
-    Resolver::Result found = std::unexpected("too many names wait for the resolver");
+    Resolver::Result found =
+        std::unexpected(Resolver::Failure{"too many names wait for the resolver"});
     asio::steady_timer done{context, asio::steady_timer::time_point::max()};
     // This frame lives until the timer is cancelled, or until the context runs no more handlers.
     auto deliver = [&context, &found, &done](Resolver::Result result) {
@@ -90,7 +91,7 @@ TcpPeerTransport::places_of(Way& way, const HostAndPort& address) {
     const auto found = co_await look_up(context_, resolver_, address.host, port);
     way.lookup = std::chrono::steady_clock::now() - begun;
     if (!found) {
-        way.record.unreachable(found.error());
+        way.record.unreachable(found.error().detail);
     }
     co_return found.value_or(std::vector<tcp::endpoint>{});
 }

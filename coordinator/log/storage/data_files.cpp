@@ -23,7 +23,7 @@ bool is_own_file(std::string_view name) {
                                           ? name.substr(0, name.size() - temporary_suffix.size())
                                           : name;
     return is_part_of_log(finished) || finished == creating_file || finished == founding_file ||
-           finished == cut_file || name == cut_file;
+           finished == cut_file || name == cut_file || name == backup_marker_file;
 }
 
 } // namespace

@@ -19,6 +19,8 @@ inline constexpr const char* creating_file = "creating";
 inline constexpr const char* source_note_file = "restored-from";
 /// Exists while the backup for a cut is being written.
 inline constexpr const char* cut_file = "cut.tmp";
+/// Its modification time is that of the log's last backup, so it must not outlast the log.
+inline constexpr const char* backup_marker_file = "last-backup";
 inline constexpr std::string_view temporary_suffix = ".tmp";
 
 /// The sorted names of the files that a node has written, without its lock file.

@@ -10,7 +10,7 @@
 //   snapshot-<index>-<term>
 //   founding              only until the group begins: who this node will be, with whom it agreed
 //   creating              only while the directory is being made
-//   former/               the log before the present one, of a member that the group has let go
+//   former-<number>/      an earlier log that was set aside
 //   rescued.state         the state from memory, after files have vanished under the running node
 //   lock                  held by the process that owns the directory
 //

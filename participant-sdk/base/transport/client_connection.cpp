@@ -37,11 +37,13 @@ ClientConnection::~ClientConnection() = default;
 void ClientConnection::start() {
     shared_->connections_open.fetch_add(1);
     loop_.deadlines().add(*this);
-    loop_.deadlines().set(*this, Clock::now() + shared_->options.connect_timeout);
+    // A look-up is late after half of the time. The rest is left to dial the last known addresses.
+    loop_.deadlines().set(*this, opened_at_ + shared_->options.connect_timeout / 2);
 }
 
 void ClientConnection::connect(std::vector<Endpoint> endpoints) {
     state_ = State::connecting;
+    loop_.deadlines().set(*this, opened_at_ + shared_->options.connect_timeout);
     endpoints_ = std::move(endpoints);
     dial();
 }
@@ -387,10 +389,15 @@ void ClientConnection::fail(Kind kind, std::string detail, std::shared_ptr<const
                                                kind, effect, std::move(detail), std::move(head)}));
 }
 
-void ClientConnection::on_deadline(Time /*now*/) {
+void ClientConnection::on_deadline(Time now) {
     switch (state_) {
     case State::waiting:
-        connect_failed("the name " + pool_->origin().host + " was not resolved in time");
+        if (const Time limit = opened_at_ + shared_->options.connect_timeout; now < limit) {
+            loop_.deadlines().set(*this, limit);
+            pool_->on_look_up_late();
+        } else {
+            connect_failed("the name " + pool_->origin().host + " was not resolved in time");
+        }
         break;
     case State::connecting:
         connect_failed(dialler_ ? dialler_->trouble()

@@ -23,6 +23,10 @@ using Kind = TransportError::Kind;
 constexpr std::size_t fewest_handshakes = 4;
 constexpr std::size_t most_handshakes = 16;
 
+constexpr std::chrono::milliseconds redial_pause{100};
+// After this time without requests, an origin's last addresses may belong to another service.
+constexpr std::chrono::minutes unused_endpoints_lifetime{1};
+
 // The part of a limit that falls to one of several shards; the parts add up to the limit.
 constexpr std::size_t share(std::size_t limit, std::size_t index, std::size_t shards) noexcept {
     return limit / shards + (index < limit % shards ? 1 : 0);
@@ -92,6 +96,10 @@ bool ClientPool::unused() const noexcept {
 }
 
 void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
+    const Time now = Clock::now();
+    if (now - std::exchange(last_request_, now) > unused_endpoints_lifetime) {
+        last_endpoints_.clear();
+    }
     Pending pending;
     pending.head.reserve(256 + std::min(request.body.size(), largest_copied_body_bytes));
     if (!render_with_host(pending.head, request, host_header_)) {
@@ -110,7 +118,7 @@ void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
     const auto timeout =
         request.timeout.count() > 0 ? request.timeout : shared_->options.request_timeout;
     pending.callback = std::move(callback);
-    pending.deadline = Clock::now() + timeout;
+    pending.deadline = now + timeout;
     pending.is_head_request = request.method == "HEAD";
     pending.idempotent = request.idempotent;
     pending.is_abandoned = std::move(request.is_abandoned);
@@ -138,11 +146,15 @@ void ClientPool::resubmit(Pending pending) {
     open_wanted_connections();
 }
 
-void ClientPool::enqueue(Pending pending, bool first) {
-    if (pending.deadline < queue_deadline_) {
-        queue_deadline_ = pending.deadline;
+void ClientPool::wake_by(Time deadline) {
+    if (deadline < queue_deadline_) {
+        queue_deadline_ = deadline;
         loop_.deadlines().set(*this, queue_deadline_);
     }
+}
+
+void ClientPool::enqueue(Pending pending, bool first) {
+    wake_by(pending.deadline);
     shared_->queued.fetch_add(1, std::memory_order_relaxed);
     if (first) {
         queue_.push_front(std::move(pending));
@@ -173,6 +185,9 @@ void ClientPool::on_deadline(Time now) {
     }
     for (Pending& pending : kept) {
         enqueue(std::move(pending), false);
+    }
+    if (connecting_ == 0 && !queue_.empty() && may_open()) {
+        open_connection(); // a dial has failed; if this one succeeds, the others follow
     }
     for (Pending& pending : expired) {
         shared_->complete(std::move(pending.callback),
@@ -220,7 +235,8 @@ void ClientPool::resolve() {
     };
     if (!shared_->resolver.resolve(origin_.host, origin_.port, std::move(deliver))) {
         loop_.mailbox()->post([self = shared_from_this()] {
-            self->on_resolved(std::unexpected(std::string{"too many names wait for the resolver"}));
+            self->on_resolved(
+                std::unexpected(Resolver::Failure{"too many names wait for the resolver"}));
         });
     }
 }
@@ -228,9 +244,19 @@ void ClientPool::resolve() {
 void ClientPool::on_resolved(Resolver::Result result) {
     resolving_ = false;
     if (result) {
-        connect_waiting(*result);
-    } else {
-        fail_waiting({Kind::connect_failed, Effect::none, std::move(result.error())});
+        last_endpoints_ = std::move(*result);
+    } else if (result.error().is_name_unknown || last_endpoints_.empty()) {
+        last_endpoints_.clear(); // the addresses of a deleted name may go to another service
+        fail_waiting({Kind::connect_failed, Effect::none, std::move(result.error().detail)});
+        return;
+    }
+    connect_waiting(last_endpoints_);
+}
+
+void ClientPool::on_look_up_late() {
+    const std::shared_ptr<ClientPool> self = shared_from_this();
+    if (!last_endpoints_.empty()) {
+        connect_waiting(last_endpoints_);
     }
 }
 
@@ -284,13 +310,16 @@ void ClientPool::on_idle(PooledConnection& connection) {
 }
 
 // Requests that wait are failed only when no other connection, open or being opened, may serve
-// them.
+// them. Otherwise the pool dials again, because the busy connections may wait for a queued request,
+// as a prepare waits for a commit.
 void ClientPool::on_connect_failed(PooledConnection& connection, const TransportError& error) {
     const std::shared_ptr<ClientPool> self = shared_from_this();
     --connecting_;
     remove(connection);
     if (connections_.empty()) {
         fail_queued(error);
+    } else if (!queue_.empty()) {
+        wake_by(Clock::now() + redial_pause);
     }
 }
 

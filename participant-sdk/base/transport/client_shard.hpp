@@ -96,6 +96,7 @@ public:
     void on_deadline(Time now) override;
 
     // From its connections.
+    void on_look_up_late();
     void on_connected(PooledConnection& connection);
     void on_connect_failed(PooledConnection& connection, const TransportError& error);
     void on_idle(PooledConnection& connection);
@@ -112,6 +113,7 @@ private:
     void connect_waiting(const std::vector<Endpoint>& endpoints);
     void fail_waiting(const TransportError& error);
     void enqueue(Pending pending, bool first);
+    void wake_by(Time deadline);
     Pending dequeue();
     void fail_queued(const TransportError& error);
     void fail_later(Client::Callback callback, TransportError error);
@@ -131,6 +133,8 @@ private:
     std::deque<Pending> queue_;
     Time queue_deadline_ = never;
     bool resolving_ = false;
+    std::vector<Endpoint> last_endpoints_; // dialled when a look-up fails or is late
+    Time last_request_;
 };
 
 class ClientShard {

@@ -22,7 +22,9 @@ Resolver::Result look_up(const std::string& host, std::uint16_t port) {
     addrinfo* found = nullptr;
     const int code = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
     if (code != 0) {
-        return std::unexpected("\"" + host + "\" cannot be resolved: " + gai_strerror(code));
+        return std::unexpected(
+            Resolver::Failure{"\"" + host + "\" cannot be resolved: " + gai_strerror(code),
+                              code == EAI_NONAME || code == EAI_NODATA});
     }
     const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
     std::vector<Endpoint> endpoints;

@@ -25,7 +25,11 @@ namespace concordat::transport::detail {
 
 class Resolver {
 public:
-    using Result = std::expected<std::vector<Endpoint>, std::string>;
+    struct Failure {
+        std::string detail;
+        bool is_name_unknown = false; // the name server has answered that there is no address
+    };
+    using Result = std::expected<std::vector<Endpoint>, Failure>;
     using Callback = std::move_only_function<void(Result)>;
 
     explicit Resolver(std::size_t threads) : thread_count_(threads == 0 ? 1 : threads) {}

@@ -26,6 +26,7 @@ SETTINGS = {
     "log.heartbeat_interval": "50ms",
 }
 ORDER = {"branches": [{"participant": "stock", "payload": 1}], "timeout": "2m"}
+OPEN = {"mode": "interactive", "timeout": "2m"}
 LOCK = {"locks": [{"name": "report"}]}
 
 
@@ -57,8 +58,8 @@ def test_what_ends_a_wait_passes_the_waiting_clients(groups):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     leader, node = groups["a"].wait_for_leader(), groups["a"].follower()
 
-    def ask(method, target, body=None):
-        return call(method, node.url + target, body, timeout=15)
+    def ask(method, target, body=None, **headers):
+        return call(method, node.url + target, body, headers=headers, timeout=15)
 
     def forwarded():
         return metric(node.url, "concordat_forwarded_requests")
@@ -68,14 +69,12 @@ def test_what_ends_a_wait_passes_the_waiting_clients(groups):
 
     answers = select.poll()
     held = ask("POST", "/v1/locks", {**LOCK, "claim": "claim-of-holder", "owner": "holder", "ttl": "60s"}).json
-    polled, aborted = (
-        ask("POST", "/v1/transactions", {"mode": "interactive", "timeout": "2m"}).json["xid"] for _ in "12"
-    )
+    polled, aborted = (ask("POST", "/v1/transactions", OPEN).json["xid"] for _ in "12")
     files, leaders_files, memory = descriptors(node), descriptors(leader), megabytes(node)
     with ExitStack() as clients:
         for number in range(CLIENTS):
             kinds = [
-                ("POST", "/v1/transactions", ORDER | LOCK),
+                ("POST", "/v1/transactions", (ORDER if number % 2 else OPEN) | LOCK),
                 ("POST", "/v1/locks", {**LOCK, "claim": f"claim-{number:08}", "owner": "rival", "ttl": "60s"}),
                 ("GET", f"/v1/transactions/{polled}?wait_index=1000000&wait=60s"),
             ]
@@ -88,6 +87,9 @@ def test_what_ends_a_wait_passes_the_waiting_clients(groups):
         assert ask("POST", f"/v1/hooks/{aborted}?token=0.{'0' * 32}", {}).status == 404
         assert ask("GET", "/healthz").status == 200
         assert 0 < ask("GET", "/v1/locks/report").json["waiting"] <= 2 * PLACES
+        assert ask("POST", "/v1/transactions", OPEN).status == 201
+        for order in (ORDER, ORDER | LOCK):
+            assert ask("POST", "/v1/transactions", order, Prefer="respond-async").status == 202
         print(f"follower: {files} to {descriptors(node)} descriptors, {memory} to {megabytes(node)} MiB")
         print(f"leader: {leaders_files} to {descriptors(leader)} descriptors")
         spare = 3 * PLACES + 30

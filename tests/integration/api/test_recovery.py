@@ -148,7 +148,7 @@ def test_other_files_in_a_data_directory_are_no_log_and_stay(stopped):
     for restores in (False, True):
         shutil.rmtree(node.data)
         node.data.mkdir()
-        for name, content in (others | {"identity.tmp": b"", "cut.tmp": b""}).items():
+        for name, content in (others | {"identity.tmp": b"", "cut.tmp": b"", "last-backup": b""}).items():
             (node.data / name).write_bytes(content)
         if restores:
             offline(node, "--restore", node.data / "backup")
@@ -156,7 +156,9 @@ def test_other_files_in_a_data_directory_are_no_log_and_stay(stopped):
         assert knows(node, "two") == restores
         node.kill()
         assert [file.name for file in node.data.glob("[cin]*.tmp")] == ["notes.tmp"]
+        (node.data / "last-backup").touch(exist_ok=False)  # the new log has not inherited the old one's
         offline(node, "--set-aside", "any")
+        assert not (node.data / "last-backup").exists()
         assert {name: (node.data / name).read_bytes() for name in others} == others
 
 

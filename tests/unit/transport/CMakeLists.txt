@@ -3,6 +3,7 @@ concordat_add_test(
     LABEL unit
     SOURCES
         certificate_term_test.cpp
+        client_dialling_test.cpp
         client_pool_test.cpp
         client_test.cpp
         dialler_test.cpp
