@@ -1,6 +1,7 @@
 // `concordat txn retry` and `concordat txn abort`, for named transactions or for all that match a
 // filter.
 
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/transaction_commands.hpp"
 #include "coordinator/cli/transaction_filters.hpp"
