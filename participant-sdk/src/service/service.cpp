@@ -29,6 +29,7 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds first_pause{200};
 constexpr milliseconds longest_pause{5000};
+constexpr milliseconds shortest_grace{2000};
 constexpr milliseconds usual_drain_notice{5000};
 constexpr std::string_view database_setting = "SERVICE_DATABASE or --database";
 
@@ -362,7 +363,9 @@ void Service::Impl::stop() {
         }
         participant_->drain(
             std::chrono::ceil<milliseconds>(end - std::chrono::steady_clock::now()));
-        server_->stop();
+        // The service's own requests may still wait for transactions that other replicas finish.
+        server_->stop(std::max(shortest_grace, std::chrono::ceil<milliseconds>(
+                                                   end - std::chrono::steady_clock::now())));
     }
     interrupt_calls();
     threads_.clear(); // joins them
