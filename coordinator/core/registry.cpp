@@ -119,7 +119,7 @@ void Registry::put(Registration&& registration) {
         return;
     }
     // While another group is down, a service repeats its registration every few seconds.
-    if (request.databases.empty() || !knows(request.name) || before == nullptr ||
+    if (!request.is_from_service() || !knows(request.name) || before == nullptr ||
         *before != request.definition) {
         audit(std::move(request.who), std::string(put_action), request.name.value(),
               change_of(state_.find_participant(request.name), request.definition));

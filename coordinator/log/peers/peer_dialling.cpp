@@ -42,7 +42,7 @@ asio::awaitable<Resolver::Result> look_up(asio::io_context& context, Resolver& r
         std::unexpected(Resolver::Failure{"too many names wait for the resolver"});
     asio::steady_timer done{context, asio::steady_timer::time_point::max()};
     // This frame lives until the timer is cancelled, or until the context runs no more handlers.
-    auto deliver = [&context, &found, &done](Resolver::Result result) {
+    const auto deliver = [&context, &found, &done](Resolver::Result result) {
         asio::post(context, [&found, &done, result = std::move(result)]() mutable {
             found = std::move(result);
             done.cancel();

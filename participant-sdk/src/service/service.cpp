@@ -30,6 +30,9 @@ using std::chrono::milliseconds;
 constexpr milliseconds first_pause{200};
 constexpr milliseconds longest_pause{5000};
 constexpr milliseconds shortest_grace{2000};
+// Requests are interrupted after three quarters of it. With the usual notice, that is before
+// `docker stop` kills the process.
+constexpr milliseconds longest_grace{6000};
 constexpr milliseconds usual_drain_notice{5000};
 constexpr std::string_view database_setting = "SERVICE_DATABASE or --database";
 
@@ -364,8 +367,8 @@ void Service::Impl::stop() {
         participant_->drain(
             std::chrono::ceil<milliseconds>(end - std::chrono::steady_clock::now()));
         // The service's own requests may still wait for transactions that other replicas finish.
-        server_->stop(std::max(shortest_grace, std::chrono::ceil<milliseconds>(
-                                                   end - std::chrono::steady_clock::now())));
+        const auto left = std::chrono::ceil<milliseconds>(end - std::chrono::steady_clock::now());
+        server_->stop(std::clamp(left, shortest_grace, longest_grace));
     }
     interrupt_calls();
     threads_.clear(); // joins them

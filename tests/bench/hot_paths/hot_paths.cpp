@@ -130,7 +130,7 @@ public:
                               "test",
                               false,
                               true,
-                              false,
+                              {},
                               false,
                               {core::DatabaseId{7}}});
         }
