@@ -291,7 +291,8 @@ def new_database(site, _):
         copy_inventory(site, "--table=stock")
         site.databases["inventory"] = "copy"
         site.deploy("inventory", refused=True).terminate()
-        site.concordat("participant", "set", "inventory", "--url", site.inventory.url, "--database", "any")
+        [(identity,)] = site.sql("inventory", "SELECT id FROM concordat_identity")
+        site.concordat("participant", "set", "inventory", "--url", site.inventory.url, "--database", identity)
 
 
 @event("Staging runs on a copy of the database, with its own nodes", clusters=(3, 1))
