@@ -7531,15 +7531,14 @@ components:
     CheckCondition:
       type: string
       description: >-
-        One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
-        other-group, unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush,
-        sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, forgotten-branch,
-        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive, archiver-fails,
-        commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
-        short-recheck, no-spot-checks, no-relay,
-        old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret, participant-without-tls,
-        file-refused, not-pinned, paused, owners-not-enforced, not-renewed, unreachable-node, unreachable-peer, shared-pooler,
-        names-not-protected, unlisted-members or shared-database-id.
+        One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database,
+        no-database-id, other-group, unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes,
+        innodb-flush, sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away,
+        forgotten-branch, no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes,
+        no-archive, archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
+        short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls,
+        no-secret, participant-without-tls, file-refused, not-pinned, paused, owners-not-enforced, names-not-protected,
+        not-renewed, unreachable-node, unreachable-peer, unlisted-members, shared-pooler or shared-database-id.
         Later versions may add values.
       x-known-values:
       - no-facts

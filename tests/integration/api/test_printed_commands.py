@@ -69,6 +69,7 @@ def test_commands_in_messages_parse() -> None:
                 text = re.sub(r'"[\s+]+f?"', "", text)  # joins the parts of a long string
                 text = re.sub(r'" \+\s+[\w.()>-]+ \+\s+"', "{}", text)
                 text = re.sub(r"Example:.*", "", NO_ADVICE.sub("", text))
+                text = text.replace("group add {} {}", "group add {} URL")  # The parser checks the form of a URL.
                 for arguments in command.findall(text):
                     found[name, arguments] = complaint_about(
                         re.sub(PLACEHOLDER, "1", arguments.replace("URL", "http://a"))
