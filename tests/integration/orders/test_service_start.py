@@ -76,6 +76,8 @@ def test_wrong_credentials_are_named(shop, postgres, tmp_path):
             service = Program(INVENTORY, [*command, *options], tmp_path / f"{number}.log")
             try:
                 service.start()
+                if number == 0:  # a file that is missing ends the service
+                    assert service.wait_for_exit() == 1
                 wait_until(lambda one=service, words=words: words in one.log_text(), words, explain=service.log_tail)
                 assert "SERVICE_LISTEN" not in service.log_text()
             finally:

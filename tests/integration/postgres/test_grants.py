@@ -63,4 +63,4 @@ def test_a_name_is_only_text(database: Database, owner: str) -> None:
     grantees = "SELECT DISTINCT grantee::text FROM information_schema.table_privileges WHERE table_schema = 'keeper'"
     assert set(database.execute(grantees)) == {("keeper",), (ODD,)}
     unknown = apply(owner, "relay=Relay")
-    assert unknown.returncode == 1 and 'role "Relay" does not exist. Create it' in unknown.stderr
+    assert unknown.returncode == 1 and 'role "Relay" does not exist. Check its spelling' in unknown.stderr

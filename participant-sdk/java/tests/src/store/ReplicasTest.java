@@ -142,6 +142,7 @@ class ReplicasTest {
         try (DevNode node =
                         DevNode.builder()
                                 .setting("participants.secret_file", secret.toString())
+                                .setting("node.level", "6")
                                 .start();
                 Replica gate = new Replica(node, "gate");
                 Replica survivor = new Replica(node, "stock");
