@@ -102,7 +102,7 @@ TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
     EXPECT_EQ(last_headers[0].second, "000000000000000a,000000000000000b");
 }
 
-TEST(ServiceSettings, strict_switches_strict_mode_on_unless_the_program_has_such_a_setting) {
+TEST(StrictSetting, switches_strict_mode_on_unless_the_program_has_such_a_setting) {
     const auto becomes_strict = [](const char* flag, std::string* own = nullptr) {
         Service service({.name = "orders",
                          .postgres = {.url = "postgresql:///orders"},
