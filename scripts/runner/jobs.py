@@ -165,7 +165,7 @@ JOBS = (
         "orders",
         Pytest(("integration/orders",), without=_SHOP_TESTS),
         ("pytest", "postgres", "pgbackrest", "spans", "proxies", "networks", "http", "python"),
-        programs(BUILD_PROGRAMS, *_EXAMPLES),
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "slow_names.so"),
         after=("fetch-broker",),
         wants=(needs.namespaces,),
     ),

@@ -34,7 +34,7 @@ class Site:
         network = f"127.{1 + secrets.randbelow(250)}.{secrets.randbelow(250)}"  # Other tests have other addresses.
         numbers = itertools.count(1)
         hosts = [[f"{network}.{next(numbers)}" for _ in range(size)] for size in clusters]
-        options = [f"--node={host}:18700" for host in itertools.chain(*hosts)]
+        options = [f"--node={host}:18700,slow.localhost" for host in itertools.chain(*hosts)]
         for name, database in DATABASES.items():
             options += [f"--service={name}=127.0.0.1:{free_ports(1)[0]},{name}.shop"]
             self.postgres.create_database(database)
@@ -68,19 +68,18 @@ class Site:
         )
         options = ["--config", settings, "--data", self.folder / host, "--cluster", f"shop-{members[0][-1]}"]
         node = self._start("node", f"https://{host}:18700", [program("concordatd"), *options, *self.settings])
-        node.data = self.folder / host
+        node.data, node.settings = self.folder / host, settings
         return node
 
-    def deploy(self, name, database=None, *, nodes=None, host="127.0.0.1", port=None, refused=False):
-        """Starts a replica at a new address, and waits until the cluster has accepted or refused it."""
+    def deploy(self, name, database=None, *, nodes=None, host="127.0.0.1", port=None, awaited="service_registered"):
+        """Starts a replica at a new address, and waits until its log has the awaited words."""
         address = f"{host}:{port or free_ports(1)[0]}"
         command = ["env", *(self.files / "services" / name / "service.env").read_text().splitlines()]
         command += [program(f"{name}-service"), "--listen", address, "--advertise", f"https://{address}"]
         command += ["--database", f"postgresql://concordat@{self.servers}/{database or self.databases[name]}"]
         command += [f"--coordinator={node.url}" for node in nodes or self.nodes]
         replica = self._start(name, f"https://{address}", command)
-        words = "belongs to database" if refused else "service_registered"
-        self.wait(lambda: words in replica.log_text(), f"{name} logs '{words}'")
+        self.wait(lambda: awaited in replica.log_text(), f"{name} logs '{awaited}'")
         return replica
 
     def wait(self, condition, what):
@@ -94,6 +93,7 @@ class Site:
         command = ["env", *settings, program("concordat"), "--server", self.leader().url, *map(str, arguments)]
         done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
         assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout + done.stderr
 
     def leader(self, nodes=None):
         def serves(node):

@@ -19,10 +19,12 @@ import pytest
 from postgres import UNSYNCED, PostgresCluster
 from run_seed import generator
 from running_site import PLENTY, Customers, Site
-from stack import call
+from stack import call, free_ports
+from stack import program as built
 from stub import Stub
 
 EVENTS = {}
+REFUSAL = "belongs to database"
 WHY = ("--reason", "test")
 
 
@@ -176,7 +178,7 @@ def unprotected_canary(site, customers):
 @event("A deployment names the wrong database")
 def wrong_database(site, _):
     site.inventory.terminate()
-    wrong = site.deploy("inventory", "postgres", port=site.inventory.url.rpartition(":")[2], refused=True)
+    wrong = site.deploy("inventory", "postgres", port=site.inventory.url.rpartition(":")[2], awaited=REFUSAL)
     step = {"name": "take", "participant": "inventory", "payload": {"sku": "ada", "quantity": 0}, "compensation": {}}
     saga = {"protocol": "saga", "steps": [step], "timeout": "5m"}
     headers = site.as_operator | {"Prefer": "respond-async"}
@@ -214,10 +216,10 @@ def limits(site, _):
 
 @event("Staging uses the production nodes, with its own database")
 def staging(site, _):
-    replica = site.deploy("inventory", "postgres", refused=True)
+    replica = site.deploy("inventory", "postgres", awaited=REFUSAL)
     site.inventory.terminate()
     crash(replica)
-    site.wait(lambda: "belongs to database" in replica.log_since_start(), "staging is refused while production is down")
+    site.wait(lambda: REFUSAL in replica.log_since_start(), "staging is refused while production is down")
     site.inventory.start()
 
 
@@ -290,7 +292,7 @@ def new_database(site, _):
     with maintenance(site):
         copy_inventory(site, "--table=stock")
         site.databases["inventory"] = "copy"
-        site.deploy("inventory", refused=True).terminate()
+        site.deploy("inventory", awaited=REFUSAL).terminate()
         [(identity,)] = site.sql("inventory", "SELECT id FROM concordat_identity")
         site.concordat("participant", "set", "inventory", "--url", site.inventory.url, "--database", identity)
 
@@ -392,6 +394,53 @@ def frozen_shard(site, customers):
     follower.pause()
     for _ in range(3):  # Only half of the orders go to that shard.
         customers.wait_for_orders()
+
+
+@event("All nodes restart while the name server is slow")
+def slow_names(site, _):
+    library = site.folder / "slow_names.so"  # LD_PRELOAD cannot name a path with a space.
+    library.symlink_to(built(library.name))
+    ports = dict(zip((node.data.name for node in site.nodes), free_ports(3), strict=True))
+    for node in site.nodes:
+        text = node.settings.read_text()
+        for host, port in ports.items():
+            text = text.replace(f"peer_address: '{host}:18701", f"peer_address: 'slow.localhost:{port}")
+            text = text.replace(f"peer_listen: '{host}:18701", f"peer_listen: '127.0.0.1:{port}")
+        node.settings.write_text(text)
+        node.command = ["env", f"LD_PRELOAD={library}", *node.command]
+    crash(*site.nodes)
+
+
+def add_shard(site):
+    site.leader(site.clusters[1])
+    site.concordat("group", "add", "b", ",".join(node.url for node in site.clusters[1]))
+
+
+@event("A shard is added", clusters=(3, 1))
+def new_shard(site, _):
+    add_shard(site)
+    xid = f"payment-{uuid.uuid4()}"
+    site.concordat("txn", "submit", "--xid", xid, "--branch", 'inventory={"sku": "ada", "quantity": 0}')
+    site.wait(lambda: "committed" in site.concordat("txn", "list", xid), "a search finds the long xid")
+
+
+@event("A service is deployed while another shard is down", clusters=(3, 1))
+def shard_down(site, _):
+    add_shard(site)
+    site.clusters[1][0].kill()
+    site.inventory.terminate()
+    site.inventory = site.deploy("inventory", awaited="service_started")
+    site.wait(lambda: site.registration("inventory")["base_url"] == site.inventory.url, "the first shard knows it")
+    site.clusters[1][0].start()
+
+
+@event("A shard's members change", clusters=(3, 3))
+def shard_members(site, _):
+    add_shard(site)
+    leaving = site.follower(site.clusters[1])
+    said = site.concordat("--group", "b", "member", "remove", leaving.data.name.rpartition(".")[2], "--yes", *WHY)
+    leaving.kill()
+    site.concordat(*re.search(r"concordat (group add .*)", said)[1].split())
 
 
 def test_the_manual_has_the_same_table():
