@@ -6,5 +6,5 @@ from kafka import KafkaBroker
 
 @pytest.fixture(scope="session")
 def shared_broker():
-    with KafkaBroker() as broker:
+    with KafkaBroker({"log.cleaner.backoff.ms": "1000"}) as broker:
         yield broker

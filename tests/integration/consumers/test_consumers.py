@@ -1,6 +1,7 @@
 """The five consumers of the manual apply each event once, with real Kafka and through all faults.
 
 The long form: CONCORDAT_EVENTS=20000 CONCORDAT_READ_ONLY_SECONDS=60 scripts/test consumers
+CONCORDAT_PATIENCE is the number of seconds after which a wait fails.
 """
 
 import json
@@ -21,7 +22,8 @@ from stack import SOURCE, Program, program, wait_until
 EVENTS = int(os.environ.get("CONCORDAT_EVENTS", "1600"))
 READ_ONLY_SECONDS = int(os.environ.get("CONCORDAT_READ_ONLY_SECONDS", "12"))
 TOPIC, PARTITIONS, ROUNDS = "outbox.event.order", 4, 8
-PATIENCE = 300
+PATIENCE = int(os.environ.get("CONCORDAT_PATIENCE", "300"))
+SHIPMENT = "CREATE TABLE shipment (order_id text NOT NULL CONSTRAINT known CHECK (order_id <> 'unknown'))"
 
 
 class Shipping:
@@ -31,7 +33,7 @@ class Shipping:
         self.cluster, self.random, self.orders = cluster, generator(language), 0
         cluster.create_database("shipping")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
-        self.sql("CREATE TABLE shipment (order_id text NOT NULL CONSTRAINT known CHECK (order_id <> 'unknown'))")
+        self.sql(SHIPMENT)
         self.name = f"shipping-{uuid.uuid4()}"  # the group of an earlier test may still wait for its killed members
         self.admin = AdminClient({"bootstrap.servers": broker.bootstrap})
         self.group = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": self.name})
@@ -61,7 +63,7 @@ class Shipping:
         for replica in self.replicas:
             replica.kill()
 
-    def create_topic(self):
+    def create_topic(self, config=None):
         """Deletes the topic first if it exists."""
 
         def is_listed():
@@ -70,7 +72,7 @@ class Shipping:
         if is_listed():
             self.admin.delete_topics([TOPIC])[TOPIC].result(PATIENCE)
             self.wait(lambda: not is_listed() and max(self.committed()) < 0, "Kafka deletes the topic and its offsets")
-        self.admin.create_topics([NewTopic(TOPIC, PARTITIONS)])[TOPIC].result(PATIENCE)
+        self.admin.create_topics([NewTopic(TOPIC, PARTITIONS, config=config or {})])[TOPIC].result(PATIENCE)
         self.wait(is_listed, "Kafka creates the topic")
         self.ends = {}
 
@@ -175,6 +177,7 @@ def be_read_only(shipping):
     shipping.cluster.reload(default_transaction_read_only="off")
 
 
+@pytest.mark.sampled("shipping", keep=3)
 def test_each_event_takes_effect_once(shipping):
     kill_and_rebalance(shipping)
     with shipping.offline():

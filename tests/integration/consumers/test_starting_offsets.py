@@ -43,20 +43,6 @@ def assert_only_a_new_order_ships(shop):
     assert shop.shipped() == 1
 
 
-@pytest.mark.parametrize("shipping", ["go", "java", "python", "typescript"], indirect=True)
-@pytest.mark.sampled("shipping")
-def test_deleted_offsets_are_logged(shipping):  # noqa: F811
-    shipping.order()
-    shipping.wait(shipping.rewind, "Kafka takes the offset 0")
-    admin, replica = shipping.admin, shipping.replicas[0]
-    for deletion in admin.delete_records([TopicPartition(TOPIC, *end) for end in shipping.ends.items()]).values():
-        deletion.result(PATIENCE)
-    replica.start()
-    gone = f"{TOPIC}[0] cannot read offsets 0 to {shipping.ends[0] - 1}:"
-    shipping.wait(lambda: gone in replica.log_text(), "the consumer names the deleted offsets")
-    assert_only_a_new_order_ships(shipping)
-
-
 @pytest.mark.parametrize("shipping", ["python"], indirect=True)
 def test_an_asynchronous_consumer_begins_at_the_end(shipping, tmp_path):  # noqa: F811
     shipping.order()

@@ -1,0 +1,252 @@
+"""What the five consumers do with parked, blocking and deleted records, and what an operator sees of it.
+
+A start is the most expensive part, so each test plays several scenes with one consumer. The consumer logs in with the
+grants of a service.
+"""
+
+import json
+import re
+import subprocess
+from contextlib import closing
+
+import pytest
+import released
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import NewPartitions
+from rights import printed_grants
+from stack import program
+from test_consumers import PARTITIONS, PATIENCE, SHIPMENT, TOPIC, shipping  # noqa: F401
+
+pytestmark = pytest.mark.sampled("shipping")
+
+# The last `id` and the source identify the event. Neither is text.
+HEADERS = [("id", b"overruled"), ("empty", b""), ("null", None), ("id", b"\xff\0"), ("ce_source", b"\xfe")]
+TIME_OUT = """
+CREATE FUNCTION time_out() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE query_canceled USING MESSAGE = 'canceling statement due to statement timeout';
+END $$;
+CREATE TRIGGER slow BEFORE INSERT ON shipment FOR EACH ROW WHEN (new.order_id = 'slow') EXECUTE FUNCTION time_out()
+"""
+
+
+class Scenes:
+    """One consumer, with a producer and an operator."""
+
+    def __init__(self, shop):
+        self.shop, self.consumer, self.sql, self.wait = shop, shop.replicas[0], shop.sql, shop.wait
+        self.sql("CREATE ROLE shop LOGIN; CREATE ROLE relay; GRANT INSERT ON shipment TO shop")
+        self.sql(printed_grants())
+        url = shop.cluster.url("shipping").replace(f"{shop.cluster.user}@", "shop@")
+        self.configure(DATABASE_URL=url, SPRING_DATASOURCE_USERNAME="shop")
+
+    def configure(self, **settings):
+        others = [word for word in self.consumer.command[1:] if word.partition("=")[0] not in settings]
+        self.consumer.command = ["env", *map("=".join, settings.items()), *others]
+
+    def send(self, order, partition=0, size=0, **record):
+        """Returns the offset. Each record has a new producer, which knows the topic's current partitions."""
+        results = []
+        producer = Producer({"bootstrap.servers": self.shop.bootstrap, "enable.idempotence": True})
+        record = {"key": order, "headers": {"id": order}, "value": json.dumps({"order": order}).ljust(size)} | record
+        producer.produce(TOPIC, partition=partition, on_delivery=lambda *result: results.append(result), **record)
+        producer.flush(PATIENCE)
+        [(error, sent)] = results
+        assert error is None
+        return sent.offset()
+
+    def ship(self, order, partition=0, **record):
+        offset = self.send(order, partition, **record)
+        self.wait_for_shipment(order)
+        return offset
+
+    def wait_for_shipment(self, order):
+        self.wait(lambda: order in self.shipments(), f"the order '{order}' ships")
+
+    def wait_for_log(self, pattern):
+        self.wait(lambda: re.search(pattern, self.consumer.log_text()), f"the consumer logs '{pattern}'")
+
+    def shipments(self):
+        return self.sql("SELECT array_agg(order_id) FROM shipment")[0] or []
+
+    def count(self, rows):
+        return self.sql(f"SELECT count(*) FROM {rows}")[0]
+
+    def health(self, name):
+        return json.loads(self.sql(f"SELECT concordat_inbox_health('{self.shop.name}')::text")[0])[name]
+
+    def delete_through(self, offset, partition=0):
+        [deletion] = self.shop.admin.delete_records([TopicPartition(TOPIC, partition, offset + 1)]).values()
+        deletion.result(PATIENCE)
+
+    def concordat(self, *arguments):
+        line = [program("concordat"), "--timeout", "90", *arguments, "--database", self.shop.cluster.url("shipping")]
+        return subprocess.check_output(line, text=True, timeout=PATIENCE)
+
+    def inbox(self, *arguments):
+        return self.concordat("inbox", *arguments, "--consumer", self.shop.name)
+
+
+@pytest.fixture
+def scenes(shipping):  # noqa: F811
+    return Scenes(shipping)
+
+
+def a_different_record_with_a_known_id_is_logged(scenes):
+    scenes.ship("first line", 1, headers={"id": "split"})
+    scenes.send("second line", 1, headers={"id": "split"})
+    scenes.wait_for_log("id_of|idOf|IDOf")
+    assert "second line" not in scenes.shipments()
+
+
+def a_record_that_times_out_is_shown_and_discarded(scenes):
+    offset = scenes.send("slow", 1)
+    blocked = f"concordat_inbox_state WHERE partition = 1 AND error_offset = {offset}"
+    scenes.wait(lambda: scenes.count(blocked), "the database names the blocking record")
+    scenes.send("behind the slow one", 1)
+    assert "statement timeout" in scenes.concordat("inbox", "status")
+    scenes.inbox("discard", f"--topic={TOPIC}", "--partition=1", f"--offset={offset}")
+    scenes.wait_for_shipment("behind the slow one")
+    scenes.wait(lambda: not scenes.count(blocked), "the error is cleared")
+
+
+def a_parked_record_is_applied_from_its_row(scenes, offset):
+    scenes.ship("behind the parked one")
+    scenes.delete_through(offset)
+    progress = (
+        "SELECT run, c.next_offset, skipped FROM concordat_inbox_cursor c "
+        "JOIN concordat_inbox_position USING (consumer, topic, partition) WHERE partition = 0"
+    )
+    before = scenes.sql(progress)
+
+    scenes.inbox("retry")
+    scenes.wait(lambda: not scenes.count("concordat_inbox_retry WHERE is_requested"), "the first retry fails")
+    assert scenes.health("parked") == 1
+
+    scenes.sql("ALTER TABLE shipment DROP CONSTRAINT known")
+    scenes.inbox("retry")
+    scenes.wait_for_shipment("unknown")
+    assert scenes.sql(progress) == before, "the consumer has read records again"
+    assert (scenes.health("parked"), scenes.health("lost_offsets")) == (0, 0)
+
+    scenes.send("unknown", headers=HEADERS)
+    scenes.ship("behind the repeat")
+    assert scenes.shipments().count("unknown") == 1, "the retried record has lost its headers"
+
+
+def the_lag_behind_transactions_is_zero(scenes):
+    producer = scenes.shop.producer
+    for order, end in (("committed", producer.commit_transaction), ("aborted", producer.abort_transaction)):
+        producer.begin_transaction()
+        producer.produce(TOPIC, json.dumps({"order": order}), partition=2)
+        producer.flush(PATIENCE)
+        end(PATIENCE)
+    scenes.wait(lambda: scenes.shop.committed()[2] == 4, "the group's offset passes both records and their markers")
+    assert {"committed", "aborted"} & set(scenes.shipments()) == {"committed"}
+
+
+def retention_overtakes_a_running_consumer(scenes):
+    scenes.ship("before the gap", 3)
+    scenes.consumer.pause()
+    for order in ("perhaps fetched", "deleted"):  # a fetch that is under way can get the first one
+        scenes.delete_through(scenes.send(order, 3), 3)
+    scenes.consumer.resume()
+    scenes.ship("behind the gap", 3)
+    fetched = scenes.shipments().count("perhaps fetched")
+    scenes.wait_for_log(rf"\[3\] cannot read offsets {1 + fetched} to 2:")
+    assert scenes.health("lost_offsets") == 2 - fetched
+    scenes.inbox("acknowledge")
+    assert scenes.health("lost_offsets") == 0
+
+
+def test_an_operator_sees_and_resolves_what_a_consumer_cannot_apply(scenes):
+    scenes.sql(TIME_OUT)
+    parked = scenes.send("unknown", headers=HEADERS)  # its ten attempts pass during the next scenes
+    scenes.consumer.start()
+    a_different_record_with_a_known_id_is_logged(scenes)
+    the_lag_behind_transactions_is_zero(scenes)
+    a_record_that_times_out_is_shown_and_discarded(scenes)
+    a_parked_record_is_applied_from_its_row(scenes, parked)
+    retention_overtakes_a_running_consumer(scenes)
+    scenes.shop.stop()
+
+
+def add_partition(scenes):
+    admin = scenes.shop.admin
+    admin.create_partitions([NewPartitions(TOPIC, PARTITIONS + 1)])[TOPIC].result(PATIENCE)
+    scenes.wait(lambda: PARTITIONS in admin.list_topics(TOPIC, PATIENCE).topics[TOPIC].partitions, "Kafka adds it")
+
+
+def leave_an_empty_batch(scenes, partition):
+    """Compaction keeps a producer's last batch even if it is empty. Here such a batch ends a segment."""
+    scenes.send("before the empty batch", partition, size=450_000)
+    removed = scenes.send("replaced", partition, key="twice")
+    scenes.send("replacement", partition, size=700_000, key="twice")
+    scenes.send("behind the empty batch", partition, size=700_000)
+    settings = {"bootstrap.servers": scenes.shop.bootstrap, "group.id": "reader", "enable.auto.commit": False}
+    with closing(Consumer(settings)) as reader:
+
+        def is_removed():
+            reader.assign([TopicPartition(TOPIC, partition, removed)])
+            return reader.poll(PATIENCE).offset() > removed
+
+        scenes.wait(is_removed, "Kafka compacts the partition")
+
+
+def test_a_consumer_catches_up_with_what_happened_while_it_was_stopped(scenes):
+    compacted = {"cleanup.policy": "compact,delete", "segment.bytes": str(2**20), "min.cleanable.dirty.ratio": "0"}
+    scenes.shop.create_topic(compacted)
+    scenes.send("before the first start")
+    scenes.configure(START="latest")
+    scenes.consumer.start()
+    scenes.wait(lambda: scenes.count("concordat_inbox_cursor WHERE run > 0") == PARTITIONS, "it has its positions")
+    scenes.ship("first")
+    scenes.shop.stop()
+
+    scenes.delete_through(scenes.send("deleted"))
+    scenes.send("behind the gap")
+    add_partition(scenes)
+    scenes.send("in the new partition", PARTITIONS)
+    leave_an_empty_batch(scenes, 1)
+    tables = ("concordat_inbox_id", "concordat_inbox")
+    for table in tables:
+        assert scenes.sql(f"UPDATE {table} SET day = day - 30 RETURNING 1")
+    scenes.concordat("inbox", "retention", "--days=8")
+
+    scenes.consumer.start()
+    orders = ["first", "behind the gap", "in the new partition"]
+    orders += ["before the empty batch", "replacement", "behind the empty batch"]
+    for order in orders:
+        scenes.wait_for_shipment(order)
+    scenes.wait_for_log(r"\[0\] cannot read offsets 2 to 2:")
+    assert scenes.health("lost_offsets") == 1
+    scenes.wait(lambda: not any(scenes.count(f"{one} WHERE day < current_date - 20") for one in tables), "ids expire")
+    scenes.shop.stop()
+    assert sorted(scenes.shipments()) == sorted(orders)
+
+
+def test_a_consumer_is_upgraded_before_its_schema(scenes):
+    """The schema of 0.6.0 stores no headers, so its parked record is read again from Kafka."""
+    scenes.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO shop")
+    scenes.sql(released.text("a9d3697", "migrations/participant.sql"))
+    scenes.sql(f"{SHIPMENT}; GRANT ALL ON ALL TABLES IN SCHEMA public TO shop")
+    scenes.send("unknown")
+    scenes.consumer.start()
+    scenes.ship("with the old schema")
+    assert scenes.count("concordat_inbox_parked") == 1
+    scenes.wait_for_log("concordat schema apply")
+    scenes.shop.stop()
+
+    scenes.concordat("schema", "apply")
+    scenes.consumer.start()
+    scenes.ship("with the old grants")
+    scenes.shop.stop()
+
+    scenes.sql(printed_grants())
+    scenes.sql("ALTER TABLE shipment DROP CONSTRAINT known")
+    scenes.inbox("retry")
+    scenes.consumer.start()
+    scenes.ship("with the new grants")
+    scenes.wait_for_shipment("unknown")
+    scenes.shop.stop()
+    assert (len(scenes.shipments()), scenes.health("parked")) == (4, 0)
