@@ -24,11 +24,13 @@ constexpr std::string_view read_and_write = "SELECT, INSERT, UPDATE, DELETE";
 constexpr auto table_privileges = std::to_array<TablePrivileges>({
     {Purpose::service, read_and_write,
      "concordat_outcome, concordat_branch, concordat_alarm, concordat_use"},
-    {Purpose::service, "SELECT, INSERT", "concordat_outbox, concordat_inbox, concordat_identity"},
+    {Purpose::service, "SELECT, INSERT", "concordat_outbox, concordat_identity"},
+    {Purpose::service, "SELECT, INSERT, DELETE", "concordat_inbox"},
+    {Purpose::service, "SELECT, UPDATE", "concordat_inbox_retention"},
     {Purpose::service, "SELECT, INSERT, UPDATE", "concordat_inbox_position, concordat_fence"},
     {Purpose::service, read_and_write,
      "concordat_inbox_id, concordat_inbox_offsets, concordat_inbox_legacy, concordat_inbox_cursor, "
-     "concordat_inbox_parked"},
+     "concordat_inbox_parked, concordat_inbox_retry, concordat_inbox_state"},
     {Purpose::service, "SELECT",
      "concordat_outbox_parked, concordat_outbox_dead, concordat_outbox_lease"},
     {Purpose::relay, "SELECT, INSERT, DELETE", "concordat_outbox"},

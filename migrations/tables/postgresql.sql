@@ -249,6 +249,44 @@ CREATE TABLE concordat_inbox_parked (
     PRIMARY KEY (consumer, topic, partition, record_offset, time_ms)
 );
 
+-- What an operator must see of a partition. It stands apart from the cursor, whose row a running handler locks.
+CREATE TABLE concordat_inbox_state (
+    consumer         text NOT NULL,
+    topic            text NOT NULL,
+    partition        integer NOT NULL,
+    topic_partitions integer, -- how many the topic had when a consumer that starts at `latest` first got this one
+    error            bytea, -- the last one, in UTF-8
+    error_at         timestamptz,
+    error_offset     bigint,
+    error_ms         bigint, -- the record's time stamp, or NULL if no record is to blame
+    failing_since    timestamptz, -- NULL once the partition goes on
+    lost_offsets     bigint NOT NULL DEFAULT 0, -- that Kafka deleted unread, between the next two
+    lost_from        bigint,
+    lost_to          bigint,
+    PRIMARY KEY (consumer, topic, partition)
+);
+
+-- The rest of a parked record, with which a consumer can apply it without Kafka.
+CREATE TABLE concordat_inbox_retry (
+    consumer       text NOT NULL,
+    topic          text NOT NULL,
+    partition      integer NOT NULL,
+    record_offset  bigint NOT NULL,
+    time_ms        bigint NOT NULL,
+    is_append_time boolean NOT NULL,
+    headers        text NOT NULL, -- a JSON array of pairs, with names and values in hexadecimal
+    is_requested   boolean NOT NULL DEFAULT false, -- by an operator
+    PRIMARY KEY (consumer, topic, partition, record_offset, time_ms)
+);
+CREATE INDEX concordat_inbox_retry_requested ON concordat_inbox_retry (consumer, topic, partition, record_offset) WHERE is_requested;
+
+-- How long consumers keep ids. Without a number they delete none.
+CREATE TABLE concordat_inbox_retention (
+    id         integer PRIMARY KEY CHECK (id = 1),
+    days       integer CHECK (days BETWEEN 1 AND 36500),
+    kept_since date -- earlier rows of concordat_inbox may be gone
+);
+
 -- The highest fencing token of each lock.
 CREATE TABLE concordat_fence (
     name      text PRIMARY KEY CHECK (octet_length(name) BETWEEN 1 AND 128),

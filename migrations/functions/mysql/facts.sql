@@ -77,7 +77,7 @@ SQL SECURITY INVOKER BEGIN
     DECLARE name varchar(64) CHARSET utf8mb4;
     DECLARE rest text CHARSET utf8mb4 DEFAULT CONCAT(
         'alarm branch fence identity inbox inbox_cursor inbox_id inbox_legacy inbox_offsets inbox_parked inbox_position ',
-        'outbox outbox_dead outbox_lease outbox_parked outbox_relay outcome part reservation ');
+        'inbox_retention inbox_retry inbox_state outbox outbox_dead outbox_lease outbox_parked outbox_relay outcome part reservation ');
     SET missing = '[]';
     WHILE rest <> '' DO
         SET name = CONCAT('concordat_', SUBSTRING_INDEX(rest, ' ', 1)), rest = SUBSTRING(rest, LOCATE(' ', rest) + 1);
@@ -98,7 +98,7 @@ SQL SECURITY INVOKER this: BEGIN
     DECLARE is_mariadb boolean DEFAULT VERSION() LIKE '%MariaDB%';
     DECLARE has_log, writes_twice, is_galera, semi_sync, standbys text CHARSET utf8mb4;
     DECLARE other_formats int;
-    DECLARE problem, ids, missing, unsafe, branches, alarms, outbox, answer mediumtext CHARSET utf8mb4;
+    DECLARE problem, ids, missing, unsafe, branches, alarms, outbox, inbox, answer mediumtext CHARSET utf8mb4;
     DECLARE CONTINUE HANDLER FOR 1142, 1143, 1146 BEGIN END;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
     IF prepares > 0 AND NOT is_mariadb AND heard IS NULL THEN
@@ -126,6 +126,7 @@ SQL SECURITY INVOKER this: BEGIN
     SELECT CONCAT('{"count": ', COALESCE(SUM(number), 0), ', "kinds": ', COALESCE(JSON_ARRAYAGG(kind), '[]'), '}') INTO alarms
       FROM (SELECT kind, COUNT(*) AS number FROM (SELECT kind FROM concordat_alarm LIMIT 1000) listed GROUP BY kind) kinds;
     CALL concordat_outbox_facts(outbox);
+    CALL concordat_inbox_figures(NULL, inbox);
     COMMIT;
     IF JSON_VALUE(heard, '$.error') IS NULL THEN
         SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED;
@@ -143,6 +144,6 @@ SQL SECURITY INVOKER this: BEGIN
         'missing_tables', JSON_EXTRACT(missing, '$'),
         'unsafe_tables', JSON_EXTRACT(unsafe, '$'), 'standbys', CAST(COALESCE(standbys, '0') AS SIGNED), 'archiver', NULL,
         'prepared', JSON_OBJECT('count', NULL, 'old', JSON_EXTRACT(branches, '$'), 'other_formats', other_formats),
-        'alarms', JSON_EXTRACT(alarms, '$'), 'outbox', JSON_EXTRACT(outbox, '$'));
+        'alarms', JSON_EXTRACT(alarms, '$'), 'outbox', JSON_EXTRACT(outbox, '$'), 'inbox', JSON_EXTRACT(inbox, '$'));
     SELECT answer;
 END;

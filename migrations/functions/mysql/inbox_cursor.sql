@@ -9,18 +9,26 @@
 -- It needs a transaction of its own.
 CREATE PROCEDURE concordat_inbox_resume(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint,
                                         the_checkpoint blob) SQL SECURITY INVOKER
+BEGIN
+    DECLARE why varbinary(7);
+    DECLARE the_start bigint;
+    CALL concordat_inbox_compare(the_consumer, the_topic, the_part, the_offset, the_checkpoint, why, the_start);
+    SELECT CONVERT(CONCAT(why, ' ', the_start, ' ', the_checkpoint) USING ascii) AS answer;
+END;
+
+-- The work of concordat_inbox_resume(), for callers that cannot take a result set.
+CREATE PROCEDURE concordat_inbox_compare(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint,
+                                         INOUT the_checkpoint blob, OUT why varbinary(7), OUT the_start bigint) SQL SECURITY INVOKER
 resume: BEGIN
     DECLARE known_run, known_previous, known_lowest, known_first, known_next, stored_run, stored_next, retry, reached bigint;
-    DECLARE the_start bigint DEFAULT the_offset;
-    DECLARE why varbinary(7) DEFAULT 'same';
     DECLARE is_new boolean DEFAULT TRUE;
+    SET why = 'same', the_start = the_offset;
     CALL concordat_inbox_read_checkpoint(the_consumer, the_checkpoint, known_run, known_previous, known_lowest, known_first, known_next);
     SELECT MAX(run), MAX(next_offset), MAX(retry_from) INTO stored_run, stored_next, retry
       FROM concordat_inbox_cursor WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     SELECT MAX(next_offset) INTO reached FROM concordat_inbox_position WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     IF known_next = the_offset AND stored_run = known_run AND stored_next >= the_offset AND retry IS NULL
        OR the_offset IS NULL AND reached IS NULL THEN -- an idle consumer writes nothing
-        SELECT CONVERT(CONCAT(why, ' ', the_start, ' ', the_checkpoint) USING ascii) AS answer;
         LEAVE resume;
     END IF;
     CALL concordat_inbox_lock_cursor(the_consumer, the_topic, the_part);
@@ -43,7 +51,6 @@ resume: BEGIN
     END IF;
     UPDATE concordat_inbox_cursor SET retry_from = NULL WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     CALL concordat_inbox_move_cursor(the_consumer, the_topic, the_part, is_new, the_start, the_start, the_checkpoint);
-    SELECT CONVERT(CONCAT(why, ' ', the_start, ' ', the_checkpoint) USING ascii) AS answer;
 END;
 
 -- The first call in a transaction that processes or parks these offsets. Returns the checkpoint that is valid after the

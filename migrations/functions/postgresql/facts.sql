@@ -95,8 +95,8 @@ LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
     WITH tables AS (
         SELECT 'concordat_' || name AS name, to_regclass('concordat_' || name) AS id FROM unnest(ARRAY[
             'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
-            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
-            'outcome', 'use']) AS name)
+            'inbox_parked', 'inbox_position', 'inbox_retention', 'inbox_retry', 'inbox_state', 'outbox', 'outbox_dead',
+            'outbox_lease', 'outbox_parked', 'outbox_relay', 'outcome', 'use']) AS name)
     SELECT coalesce(
         nullif(ARRAY(SELECT name FROM tables WHERE id IS NULL), '{}'),
         ARRAY(SELECT name || '_pkey' FROM tables WHERE NOT EXISTS (SELECT FROM pg_index WHERE indrelid = id AND indisunique)
@@ -112,7 +112,12 @@ DECLARE
     ids     jsonb;
     alarms  jsonb;
     problem jsonb;
+    inbox   jsonb;
 BEGIN
+    BEGIN
+        inbox := concordat_inbox_health(NULL);
+    EXCEPTION WHEN insufficient_privilege OR undefined_table THEN NULL;
+    END;
     BEGIN
         problem := concordat_ready(0)::jsonb -> 'problem';
     EXCEPTION WHEN undefined_table THEN
@@ -128,7 +133,7 @@ BEGIN
     RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
         'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
-        'alarms', alarms, 'outbox', concordat_outbox_facts(),
+        'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox,
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class

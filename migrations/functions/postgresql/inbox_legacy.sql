@@ -173,5 +173,8 @@ LANGUAGE plpgsql STABLE AS $$
 DECLARE
     age integer := (now() AT TIME ZONE 'UTC')::date - day;
 BEGIN
+    IF has_table_privilege(to_regclass('concordat_inbox_retention'), 'SELECT') THEN
+        keep_days := least(keep_days, (SELECT (now() AT TIME ZONE 'UTC')::date - kept_since FROM concordat_inbox_retention));
+    END IF;
     RETURN day > DATE '1970-01-01' AND (age > keep_days OR age > 0 AND to_regclass('concordat_inbox_' || to_char(day, 'YYYYMMDD')) IS NULL);
 END $$;
