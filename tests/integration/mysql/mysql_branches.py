@@ -110,9 +110,10 @@ class Database:
     def undecided(self) -> list[str]:
         return self.server.undecided(self.name)
 
-    def wait_for_statement(self, pattern: str) -> None:
-        """Until another session runs such a statement."""
-        sql = f"SELECT 1 FROM information_schema.processlist WHERE info LIKE '{pattern}' AND id <> CONNECTION_ID()"
+    def wait_for_statement(self, pattern: str, blocker) -> None:
+        """Until a session other than the blocker's runs such a statement. The server lists even an answered one for a moment."""
+        sql = f"SELECT 1 FROM information_schema.processlist WHERE info LIKE '{pattern}'"
+        sql += f" AND id NOT IN (CONNECTION_ID(), {blocker.thread_id()})"
         wait_until(lambda: self.execute(sql), f"a session runs {pattern}")
 
     def stop_services(self) -> None:

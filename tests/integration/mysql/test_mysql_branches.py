@@ -121,7 +121,7 @@ def test_an_abort_during_the_work_wins(database, pool):
         holder.query("BEGIN")
         holder.query("UPDATE stock SET quantity = 5 WHERE sku = 'lamp'")
         vote = pool.submit(first.once, "prepare", "a", work("a", take("lamp")))
-        database.wait_for_statement("%UPDATE stock%")
+        database.wait_for_statement("%UPDATE stock%", holder)
         abort = pool.submit(second.ask, "abort", "a")
         if database.style == "xa":  # another call may still commit, so the answer must not say that nothing happens
             assert second.once("commit-one-phase", "a", work("a")).status == 500
@@ -176,7 +176,7 @@ def test_nothing_is_sent_after_a_deadlock(database, pool):
         other.query("INSERT INTO item (name) VALUES " + ", ".join(["('heavier')"] * 100))  # InnoDB rolls the lighter one back
         other.query("UPDATE stock SET quantity = 5 WHERE sku = 'desk'")
         vote = pool.submit(service.ask, "prepare", "a", work("a", take("lamp"), take("desk", "swallow"), {"swallow": insert("a")}))
-        database.wait_for_statement("UPDATE stock%desk%")
+        database.wait_for_statement("UPDATE stock%desk%", other)
         other.query("UPDATE stock SET quantity = 5 WHERE sku = 'lamp'")
         answer = vote.result()
     assert (answer.vote, answer.reason.split(": ")[:2]) == ("no", ["retryable", "error 1213"])

@@ -45,11 +45,10 @@ def test_an_ignored_deadlock_cannot_be_prepared(database, page, pool):
 
     page.function = function
     with database.server.connect(database.name) as heavier:
-        # The server lists a statement for a moment after it has answered, so this session's last one is no UPDATE.
         for statement in ("BEGIN", take("lamp"), *[insert("weight")] * 30):
             heavier.query(statement)
         vote = pool.submit(page.answer, "prepare", "a", payload={})
-        database.wait_for_statement("UPDATE%lamp%")
+        database.wait_for_statement("UPDATE%lamp%", heavier)
         heavier.query(take("desk"))
     assert (vote.result().get("vote") != "yes", database.count("late"), database.undecided()) == (True, 0, [])
 

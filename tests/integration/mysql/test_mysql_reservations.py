@@ -15,7 +15,7 @@ def die_at_the_lamp(database, pool, service, *call, **members):
         holder.query("BEGIN")
         holder.query(TAKE_LAMP["run"])
         answer = pool.submit(service.once, *call, **members)
-        database.wait_for_statement("%UPDATE stock%")
+        database.wait_for_statement("%UPDATE stock%", holder)
         service.kill()
     assert answer.exception() is not None
 

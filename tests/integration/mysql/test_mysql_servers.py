@@ -82,7 +82,7 @@ def test_a_commit_that_a_switch_over_overtakes_is_not_acknowledged(database, poo
         with database.server.connect(None) as administrator:
             administrator.query("FLUSH TABLES WITH READ LOCK")
             commit = pool.submit(service.once, "commit", "a")
-            database.wait_for_statement("XA COMMIT%")
+            database.wait_for_statement("XA COMMIT%", administrator)
             administrator.query("SET GLOBAL super_read_only = ON")
         assert commit.result().status == 500
     finally:
