@@ -134,7 +134,7 @@ services:
     volumes: ["shipping-db:/var/lib/postgresql/data"]
 
   kafka:
-    image: &kafka apache/kafka:3.9.1
+    image: &kafka apache/kafka:4.4.0
     environment:
       KAFKA_NODE_ID: "1"
       KAFKA_PROCESS_ROLES: broker,controller

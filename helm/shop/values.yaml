@@ -52,7 +52,7 @@ postgres:
 # One broker, for trying out.
 kafka:
   enabled: true
-  image: apache/kafka:3.9.1
+  image: apache/kafka:4.4.0
   size: 2Gi
   storageClassName: ""
   resources:

@@ -16,7 +16,7 @@ from .schedule import Build, Job, Targets, Work
 _BUILD_SINGLY = Build("build-singly", "dev", ("gtest",))  # compiles each source on its own
 _NEEDS = tuple(sorted({"campaigns", *(need for job in (*JOBS, *STEPS) for need in job.needs)}))
 _POSTGRES_VERSIONS = os.environ.get("CONCORDAT_POSTGRES_VERSIONS", "").split() or glob("/usr/lib/postgresql/*/bin")
-_KAFKA_VERSIONS = os.environ.get("CONCORDAT_KAFKA_VERSIONS", "").split() or ["4.4.0"]
+_KAFKA_VERSIONS = os.environ.get("CONCORDAT_KAFKA_VERSIONS", "").split() or ["3.9.1"]
 _CTEST = 'ctest --test-dir "$CONCORDAT_BUILD_DIR" -j 2 --timeout 1000000 --output-on-failure --no-tests=error'
 _RELAY_KILLS = "integration/relay/test_kill_everything.py"
 _SCHEDULES = ("integration/postgres/test_schedules.py", "integration/mysql/test_mysql_schedules.py")

@@ -17,7 +17,9 @@ import os
 import shutil
 import signal
 import socket
+import struct
 import subprocess
+import tarfile
 import tempfile
 import uuid
 from pathlib import Path
@@ -28,13 +30,15 @@ from process_watch import Watch, poll
 START_SECONDS = 240  # a broker takes two; many at once on a busy machine take their time
 STOP_SECONDS = 30
 FETCH_ATTEMPTS = 3  # as for the other packages, see scripts/setup
+API_VERSIONS, ALTER_CLIENT_QUOTAS = 18, 49  # requests of Kafka's protocol
 SOURCE = Path(__file__).resolve().parents[2]
 
-VERSION = os.environ.get("CONCORDAT_KAFKA", "3.9.1")
+VERSION = os.environ.get("CONCORDAT_KAFKA", "4.4.0")
+KAFKA_3 = "3.9.1"  # for one smoke test
 # All clones of a user share it.
-HOME = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / f"kafka-{VERSION}"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat"
 
-POM = f"""<project xmlns="http://maven.apache.org/POM/4.0.0">
+POM = """<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>concordat.tests</groupId>
   <artifactId>kafka-broker</artifactId>
@@ -44,7 +48,7 @@ POM = f"""<project xmlns="http://maven.apache.org/POM/4.0.0">
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
-      <version>{VERSION}</version>
+      <version>{version}</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -66,33 +70,34 @@ class KafkaFailure(Exception):
     """The broker could not be fetched, started or stopped; the message carries its log."""
 
 
-def jars_are_here():
+def jars_are_here(version=VERSION):
     """The jars were fetched before: a broker starts without the network."""
-    stamp = HOME / ".complete"
-    return stamp.exists() and stamp.read_text(encoding="utf-8") == POM
+    stamp = CACHE / f"kafka-{version}" / ".complete"
+    return stamp.exists() and stamp.read_text(encoding="utf-8") == POM.format(version=version)
 
 
-def broker_jars():
+def broker_jars(version=VERSION):
     """The folder with the broker's jars; fetched on first use, by one process at a time."""
-    HOME.mkdir(parents=True, exist_ok=True)
-    with open(HOME / ".lock", "w", encoding="utf-8") as lock:
+    home, pom = CACHE / f"kafka-{version}", POM.format(version=version)
+    home.mkdir(parents=True, exist_ok=True)
+    with open(home / ".lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        stamp = HOME / ".complete"
-        if jars_are_here():
-            return HOME / "lib"
-        shutil.rmtree(HOME / "lib", ignore_errors=True)
-        (HOME / "pom.xml").write_text(POM, encoding="utf-8")
+        stamp = home / ".complete"
+        if jars_are_here(version):
+            return home / "lib"
+        shutil.rmtree(home / "lib", ignore_errors=True)
+        (home / "pom.xml").write_text(pom, encoding="utf-8")
         for attempt in range(FETCH_ATTEMPTS):
             fetched = subprocess.run(
-                ["mvn", "-q", "-B", "-f", str(HOME / "pom.xml"), "dependency:copy-dependencies",
-                 f"-DoutputDirectory={HOME / 'lib'}"],
+                ["mvn", "-q", "-B", "-f", str(home / "pom.xml"), "dependency:copy-dependencies",
+                 f"-DoutputDirectory={home / 'lib'}"],
                 capture_output=True, text=True, check=False, timeout=300)
             if fetched.returncode == 0:
                 break
             if attempt == FETCH_ATTEMPTS - 1:
                 raise KafkaFailure(f"the broker could not be fetched by Maven:\n{fetched.stdout}{fetched.stderr}")
-        stamp.write_text(POM, encoding="utf-8")
-        return HOME / "lib"
+        stamp.write_text(pom, encoding="utf-8")
+        return home / "lib"
 
 
 def class_archive(jars):
@@ -117,15 +122,16 @@ class KafkaBroker:
     """One broker. Usable as a context manager; close() stops it and removes its directory."""
 
     def __init__(self, properties=None, sasl_users=None, start=True, measured=False, jvm_options=None, joins=None,
-                 system_properties=None):
+                 system_properties=None, version=VERSION):
         """`sasl_users`: name → password; clients must then use SASL/PLAIN. `measured`: slow to start, fast in the end.
 
         `system_properties`: those of the JVM, for what is no setting of the broker.
         `joins`: the first broker of the cluster, which stays its only controller; this one has the node id 2.
         """
-        self.jars = broker_jars()
+        self.jars = broker_jars(version)
         if jvm_options is None:
-            jvm_options = [f"-XX:SharedArchiveFile={class_archive(self.jars)}"]
+            # Another version starts only once, so an archive of its classes would cost more than it saves.
+            jvm_options = [f"-XX:SharedArchiveFile={class_archive(self.jars)}"] if version == VERSION else []
         # Most code runs only during the start, a third of which would be spent compiling it.
         compiler = [] if measured else ["-XX:TieredStopAtLevel=1", "-XX:CompileThresholdScaling=2"]
         memory = [] if measured else ["-Xmn32m", "-XX:+UseTransparentHugePages"]  # fewer page faults
@@ -202,9 +208,17 @@ class KafkaBroker:
         self.process.send_signal(signal.SIGCONT)
 
     def limit_producer(self, client_id, bytes_per_second):
-        """A quota for whoever calls itself so."""
-        self._java("kafka.admin.ConfigCommand", "--bootstrap-server", self.bootstrap, "--alter", "--entity-type", "clients",
-                   "--entity-name", client_id, "--add-config", f"producer_byte_rate={bytes_per_second}")
+        """Sets a quota for this client id, with an AlterClientQuotas request. The broker's jars have no tool for it."""
+        def text(value):
+            return struct.pack(">h", len(value)) + value.encode()
+
+        one = struct.pack(">i", 1)  # the length of an array
+        entity = one + text("client-id") + text(client_id)
+        change = one + text("producer_byte_rate") + struct.pack(">d?", bytes_per_second, False)
+        reply = self._ask(ALTER_CLIENT_QUOTAS, one + entity + change + b"\0", START_SECONDS)
+        _correlation, _throttle, _entries, error = struct.unpack_from(">iiih", reply)
+        if error:
+            raise KafkaFailure(f"the broker refused the quota: {reply!r}")
 
     def close(self):
         if self.process is not None:
@@ -224,17 +238,19 @@ class KafkaBroker:
 
     def _format(self, data, node_id):
         """Kafka's own tool works once for each version; the others get what it left, under names of their own."""
-        kept = self.jars.parent / "bootstrap.checkpoint"
+        kept = self.jars.parent / "formatted.tar"
         if not kept.exists():
             # In one word with its option: one id in 64 begins with a dash.
             self._java("kafka.tools.StorageTool", "format", "--ignore-formatted", f"--cluster-id={self.cluster_id}",
                        "-c", str(self.directory / "server.properties"))
             fresh = kept.with_suffix(f".{self.directory.name}")
-            shutil.copyfile(data / kept.name, fresh)
+            with tarfile.open(fresh, "w") as archive:
+                archive.add(data, ".")
             fresh.rename(kept)
             return
         data.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(kept, data / kept.name)
+        if node_id == 1:  # the others get the cluster's metadata from the controller
+            subprocess.run(["tar", "-xf", kept, "-C", data], check=True)
         (data / "meta.properties").write_text(
             f"version=1\nnode.id={node_id}\ncluster.id={self.cluster_id}\ndirectory.id={new_id()}\n", encoding="utf-8")
 
@@ -266,7 +282,7 @@ class KafkaBroker:
             "controlled.shutdown.enable": "false",
             "metadata.max.idle.interval.ms": "0",  # else an idle broker writes twice a second
             "metrics.jmx.exclude": ".*",
-            "auto.include.jmx.reporter": "false",
+            "metric.reporters": "",
         }
         if sasl_users:
             users = " ".join(f'user_{name}="{password}"' for name, password in sasl_users.items())
@@ -284,6 +300,7 @@ class KafkaBroker:
     def _command(self, main_class, *arguments):
         return ["java", "-Xms256m", "-Xmx384m", "-XX:+UseSerialGC", *self.jvm_options,
                 f"-Dlog4j.configuration=file:{self.directory / 'log4j.properties'}",
+                "-Dlog4j2.statusLoggerLevel=OFF",  # Kafka 4 also loads Log4j 2, which complains about that file
                 "-cp", f"{self.jars}/*", main_class, *arguments]
 
     def _java(self, main_class, *arguments):
@@ -292,14 +309,17 @@ class KafkaBroker:
         if done.returncode != 0:
             raise KafkaFailure(f"{main_class} failed:\n{done.stdout}{done.stderr}")
 
+    def _ask(self, api_key, body, seconds):
+        """Sends version 0 of a request. Returns the reply, which is empty if the broker closes the connection."""
+        request = struct.pack(">hhih", api_key, 0, 1, 2) + b"hi" + body
+        with socket.create_connection(("127.0.0.1", self.port), seconds) as connection, connection.makefile("rb") as reply:
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            return reply.read(int.from_bytes(reply.read(4), "big"))
+
     def _answers(self):
         """An ApiVersions request: the broker answers it only when it is through with its recovery."""
-        request = bytes.fromhex("0000000c" "0012" "0000" "00000001" "0002") + b"hi"
         try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=1) as connection:
-                connection.settimeout(2)
-                connection.sendall(request)
-                return len(connection.recv(8)) == 8
+            return bool(self._ask(API_VERSIONS, b"", seconds=2))
         except OSError:
             return False
 

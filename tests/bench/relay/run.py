@@ -125,6 +125,7 @@ def drain(bench, bootstrap, rows):
 
 
 def measure_drain(bench, kafka):
+    from kafka import VERSION
     from relay_process import MockCluster
 
     rows = bench.rows
@@ -145,10 +146,10 @@ def measure_drain(bench, kafka):
         rate, memory = drain(bench, mock.bootstrap, rows)
     row("relay, mock cluster", rate, rate / min(database, alone), (">=", 120_000))
     alone = ceiling("kafka", kafka.bootstrap, KAFKA_TOPIC, rows)
-    row("producer alone, Kafka 3.9.1", alone)
+    row(f"producer alone, Kafka {VERSION}", alone)
     bench.fill(rows)
     rate, real_memory = drain(bench, kafka.bootstrap, rows)
-    row("relay, Kafka 3.9.1", rate, rate / min(database, alone))
+    row(f"relay, Kafka {VERSION}", rate, rate / min(database, alone))
     peak = max(memory, real_memory)
     print(f"\npeak memory of the relay: {peak:.0f} MiB ({bench.note('drain', 'peak memory MiB', peak, ('<=', 64))})",
           flush=True)

@@ -4,7 +4,7 @@ import shlex
 import subprocess
 
 import manual
-from kafka import POM, KafkaBroker
+from kafka import POM, VERSION, KafkaBroker
 
 TOOLS = {
     "kafka-consumer-groups.sh": "consumer.group.ConsumerGroupCommand",
@@ -15,7 +15,7 @@ TOOLS = {
 
 def test_the_group_gets_the_offsets_of_the_file(tmp_path):
     """Kafka's scripts only start these classes, and Maven does not have them."""
-    (tmp_path / "pom.xml").write_text(POM.replace("kafka_2.13", "kafka-tools"))
+    (tmp_path / "pom.xml").write_text(POM.format(version=VERSION).replace("kafka_2.13", "kafka-tools"))
     fetch = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"]
     subprocess.run(fetch, cwd=tmp_path, check=True, timeout=600)
     (tmp_path / "offsets.csv").write_text("outbox.event.order,0,2\n")
