@@ -7536,9 +7536,10 @@ components:
         innodb-flush, sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away,
         forgotten-branch, no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes,
         no-archive, archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
-        short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls,
+        short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, parked-records,
+        blocked-consumer, lost-records, no-access-file, no-tls,
         no-secret, participant-without-tls, file-refused, not-pinned, paused, owners-not-enforced, names-not-protected,
-        not-renewed, unreachable-node, unreachable-peer, unlisted-members, shared-pooler or shared-database-id.
+        not-renewed, unreachable-node, unreachable-peer, unlisted-members, shared-pooler, shared-database-id or inbox-grows.
         Later versions may add values.
       x-known-values:
       - no-facts
@@ -7587,6 +7588,9 @@ components:
       - parked-events
       - dead-events
       - lax-sql-mode
+      - parked-records
+      - blocked-consumer
+      - lost-records
       - no-access-file
       - no-tls
       - no-secret
@@ -7602,6 +7606,7 @@ components:
       - unlisted-members
       - shared-pooler
       - shared-database-id
+      - inbox-grows
     NodeFacts:
       type: object
       required:
@@ -10074,6 +10079,25 @@ components:
             relays:
               type: integer
               description: Relays with a live lease.
+        inbox:
+          type: [object, 'null']
+          description: The state of all consumers that use this database. It is absent before migration 000032 (MySQL 000023).
+          properties:
+            parked:
+              type: integer
+              description: Parked records, up to 1000.
+            blocked_seconds:
+              type: integer
+              description: For how long a partition has failed at one offset, or 0.
+            lost_offsets:
+              type: integer
+              description: Offsets that Kafka deleted unread, and that no operator has acknowledged.
+            retention_days:
+              type: [integer, 'null']
+              description: The stored retention of ids, or null if there is none.
+            oldest_id_days:
+              type: integer
+              description: The age of the oldest id, or 0.
     BranchStatus:
       type: object
       required:

@@ -4041,6 +4041,28 @@ BEGIN
         'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_seen(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL, source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    verdict integer;
+BEGIN
+    IF NOT concordat_may_receive() THEN
+        IF current_setting('concordat.warned_of_inbox', true) IS DISTINCT FROM 'yes' THEN
+            PERFORM set_config('concordat.warned_of_inbox', 'yes', false);
+            RAISE WARNING 'the inbox knows an id only within its day: the role lacks rights on the tables of migration 000026';
+        END IF;
+        RETURN concordat_inbox_seen_by_day(
+            concordat_inbox_legacy_row($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms), $2, $3, $4, $5, keep_days);
+    END IF;
+    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
+    verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
+    IF verdict = 2 THEN
+        RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3
+            USING HINT = 'Run `concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`.';
+    END IF;
+    RETURN verdict <> 0;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_inbox_lost_day(day date, keep_days integer) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -4203,7 +4225,7 @@ BEGIN
         'blocked_seconds', greatest(floor(extract(epoch FROM now() - min(failing_since))), 0)::bigint,
         'lost_offsets', coalesce(sum(lost_offsets), 0),
         'retention_days', (SELECT days FROM concordat_inbox_retention),
-        'oldest_id_days', (SELECT (now() AT TIME ZONE 'UTC')::date - min(day) FROM concordat_inbox_id))
+        'oldest_id_days', (SELECT greatest((now() AT TIME ZONE 'UTC')::date - min(day), 0) FROM concordat_inbox_id))
       FROM concordat_inbox_state WHERE $1 IS NULL OR consumer = $1);
 END $$;
 

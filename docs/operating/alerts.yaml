@@ -36,6 +36,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A branch at a service has had no outcome for five minutes, and keeps its locks
+      - alert: ConcordatConsumerBlocked
+        expr: max by (job, group, consumer) (concordat_inbox_blocked_seconds) > 300
+        labels: {severity: critical}
+        annotations:
+          summary: A consumer has failed at one offset for five minutes, and the later records of that partition wait
+      - alert: ConcordatRecordsNotApplied
+        expr: max by (job, group, consumer) (concordat_inbox_parked_records + concordat_inbox_lost_offsets) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer has parked records, or Kafka has deleted records before it read them
       - alert: ConcordatTransactionsNeedAttention
         expr: max by (job, group) (concordat_transactions_needing_attention) > 0
         for: 0m

@@ -2794,7 +2794,7 @@ BEGIN
         'blocked_seconds', GREATEST(COALESCE(TIMESTAMPDIFF(SECOND, MIN(failing_since), UTC_TIMESTAMP(6)), 0), 0),
         'lost_offsets', CAST(COALESCE(SUM(lost_offsets), 0) AS SIGNED),
         'retention_days', (SELECT MAX(days) FROM concordat_inbox_retention),
-        'oldest_id_days', (SELECT DATEDIFF(UTC_DATE(), MIN(day)) FROM concordat_inbox_id))
+        'oldest_id_days', (SELECT GREATEST(COALESCE(DATEDIFF(UTC_DATE(), MIN(day)), 0), 0) FROM concordat_inbox_id))
       INTO figures FROM concordat_inbox_state WHERE the_consumer IS NULL OR consumer = the_consumer;
 END;
 -- statement-breakpoint

@@ -1,8 +1,9 @@
-"""The cost of Python's once(), beside that of 0.5.0 on its own schema, and with ten times the ids.
+"""The cost of Python's once(), beside that of 0.6.0 on its own schema, and with ten times the ids.
 
     build/venv/bin/python tests/bench/inbox.py [postgresql] [mysql] [mariadb]
 
 The variants take turns, with synced commits. A figure is the median time of a call whose effect is one INSERT.
+A second line compares the SQL that retries a parked record after 100 later records, and after 100,000.
 """
 
 import os
@@ -17,7 +18,8 @@ from pathlib import Path
 TESTS = Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / "harness"), str(TESTS.parent / "scripts"), str(TESTS / "integration/inbox")]
 
-from inbox_databases import OnMysql, OnPostgres
+from inbox_databases import NEW, OnMysql, OnPostgres
+from inbox_model import Record
 from language import Language
 from mysql_server import MysqlServer
 from postgres import PostgresCluster
@@ -45,7 +47,7 @@ def consume(url):
         print(statistics.median(times), flush=True)
 
 
-def start(database, variant, powers):
+def fill(database, variant, powers):
     database.install_released()
     database.run("CREATE TABLE shipment (n int)")
     database.run("CREATE TABLE digit AS " + " UNION ".join(f"SELECT {n} AS n" for n in range(10)))
@@ -57,13 +59,36 @@ def start(database, variant, powers):
     )
     if variant == "current":
         database.upgrade()
-        database.run(
-            "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '', 0 FROM concordat_inbox"
-        )
-    library = Language("python", variant)
+        database.run("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")
+    else:
+        database.install(*((23, 30) if isinstance(database, OnPostgres) else (15, 21)))
+    database.run(
+        "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '', 0 FROM concordat_inbox"
+    )
+    return database
+
+
+def start(database, variant, powers):
+    fill(database, variant, powers)
+    library = Language("python", variant, "a9d3697")
     library.install()
     command, pipe = [sys.executable, __file__, "--consume", database.url], subprocess.PIPE
     return subprocess.Popen(command, env=os.environ | library.environment(), stdin=pipe, stdout=pipe, text=True)
+
+
+def time_retry(database, offset, later):
+    partition, record = ("shipping", "order", 0), Record(offset, database.now - 7_200_000, b"%d" % offset)
+    checkpoint = database.call("inbox_advance", *partition, offset, offset + later, None)
+    database.call("inbox_park_record", "shipping", *record.place, record.id, None, b"{}", b"a bug", 0, "[]")
+    database.run("UPDATE concordat_inbox_retry SET is_requested = TRUE")
+    start = time.perf_counter()
+    database.call("inbox_locate", *partition, offset + later + 1, checkpoint, None, None, None)
+    database.run("BEGIN")
+    assert database.call("inbox_next_retry", *partition)
+    assert database.receive(record) == NEW
+    database.run("COMMIT")
+    assert database.call("inbox_next_retry", *partition) is None
+    return time.perf_counter() - start
 
 
 def measure(kind):
@@ -78,8 +103,11 @@ def measure(kind):
             found.append(float(worker.stdout.readline()))
         for worker in times:
             worker.communicate()
+        filled = {10**n: fill((OnPostgres if is_postgres else OnMysql)(server), "current", n) for n in (2, 5)}
+        retries = [[time_retry(database, n, later) for later, database in filled.items()] for n in range(CALLS)]
     old, new, full = map(statistics.median, times.values())
-    print(f"{kind}: {new * 1e6:.0f} µs, {new / old:.2f} times 0.5.0; 100,000 ids cost {full / new:.2f} times 10,000")
+    print(f"{kind}: {new * 1e6:.0f} µs, {new / old:.2f} times 0.6.0; 100,000 ids cost {full / new:.2f} times 10,000")
+    print(f"  a retry after 100,000 costs {statistics.median(b / a for a, b in retries):.2f} times one after 100")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// `concordat inbox`: the status, parked records, and an operator's answer for unknown records.
+// `concordat inbox`: the status, the retention, and what an operator decides about records.
 
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/inbox/inbox_status.hpp"
@@ -12,6 +12,13 @@
 namespace concordat::cli {
 namespace {
 
+constexpr std::int32_t longest_retention_days = 36'500;
+// The records at which partitions are blocked, with the columns of a parked record.
+constexpr const char* sql_blocking =
+    "(SELECT consumer, topic, {part}, error_offset AS record_offset, error_ms AS time_ms, error, "
+    "error_at, FALSE AS is_discarded FROM concordat_inbox_state WHERE failing_since IS NOT NULL "
+    "AND error_ms IS NOT NULL) b";
+
 struct InboxArguments {
     InboxAddress address;
     std::string consumer;
@@ -20,6 +27,7 @@ struct InboxArguments {
     std::int64_t offset = -1;
     std::int64_t processed_from = 0;
     std::size_t limit = 100;
+    std::int32_t days = 0;
 };
 
 // Runs statements on the rows that the arguments select.
@@ -59,8 +67,9 @@ struct InboxSelection {
         return std::stoull(run("SELECT count(*) FROM " + table + " {where}").at(0).at(0));
     }
 
-    // Runs the statement if the arguments select rows of the table.
-    [[nodiscard]] ExitCode change(const std::string& table, const std::string& sql,
+    // Runs the statements if the arguments select rows of the table.
+    [[nodiscard]] ExitCode change(const std::string& table,
+                                  const std::vector<std::string>& statements,
                                   std::string_view result) const {
         const std::size_t rows = count(table);
         if (rows == 0) {
@@ -68,18 +77,14 @@ struct InboxSelection {
                        "concordat: nothing matches; see `concordat inbox status --database URL`\n");
             return ExitCode::not_found;
         }
-        std::ignore = run(sql);
+        for (const std::string& sql : statements) {
+            std::ignore = run(sql);
+        }
         fmt::print("{}\n", settings.json ? Json{{"count", rows}}.dump()
                                          : fmt::format("{}: {}", result, rows));
         return ExitCode::ok;
     }
 };
-
-// A record's bytes must not steer the terminal.
-std::string escaped_bytes(std::string_view bytes) {
-    const std::string quoted = fmt::format("{:?}", bytes);
-    return quoted.substr(1, quoted.size() - 2);
-}
 
 ExitCode list_parked(const InboxSelection& selection) {
     std::string columns;
@@ -122,21 +127,80 @@ ExitCode list_parked(const InboxSelection& selection) {
     return ExitCode::ok;
 }
 
+// A record that was parked without its headers makes the consumer go back to it in Kafka.
 ExitCode retry_parked(const InboxSelection& selection) {
-    return selection.change(
-        "concordat_inbox_parked",
+    std::string incomplete = "concordat_inbox_parked p";
+    if (may_read(selection.database, "concordat_inbox_retry")) {
+        incomplete =
+            "(SELECT consumer, topic, {part}, record_offset, is_discarded FROM "
+            "concordat_inbox_parked LEFT JOIN concordat_inbox_retry USING (consumer, topic, "
+            "{part}, record_offset, time_ms) WHERE is_requested IS NULL) p";
+    }
+    const std::size_t replayed = selection.count(incomplete);
+    const std::string go_back =
         "UPDATE concordat_inbox_cursor c SET retry_from = coalesce((SELECT "
-        "least(min(record_offset), coalesce(c.retry_from, c.parked_below)) FROM "
-        "concordat_inbox_parked p {where} AND (p.consumer, p.topic, p.{part}) = (c.consumer, "
-        "c.topic, c.{part}) HAVING count(*) > 0), retry_from) WHERE parked_below > 0",
-        "Parked records that the consumer will read again");
+        "least(min(record_offset), coalesce(c.retry_from, c.parked_below)) FROM " +
+        incomplete +
+        " {where} AND (p.consumer, p.topic, p.{part}) = (c.consumer, "
+        "c.topic, c.{part}) HAVING count(*) > 0), retry_from) WHERE parked_below > 0";
+    std::vector<std::string> statements;
+    if (replayed > 0) {
+        statements.push_back(go_back);
+        fmt::print(stderr,
+                   "concordat: records that are stored only in part: {}. The consumer reads their "
+                   "partitions again, and they stay parked if Kafka has deleted them\n",
+                   replayed);
+    }
+    if (selection.count("concordat_inbox_parked") > replayed) {
+        statements.emplace_back("UPDATE concordat_inbox_retry SET is_requested = TRUE {where}");
+    }
+    return selection.change("concordat_inbox_parked", statements,
+                            "Parked records that the consumer will read again");
 }
 
-ExitCode discard_parked(const InboxSelection& selection) {
+ExitCode discard_record(const InboxSelection& selection) {
+    std::vector<std::string> statements{
+        "UPDATE concordat_inbox_parked SET is_discarded = TRUE, payload = NULL {where}"};
+    std::string table = "concordat_inbox_parked";
+    if (may_read(selection.database, "concordat_inbox_state")) {
+        statements.emplace_back("DELETE FROM concordat_inbox_retry {where}");
+        if (selection.count(table) == 0) {
+            table = sql_blocking;
+            statements = {"INSERT INTO concordat_inbox_parked (consumer, topic, {part}, "
+                          "record_offset, time_ms, reason, "
+                          "parked_at, is_discarded) SELECT consumer, topic, {part}, record_offset, "
+                          "time_ms, error, "
+                          "error_at, TRUE FROM " +
+                          table + " {where} " +
+                          selection.choose("ON CONFLICT DO NOTHING",
+                                           "ON DUPLICATE KEY UPDATE payload = NULL")};
+        }
+    }
+    return selection.change(table, statements, "Discarded records");
+}
+
+ExitCode acknowledge_problems(const InboxSelection& selection) {
     return selection.change(
-        "concordat_inbox_parked",
-        "UPDATE concordat_inbox_parked SET is_discarded = TRUE, payload = NULL {where}",
-        "Discarded records");
+        "(SELECT * FROM concordat_inbox_state WHERE lost_offsets > 0 OR error IS NOT NULL) s",
+        {"UPDATE concordat_inbox_state SET lost_offsets = 0, lost_from = NULL, lost_to = NULL, "
+         "error = NULL, failing_since = NULL {where}"},
+        "Acknowledged partitions");
+}
+
+ExitCode store_retention(const InboxSelection& selection) {
+    const std::int32_t days = selection.arguments.days;
+    std::ignore = selection.run(fmt::format(
+        "INSERT INTO concordat_inbox_retention (id, days) VALUES (1, nullif({0}, 0)) {1} days = "
+        "nullif({0}, 0)",
+        days, selection.choose("ON CONFLICT (id) DO UPDATE SET", "ON DUPLICATE KEY UPDATE")));
+    if (selection.settings.json) {
+        fmt::print("{}\n", Json{{"retention_days", days}}.dump());
+    } else if (days == 0) {
+        fmt::print("The inbox has no retention.\n");
+    } else {
+        fmt::print("Consumers expire ids after {} day{}.\n", days, days == 1 ? "" : "s");
+    }
+    return ExitCode::ok;
 }
 
 ExitCode settle_unknown(const InboxSelection& selection) {
@@ -147,7 +211,7 @@ ExitCode settle_unknown(const InboxSelection& selection) {
         "{part}, 0 FROM concordat_inbox_cursor) u GROUP BY 1, 2, 3) p";
     return selection.change(
         partitions,
-        fmt::format(
+        {fmt::format(
             "INSERT INTO concordat_inbox_legacy (consumer, topic, {{part}}, processed_from, "
             "settled_ms) SELECT consumer, topic, {{part}}, {0}, greatest({1}, newest_ms) FROM {2} "
             "{{where}} {3}, processed_from = {0}",
@@ -157,7 +221,7 @@ ExitCode settle_unknown(const InboxSelection& selection) {
             partitions,
             selection.choose("ON CONFLICT (consumer, topic, partition) DO UPDATE SET settled_ms = "
                              "excluded.settled_ms",
-                             "ON DUPLICATE KEY UPDATE settled_ms = VALUES(settled_ms)")),
+                             "ON DUPLICATE KEY UPDATE settled_ms = VALUES(settled_ms)"))},
         "Settled partitions");
 }
 
@@ -188,16 +252,21 @@ void add_inbox_commands(CommandLine& line) {
         });
         return command;
     };
-    add("status", "Show what each consumer remembers, and the partitions",
+    add("status", "Show what each consumer has stored, its errors, and lost offsets",
         [](const InboxSelection& all) { return show_inbox(all.database, all.settings); });
     auto* const parked = add("parked", "List the records whose handler kept failing", list_parked);
-    auto* const retry =
-        add("retry", "Let a consumer read again from its parked records", retry_parked);
-    auto* const discard =
-        add("discard", "Let one parked record count as processed", discard_parked);
+    auto* const retry = add("retry", "Let a consumer apply its parked records", retry_parked);
+    auto* const discard = add(
+        "discard", "Give up one record that is parked, or blocks its partition", discard_record);
+    auto* const acknowledge =
+        add("acknowledge", "Clear a consumer's errors and lost offsets", acknowledge_problems);
+    add("retention", "Let the consumers of this database expire old ids", store_retention)
+        ->add_option("--days", arguments->days, "How long ids are kept. 0 removes the retention")
+        ->check(CLI::Range(0, longest_retention_days))
+        ->required();
     auto* const settle = add("settle", "Say which unknown records were processed", settle_unknown);
     const auto has_text = [](const std::string& text) { return text.empty() ? "is empty" : ""; };
-    for (CLI::App* command : {parked, retry, discard, settle}) {
+    for (CLI::App* command : {parked, retry, discard, acknowledge, settle}) {
         command->add_option("--consumer", arguments->consumer, "The consumer's name")
             ->check(has_text)
             ->required(command != parked);

@@ -20,8 +20,9 @@ SELECT CONVERT(consumer USING utf8mb4), CONVERT(topic USING utf8mb4), COUNT(*), 
        DATE_FORMAT(MAX(updated_at), '%Y-%m-%dT%T.%f+00:00')
   FROM concordat_inbox_position GROUP BY consumer, topic ORDER BY consumer, topic)";
 
-constexpr const char* mysql_size = "SELECT MAX(data_length) FROM information_schema.tables WHERE "
-                                   "table_schema = DATABASE() AND table_name = 'concordat_inbox'";
+constexpr const char* mysql_size =
+    "SELECT SUM(data_length + index_length) FROM information_schema.tables WHERE "
+    "table_schema = DATABASE() AND table_name LIKE 'concordat_inbox%'";
 
 std::int64_t count_in(const std::optional<std::string>& cell) {
     return std::stoll(cell.value_or("0"));

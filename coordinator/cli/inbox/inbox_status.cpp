@@ -2,6 +2,7 @@
 
 #include "coordinator/cli/inbox/inbox_on_mysql.hpp"
 #include "coordinator/cli/json_members.hpp"
+#include "participant-sdk/base/wire/hex.hpp"
 
 #include <fmt/format.h>
 
@@ -42,9 +43,10 @@ SELECT json_build_object(
     'oldest_partition', (SELECT min(day) FROM days),
     'newest_partition', (SELECT max(day) FROM days),
     'has_partition_of_tomorrow', EXISTS (SELECT FROM days WHERE day = (now() AT TIME ZONE 'UTC')::date + 1),
-    'ids_in_default_partition', (SELECT count(*) FROM (SELECT FROM concordat_inbox_default LIMIT 100000) d),
-    'bytes', (SELECT coalesce(sum(pg_total_relation_size(i.inhrelid)), 0) FROM pg_inherits i
-               WHERE i.inhparent = 'concordat_inbox'::regclass))::text)";
+    'ids_in_default_partition', (SELECT count(*) FROM (
+        SELECT FROM concordat_inbox WHERE day IN (SELECT day FROM seen EXCEPT SELECT day FROM days) LIMIT 100000) d),
+    'bytes', (SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+               WHERE relkind = 'r' AND starts_with(relname, 'concordat_inbox') AND pg_table_is_visible(oid)))::text)";
 
 constexpr const char* sql_topics = R"(
 SELECT coalesce(json_agg(row_to_json(t)), '[]')::text FROM (
@@ -59,6 +61,76 @@ void print_topics(const Json& topics) {
     }
     if (!topics.empty()) {
         fmt::print("{}\n", format_table(rows));
+    }
+}
+
+// Each partition that has had an error, or has lost offsets.
+Json read_problems(const InboxDatabase& database) {
+    const bool is_mysql = database.mysql != nullptr;
+    const auto age = [is_mysql](const std::string& column) {
+        return is_mysql ? "TIMESTAMPDIFF(SECOND, " + column + ", UTC_TIMESTAMP(6))"
+                        : "extract(epoch FROM now() - " + column + ")::bigint";
+    };
+    const std::string sql = fmt::format(
+        "SELECT consumer, topic, {}, error_offset, {}, {}, lost_offsets, lost_from, lost_to, {} "
+        "FROM "
+        "concordat_inbox_state WHERE error IS NOT NULL OR lost_offsets > 0 ORDER BY 1, 2, 3",
+        is_mysql ? "part" : "partition", age("error_at"), age("failing_since"),
+        is_mysql ? "LOWER(HEX(error))" : "encode(error, 'hex')");
+    Json problems = Json::array();
+    for (const Row& row : database.run(sql, {})) {
+        Json problem{{"consumer", row[0]},
+                     {"topic", row[1]},
+                     {"error", wire::from_hex(row.back()).value_or("")}};
+        std::size_t column = 2;
+        for (const char* name : {"partition", "error_offset", "error_age_seconds",
+                                 "blocked_seconds", "lost_offsets", "lost_from", "lost_to"}) {
+            const std::string& number = row.at(column++);
+            problem[name] = number.empty() ? Json() : Json::parse(number);
+        }
+        problems.push_back(problem);
+    }
+    return problems;
+}
+
+void print_problem(const Json& problem) {
+    const auto text = [&problem](const char* name) {
+        return escaped_bytes(problem.at(name).get<std::string>());
+    };
+    const std::string partition =
+        fmt::format("{} on {}[{}]", text("consumer"), text("topic"), cell(problem, "partition"));
+    if (!problem.at("blocked_seconds").is_null()) {
+        fmt::print("\n{} has been blocked at offset {} for {} s: {}\n"
+                   "Remove the cause, or give the record up with the command inbox discard.\n",
+                   partition, cell(problem, "error_offset"), cell(problem, "blocked_seconds"),
+                   text("error"));
+    } else if (!text("error").empty()) {
+        fmt::print("\n{} last failed {} s ago at offset {}, and has gone on: {}\n", partition,
+                   cell(problem, "error_age_seconds"), cell(problem, "error_offset"),
+                   text("error"));
+    }
+    if (number_in(problem, "lost_offsets") > 0) {
+        fmt::print("\n{} has lost {} of the offsets {} to {}, because Kafka deleted them unread.\n"
+                   "Publish those events again or reconcile your data. Then use the command inbox "
+                   "acknowledge.\n",
+                   partition, cell(problem, "lost_offsets"), cell(problem, "lost_from"),
+                   cell(problem, "lost_to"));
+    }
+}
+
+void print_retention(const Json& status) {
+    const std::uint64_t days = number_in(status, "retention_days");
+    fmt::print("{:<20} {}\n", "retention in days", days > 0 ? std::to_string(days) : "none");
+    const char* const remedy =
+        days > 0
+            ? "Ids expire only while a consumer runs. Without one, call concordat_inbox_maintain."
+            : "Run `concordat inbox retention --days 8 --database URL`, unless you keep ids on "
+              "purpose.";
+    if (number_in(status, "oldest_id_days") > (days > 0 ? days : default_keep_days) + 2) {
+        fmt::print("\nThe oldest id is {} days old.\n{}\n", cell(status, "oldest_id_days"), remedy);
+    } else if (days == 0 && !status.value("has_partition_of_tomorrow", true)) {
+        fmt::print("\nThere is no partition for tomorrow: nobody maintains the inbox.\n{}\n",
+                   remedy);
     }
 }
 
@@ -81,31 +153,14 @@ void print_status(const Json& status) {
     }
     fmt::print("{:<20} {:.1f} MiB\n", "size",
                static_cast<double>(status.at("bytes").get<std::int64_t>()) / (1 << 20));
-    if (!status.value("has_partition_of_tomorrow", true)) {
-        fmt::print("\nThere is no partition for tomorrow: nobody maintains the inbox. Ids then go "
-                   "to the default\npartition and stay. Run SELECT concordat_inbox_maintain() "
-                   "daily.\n");
-    }
+    print_retention(status);
     if (number_in(status, "parked") > 0) {
         fmt::print("\nParked records: {}. `concordat inbox parked --database URL` lists them.\n",
                    cell(status, "parked"));
     }
-    if (number_in(status, "oldest_id_days") > default_keep_days + 2) {
-        fmt::print("\nThe oldest id is {} days old. Unless you keep ids that long, run the newest\n"
-                   "concordat_inbox_maintain daily.\n",
-                   cell(status, "oldest_id_days"));
+    for (const Json& problem : status.value("problems", Json::array())) {
+        print_problem(problem);
     }
-}
-
-// An older schema lacks some tables, and an older role the rights on them.
-bool may_read(const InboxDatabase& database, const std::string& table) {
-    return !database
-                .run(database.mysql != nullptr
-                         ? "SELECT 1 FROM information_schema.tables WHERE table_schema = "
-                           "DATABASE() AND table_name = ?"
-                         : "SELECT 1 WHERE has_table_privilege(to_regclass(?), 'SELECT')",
-                     {table})
-                .empty();
 }
 
 } // namespace
@@ -135,8 +190,14 @@ ExitCode show_inbox(const InboxDatabase& database, const Settings& settings) {
                                            : "SELECT greatest((now() AT TIME ZONE 'UTC')::date - "
                                              "min(day), 0) FROM concordat_inbox_id");
     }
+    if (may_read(database, "concordat_inbox_state") &&
+        may_read(database, "concordat_inbox_retention")) {
+        status["problems"] = read_problems(database);
+        status["retention_days"] =
+            read("SELECT coalesce(max(days), 0) FROM concordat_inbox_retention");
+    }
     if (settings.json) {
-        fmt::print("{}\n", status.dump());
+        fmt::print("{}\n", status.dump(-1, ' ', false, Json::error_handler_t::replace));
     } else {
         print_status(status);
     }

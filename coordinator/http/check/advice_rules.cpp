@@ -69,6 +69,20 @@ void advise_on_connections(const Service& service, Report& report) {
     }
 }
 
+void advise_on_inbox(const Service& service, Report& report) {
+    constexpr std::uint64_t usual_days = 8;
+    const InboxFacts inbox =
+        service.facts->database ? service.facts->database->inbox : InboxFacts{};
+    const bool has_retention = inbox.retention_days > 0;
+    if (inbox.oldest_id_days > (has_retention ? inbox.retention_days : usual_days) + 2) {
+        report.advise(
+            Condition::inbox_grows, service.names(),
+            fmt::format("the oldest id in its inbox is {} days old", inbox.oldest_id_days),
+            has_retention ? "See docs/guides/events.md#maintenance for the programs that expire ids"
+                          : "concordat inbox retention --days 8 --database URL");
+    }
+}
+
 /// Several services may share one database. Only another server or another name shows a copy.
 bool is_copy_of(const DatabaseFacts& one, const DatabaseFacts& other) {
     const bool is_elsewhere =
@@ -131,6 +145,7 @@ void give_advice(const Observations& seen, Report& report) {
         if (service.facts) {
             advise_on_probes(seen, service, report);
             advise_on_connections(service, report);
+            advise_on_inbox(service, report);
             advise_on_copies(seen, service, report);
         }
     }

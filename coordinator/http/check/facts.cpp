@@ -96,6 +96,13 @@ DatabaseFacts database_facts_in(const Json& told) {
                         fact_number(outbox.at("parked")), fact_number(outbox.at("dead")),
                         fact_number(outbox.at("relays"))};
     }
+    if (const Json inbox = told.value("inbox", Json()); !inbox.is_null()) {
+        const Json& retention = inbox.at("retention_days");
+        facts.inbox = {fact_number(inbox.at("parked")), fact_seconds(inbox.at("blocked_seconds")),
+                       fact_number(inbox.at("lost_offsets")),
+                       retention.is_null() ? 0 : fact_number(retention),
+                       fact_number(inbox.at("oldest_id_days"))};
+    }
     return facts;
 }
 

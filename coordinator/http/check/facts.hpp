@@ -42,6 +42,15 @@ struct ArchiverFacts {
     std::string failed_wal;
 };
 
+/// Of all consumers that use the database.
+struct InboxFacts {
+    std::uint64_t parked = 0;
+    std::chrono::seconds blocked{};
+    std::uint64_t lost_offsets = 0;
+    std::uint64_t retention_days = 0; ///< 0: none is stored
+    std::uint64_t oldest_id_days = 0;
+};
+
 struct OutboxFacts {
     std::optional<std::chrono::seconds> oldest; ///< nothing: no event waits
     std::uint64_t parked = 0;
@@ -66,6 +75,7 @@ struct DatabaseFacts {
     std::uint64_t alarms = 0;
     std::vector<std::string> alarm_kinds;
     std::optional<OutboxFacts> outbox;
+    InboxFacts inbox;
 
     /// Empty if the server has no such setting.
     [[nodiscard]] std::string setting(std::string_view key) const;

@@ -85,6 +85,9 @@ enum class Condition : std::uint8_t {
     parked_events,
     dead_events,
     lax_sql_mode,
+    parked_records,
+    blocked_consumer,
+    lost_records,
     // Only known callers decide.
     no_access_file,
     no_tls,
@@ -102,6 +105,7 @@ enum class Condition : std::uint8_t {
     unlisted_members,
     shared_pooler,
     shared_database_id,
+    inbox_grows,
 };
 
 /// From best to worst.
@@ -116,7 +120,7 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<61> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<65> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -162,6 +166,9 @@ inline constexpr Spellings<61> spellings<http::check::Condition>{"no-facts",
                                                                  "parked-events",
                                                                  "dead-events",
                                                                  "lax-sql-mode",
+                                                                 "parked-records",
+                                                                 "blocked-consumer",
+                                                                 "lost-records",
                                                                  "no-access-file",
                                                                  "no-tls",
                                                                  "no-secret",
@@ -176,7 +183,8 @@ inline constexpr Spellings<61> spellings<http::check::Condition>{"no-facts",
                                                                  "unreachable-peer",
                                                                  "unlisted-members",
                                                                  "shared-pooler",
-                                                                 "shared-database-id"};
+                                                                 "shared-database-id",
+                                                                 "inbox-grows"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -71,6 +71,7 @@ public:
         judge_branches(database);
         judge_other_xa(database);
         judge_outbox(database);
+        judge_inbox(database.inbox);
     }
 
 private:
@@ -398,6 +399,27 @@ private:
                 "its server's sql_mode is not strict, so the outbox truncates long topics and keys",
                 "Add STRICT_TRANS_TABLES to the server's sql_mode, and restart the programs that "
                 "publish. If each sets a strict mode itself, accept lax-sql-mode");
+        }
+    }
+
+    void judge_inbox(const InboxFacts& inbox) {
+        if (inbox.parked > 0) {
+            fails(Guarantee::events_arrive, Condition::parked_records,
+                  fmt::format("records that its consumers have parked: {}", inbox.parked),
+                  "List them with concordat inbox parked --database URL. Then use inbox retry or "
+                  "inbox discard");
+        }
+        if (inbox.blocked >= std::chrono::minutes(1)) {
+            fails(Guarantee::events_arrive, Condition::blocked_consumer,
+                  "a consumer has been blocked at one offset for " + rough(inbox.blocked),
+                  "concordat inbox status --database URL shows the partition and the error");
+        }
+        if (inbox.lost_offsets > 0) {
+            fails(Guarantee::events_arrive, Condition::lost_records,
+                  fmt::format("offsets that Kafka deleted before a consumer read them: {}",
+                              inbox.lost_offsets),
+                  "concordat inbox status --database URL shows them. Reconcile your data, and then "
+                  "use inbox acknowledge");
         }
     }
 

@@ -48,6 +48,18 @@ spec:
           annotations:
             summary: A branch at a service has had no outcome for five minutes, and keeps its locks
             runbook_url: {{ $runbook }}#concordatbranchindoubt
+        - alert: ConcordatConsumerBlocked
+          expr: max by (job, group, consumer) (concordat_inbox_blocked_seconds{{ $services }}) > 300
+          labels: {severity: critical}
+          annotations:
+            summary: A consumer has failed at one offset for five minutes, and the later records of that partition wait
+            runbook_url: {{ $runbook }}#concordatconsumerblocked
+        - alert: ConcordatRecordsNotApplied
+          expr: max by (job, group, consumer) (concordat_inbox_parked_records{{ $services }} + concordat_inbox_lost_offsets{{ $services }}) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: A consumer has parked records, or Kafka has deleted records before it read them
+            runbook_url: {{ $runbook }}#concordatrecordsnotapplied
         - alert: ConcordatTransactionsNeedAttention
           expr: max by (job, group) (concordat_transactions_needing_attention{{ $job }}) > 0
           for: 0m

@@ -141,6 +141,6 @@ BEGIN
         'blocked_seconds', greatest(floor(extract(epoch FROM now() - min(failing_since))), 0)::bigint,
         'lost_offsets', coalesce(sum(lost_offsets), 0),
         'retention_days', (SELECT days FROM concordat_inbox_retention),
-        'oldest_id_days', (SELECT (now() AT TIME ZONE 'UTC')::date - min(day) FROM concordat_inbox_id))
+        'oldest_id_days', (SELECT greatest((now() AT TIME ZONE 'UTC')::date - min(day), 0) FROM concordat_inbox_id))
       FROM concordat_inbox_state WHERE $1 IS NULL OR consumer = $1);
 END $$;

@@ -117,3 +117,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: No leader has served for a minute; participants stay prepared}
+  # One consumer is blocked, one has parked a record, and one has lost offsets.
+  - interval: 1m
+    input_series:
+      - {series: 'concordat_inbox_blocked_seconds{job="s", consumer="a"}', values: '0+60x10'}
+      - {series: 'concordat_inbox_blocked_seconds{job="s", consumer="b"}', values: '0x10'}
+      - {series: 'concordat_inbox_blocked_seconds{job="s", consumer="c"}', values: '0x10'}
+      - {series: 'concordat_inbox_parked_records{job="s", consumer="a"}', values: '0x10'}
+      - {series: 'concordat_inbox_parked_records{job="s", consumer="b"}', values: '1x10'}
+      - {series: 'concordat_inbox_parked_records{job="s", consumer="c"}', values: '0x10'}
+      - {series: 'concordat_inbox_lost_offsets{job="s", consumer="a"}', values: '0x10'}
+      - {series: 'concordat_inbox_lost_offsets{job="s", consumer="b"}', values: '0x10'}
+      - {series: 'concordat_inbox_lost_offsets{job="s", consumer="c"}', values: '7x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ConcordatConsumerBlocked, exp_alerts: []}
+      - eval_time: 7m
+        alertname: ConcordatConsumerBlocked
+        exp_alerts:
+          - exp_labels: {severity: critical, job: s, consumer: a}
+            exp_annotations: {summary: "A consumer has failed at one offset for five minutes, and the later records of that partition wait"}
+      - eval_time: 7m
+        alertname: ConcordatRecordsNotApplied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, consumer: b}
+            exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}
+          - exp_labels: {severity: warning, job: s, consumer: c}
+            exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}

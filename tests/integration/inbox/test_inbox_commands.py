@@ -6,6 +6,7 @@ import subprocess
 from inbox_databases import DAY, NEW, REPEAT, UNKNOWN
 from inbox_model import Record
 from stack import program
+from test_inbox_state import PARTITION, health, locate, park
 
 
 def concordat(inbox, *arguments, output="json"):
@@ -53,3 +54,38 @@ def test_status_notices_that_ids_do_not_expire(inbox):
     inbox.set_clock(inbox.now - 30 * DAY)
     inbox.receive(Record(0, inbox.now))
     assert "The oldest id is 3" in concordat(inbox, "status", output="table").stdout
+    assert [concordat(inbox, "retention", "--days", days).returncode for days in ("", "-1", "8d", "40")] == [2, 2, 2, 0]
+    assert "The oldest id" not in concordat(inbox, "status", output="table").stdout
+    assert concordat(inbox, "retention", "--days=0").returncode == 0
+    assert health(inbox)["retention_days"] is None
+
+
+def test_a_retry_goes_back_only_for_a_record_without_headers(inbox):
+    park(inbox, 2)
+    assert concordat(inbox, "retry", "--consumer=shipping").stderr == ""
+    assert [locate(inbox, 9)[field] for field in ("offset", "has_retries")] == [9, True]
+    inbox.call("inbox_park", *PARTITION, 5, 1, None, None, b"", b"a bug")
+    assert "stay parked if Kafka has deleted them" in concordat(inbox, "retry", "--consumer=shipping").stderr
+    assert locate(inbox, 9)["offset"] == 5
+
+
+def test_a_blocking_record_is_shown_and_discarded_while_its_handler_runs(inbox):
+    inbox.receive(Record(0, inbox.now))
+    locate(inbox, log=(4, 9))
+    inbox.call("inbox_fail", *PARTITION, 4, inbox.now, b"timed out \x1b\xff")
+    shown = concordat(inbox, "status", output="table").stdout
+    for text in ("shipping on order[0] has been blocked at offset 4", r"timed out \x1b\xff", "3 of the offsets 1 to 3"):
+        assert text in shown
+
+    handler = inbox.connect()
+    inbox.run("BEGIN", on=handler)
+    inbox.call("inbox_advance", *PARTITION, 4, 4, None, on=handler)
+    discard = ("discard", "--consumer=shipping", "--topic=order", "--partition=0", "--offset")
+    assert [concordat(inbox, *discard, offset).returncode == 0 for offset in "544"] == [False, True, True]
+    inbox.run("ROLLBACK", on=handler)
+    locate(inbox, 4)
+    assert [inbox.receive(Record(offset, inbox.now, b"%d" % offset)) for offset in (4, 5)] == [REPEAT, NEW]
+
+    assert json.loads(concordat(inbox, "status").stdout)["problems"][0]["lost_to"] == 3
+    assert json.loads(concordat(inbox, "acknowledge", "--consumer=shipping").stdout) == {"count": 1}
+    assert json.loads(concordat(inbox, "status").stdout)["problems"] == []

@@ -68,6 +68,7 @@ def test_settings_and_tables(database, user):
         "prepared": {"count": None, "old": [], "other_formats": 0 if database.style == "xa" else None},
         "alarms": {"count": 2, "kinds": ["heuristic_outcome"]},
         "outbox": {"oldest_seconds": None, "parked": 0, "dead": 0, "relays": 0},
+        "inbox": {"parked": 0, "blocked_seconds": 0, "lost_offsets": 0, "retention_days": None, "oldest_id_days": 0},
     }
 
 
@@ -114,7 +115,7 @@ def test_the_sdk_reports_old_branches_oldest_first(database, user):
 def test_what_the_user_may_not_read_is_null(database, user):
     database.execute(f"REVOKE SELECT, INSERT, UPDATE, DELETE ON {database.name}.* FROM {user}")
     facts = facts_of(database, user)
-    assert [facts[name] for name in ("ids", "alarms", "outbox")] == [None] * 3
+    assert [facts[name] for name in ("ids", "alarms", "outbox", "inbox")] == [None] * 4
     assert (facts["prepared"]["old"], "GRANT" in facts["problem"]) == (None, True)
     assert facts["missing_tables"] == []
 

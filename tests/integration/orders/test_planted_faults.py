@@ -307,3 +307,16 @@ def test_events_that_do_not_arrive_are_named_and_the_remedies_work(installation,
         check_until(on.group.urls, ["dead-events"])
         on.sql("DELETE FROM concordat_outbox_dead")
         check_until(on.group.urls, [])
+
+
+def test_records_that_a_consumer_has_not_applied_are_named_and_the_remedies_work(installation):
+    on, partition = installation, "'shipping', 'order', 0"
+    consumer = ("--consumer=shipping", "--database", on.postgres.url("inventory"))
+    on.sql(f"SELECT concordat_inbox_park_record({partition}, 1, 1, NULL, NULL, '', 'a bug', 0, '[]')")
+    on.sql(f"SELECT concordat_inbox_locate({partition}, 2, NULL, 5, 9, NULL)")
+    on.sql(f"SELECT concordat_inbox_fail({partition}, 5, 1, 'timed out')")
+    on.sql("UPDATE concordat_inbox_state SET failing_since = now() - interval '1 hour'")
+    check_until(on.group.urls, ["parked-records", "blocked-consumer", "lost-records"])
+    on.run("inbox", "discard", *consumer, "--topic=order", "--partition=0", "--offset=1")
+    on.run("inbox", "acknowledge", *consumer)
+    check_until(on.group.urls, [])

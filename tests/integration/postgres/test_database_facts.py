@@ -77,6 +77,7 @@ def check_settings_and_tables(shop):
         "prepared": {"count": 0, "old": []},
         "alarms": {"count": 1000, "kinds": ["heuristic_outcome"]},
         "outbox": {"oldest_seconds": None, "parked": 0, "dead": 0, "relays": 0},
+        "inbox": {"parked": 0, "blocked_seconds": 0, "lost_offsets": 0, "retention_days": None, "oldest_id_days": 0},
     }
 
 
@@ -133,7 +134,7 @@ def test_what_the_login_may_not_read_is_null(shop):
     shop.execute("REVOKE ALL ON pg_stat_replication, pg_stat_archiver FROM PUBLIC")
     facts = shop.facts()
     hidden = {name for name, value in facts.items() if value is None}
-    assert hidden == {"ids", "system", "timeline", "standbys", "archiver", "alarms", "outbox"}
+    assert hidden == {"ids", "system", "timeline", "standbys", "archiver", "alarms", "outbox", "inbox"}
     assert (facts["prepared"]["old"], "GRANT" in facts["problem"]) == (None, True)
 
 
