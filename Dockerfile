@@ -11,7 +11,7 @@ FROM ${BASE} AS build
 WORKDIR /source
 COPY scripts/setup scripts/setup
 COPY scripts/install scripts/install
-RUN scripts/setup archive packaging
+RUN scripts/setup archive librdkafka packaging
 COPY . .
 RUN cmake --preset release -DCONCORDAT_BUILD_TESTS=OFF \
     && cmake --build build/release --parallel "$(scripts/compile-jobs)" --target concordatd concordat concordat-relay concordat_launcher \

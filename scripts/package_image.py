@@ -14,7 +14,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from package_programs import PROGRAMS, Package, Tree, collect, is_executable, notices, output_of, packages_of
+from package_programs import PROGRAMS, Package, Tree, collect, is_executable, notices, packages_of
 
 EXAMPLES = ("order-service", "inventory-service", "shipping-service", "concordat")
 HOME = "opt/concordat"
@@ -30,8 +30,7 @@ def system_files(packages: Sequence[Package]) -> Tree:
     tree["etc/passwd"] = f"root:x:0:0::/:/sbin/nologin\nconcordat:x:{USER}:{USER}::/{DATA}:/sbin/nologin\n".encode()
     tree["etc/group"] = f"root:x:0:\nconcordat:x:{USER}:\n".encode()
     for package in packages:
-        record = output_of("dpkg-query", "--status", f"{package.name}:{package.architecture}")
-        tree[f"var/lib/dpkg/status.d/{package.name}"] = record.encode()
+        tree[f"var/lib/dpkg/status.d/{package.name}"] = package.record.encode()
     return tree
 
 

@@ -10,13 +10,18 @@ Both hold the same tree. It has every library that the programs load, glibc too,
     libexec/loader/PROGRAM  glibc's loader
     lib/                    libraries and their plug-ins
     share/                  sample settings, systemd units, notices, and the list of libraries
+
+On Debian 12, librdkafka comes from `scripts/setup librdkafka`. CONCORDAT_TEST_PACKAGES=1 takes the system's instead,
+even if it is too old, which saves the tests a minute of compiling. scripts/release and scripts/package ignore it.
 """
 
 from __future__ import annotations
 
+import email
 import gzip
 import io
 import json
+import os
 import platform
 import re
 import subprocess
@@ -48,6 +53,10 @@ COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "raft.h"
 # Debian's notices refer to the full texts in this folder.
 LICENCE_TEXTS = Path("/usr/share/common-licenses")
 
+LIBRDKAFKA = "librdkafka.so.1"
+OLDEST_LIBRDKAFKA = "2.6.1"  # earlier versions cannot log in to Kafka 4 with SCRAM
+COMPILED_LIBRDKAFKA = SOURCE / "build/tools/librdkafka"  # see install/librdkafka.sh
+
 Tree = dict[str, bytes]  # the content of each path
 
 
@@ -59,6 +68,17 @@ class Package:
     version: str
     architecture: str
     source: str
+    record: str  # in the format of dpkg's status file
+    notice: Path
+
+    @staticmethod
+    def of(record: str, folder: Path | None = None) -> Package:
+        """`folder` has the copyright notice of a package that is not installed."""
+        fields = email.message_from_string(record)
+        name = fields["Package"]
+        source = fields.get("Source", name).split()[0]
+        notice = (folder or Path("/usr/share/doc", name)) / "copyright"
+        return Package(name, fields["Version"], fields["Architecture"], source, record.strip() + "\n", notice)
 
 
 def output_of(*command: str | Path) -> str:
@@ -96,8 +116,25 @@ def packages_of(files: Iterable[Path]) -> list[Package]:
         if name is None:
             sys.exit(f"package: {file} is from no package of Debian, so its notice is unknown. Use Debian's file.")
         names.add(name)
-    fields = "${Package} ${Version} ${Architecture} ${source:Package}\n"
-    return sorted(Package(*line.split()) for line in output_of("dpkg-query", "-W", "-f", fields, *names).splitlines())
+    return sorted(map(Package.of, output_of("dpkg-query", "--status", *names).strip().split("\n\n")))
+
+
+def librdkafka_to_bundle(of_system: Path) -> tuple[Path, Package]:
+    """Returns the system's library if it is recent enough, and otherwise the one that scripts/setup has compiled."""
+    candidates = [(of_system, packages_of([of_system])[0])]
+    if os.environ.get("CONCORDAT_TEST_PACKAGES"):
+        return candidates[0]
+    if (record := COMPILED_LIBRDKAFKA / "status").exists():
+        candidates.append(
+            (COMPILED_LIBRDKAFKA / LIBRDKAFKA, Package.of(record.read_text("utf-8"), COMPILED_LIBRDKAFKA))
+        )
+    for file, package in candidates:
+        if subprocess.call(["dpkg", "--compare-versions", package.version, "ge", OLDEST_LIBRDKAFKA]) == 0:
+            return file, package
+    sys.exit(
+        f"package: librdkafka {package.version} cannot log in to Kafka 4 with SCRAM, which needs {OLDEST_LIBRDKAFKA}. "
+        "Run scripts/setup librdkafka, and try again."
+    )
 
 
 def bill_of_materials(version: str, packages: Iterable[Package]) -> bytes:
@@ -124,7 +161,7 @@ def bill_of_materials(version: str, packages: Iterable[Package]) -> bytes:
 
 
 def notices(packages: Iterable[Package]) -> Tree:
-    texts = {package.name: Path("/usr/share/doc", package.name, "copyright").read_bytes() for package in packages}
+    texts = {package.name: package.notice.read_bytes() for package in packages}
     texts["concordat"] = (SOURCE / "cmake/package/copyright").read_bytes()
     tree = {f"share/notices/{name}.txt": text for name, text in texts.items()}
     tree |= {f"share/notices/common-licenses/{file.name}": file.read_bytes() for file in LICENCE_TEXTS.iterdir()}
@@ -134,11 +171,15 @@ def notices(packages: Iterable[Package]) -> Tree:
 def collect(build: Path, names: Iterable[str] = PROGRAMS) -> tuple[Tree, list[Package]]:
     """Returns the tree of these programs, and the packages that its libraries come from."""
     programs = [build / "bin" / name for name in names]
-    system = loaded_by(programs)[0]["libc.so.6"].resolve().parent
+    linked = loaded_by(programs)[0]
+    system = linked["libc.so.6"].resolve().parent
+    librdkafka, its_package = librdkafka_to_bundle(linked[LIBRDKAFKA])
     later = {name: system / name for name in LOADED_LATER}
-    libraries, loader = loaded_by([*programs, *later.values()])
+    libraries, loader = loaded_by([*programs, *later.values(), librdkafka])
     libraries |= later
     packages = packages_of([*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
+    libraries[LIBRDKAFKA] = librdkafka
+    packages = [its_package if package.name == its_package.name else package for package in packages]
 
     launcher = stripped(build / "bin/concordat_launcher")
     tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()}

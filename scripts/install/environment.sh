@@ -19,6 +19,8 @@ unset CONCORDAT_{SERVER,COORDINATORS,RELAY,DATABASE,CERTIFICATE,KEY} CONCORDAT_{
 # shellcheck disable=SC2046
 unset "${!SERVICE_@}" "${!OTEL_@}" $(compgen -e -X '!CONCORDAT_*__*')
 
+unset CONCORDAT_TEST_PACKAGES # it would put an old librdkafka into a release
+
 # A proxy cannot reach the servers on this machine.
 no_proxy="${no_proxy:-${NO_PROXY:-}}"
 [[ "$no_proxy" == "*" ]] || no_proxy="127.0.0.1,localhost${no_proxy:+,$no_proxy}"

@@ -43,7 +43,7 @@ class IdentityProvider(Stub):
 
     def token(self, name: str) -> str:
         now = int(time.time())
-        claims = {"sub": name, "iss": "test", "iat": now, "exp": now + self.seconds, "scope": "publish"}
+        claims = {"sub": name, "iss": "test", "aud": "kafka", "iat": now, "exp": now + self.seconds, "scope": "publish"}
         signed = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
         signature = subprocess.run(["openssl", "dgst", "-sha256", "-sign", self.key], input=signed.encode(), check=True,
                                    capture_output=True).stdout

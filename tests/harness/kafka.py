@@ -122,10 +122,11 @@ class KafkaBroker:
     """One broker. Usable as a context manager; close() stops it and removes its directory."""
 
     def __init__(self, properties=None, sasl_users=None, start=True, measured=False, jvm_options=None, joins=None,
-                 system_properties=None, version=VERSION):
+                 system_properties=None, version=VERSION, tls=None):
         """`sasl_users`: name → password; clients must then use SASL/PLAIN. `measured`: slow to start, fast in the end.
 
         `system_properties`: those of the JVM, for what is no setting of the broker.
+        `tls`: the TlsListeners of kafka_tls.py.
         `joins`: the first broker of the cluster, which stays its only controller; this one has the node id 2.
         """
         self.jars = broker_jars(version)
@@ -143,6 +144,7 @@ class KafkaBroker:
         self.cluster_id = new_id()
         self.watch = Watch(f"Kafka on port {self.port}", self.log_since)
         self.process = None
+        self.tls = tls
         properties = dict(properties or {})
         if joins is not None:
             self.cluster_id = joins.cluster_id
@@ -239,10 +241,12 @@ class KafkaBroker:
     def _format(self, data, node_id):
         """Kafka's own tool works once for each version; the others get what it left, under names of their own."""
         kept = self.jars.parent / "formatted.tar"
-        if not kept.exists():
+        if self.tls or not kept.exists():
             # In one word with its option: one id in 64 begins with a dash.
             self._java("kafka.tools.StorageTool", "format", "--ignore-formatted", f"--cluster-id={self.cluster_id}",
-                       "-c", str(self.directory / "server.properties"))
+                       "-c", str(self.directory / "server.properties"), *(self.tls.format_options if self.tls else ()))
+            if self.tls:
+                return  # other brokers must not inherit its users
             fresh = kept.with_suffix(f".{self.directory.name}")
             with tarfile.open(fresh, "w") as archive:
                 archive.add(data, ".")
@@ -293,6 +297,8 @@ class KafkaBroker:
                 "org.apache.kafka.common.security.plain.PlainLoginModule required "
                 f'username="{name}" password="{password}" {users};')
         values.update(properties)
+        if self.tls:
+            self.tls.add_to(values)
         text = "".join(f"{name}={value}\n" for name, value in values.items())
         (self.directory / "server.properties").write_text(text, encoding="utf-8")
         (self.directory / "log4j.properties").write_text(LOG4J, encoding="utf-8")

@@ -19,9 +19,13 @@ from pathlib import Path
 
 import pytest
 import versions
+from foreign_root import ForeignRoot
+from kafka import KafkaBroker
+from kafka_tls import PASSWORD, SCRAM, USER, TlsListeners
 from needs import SOURCE, TOOLS
 from ports import free_ports
 from postgres import PostgresCluster
+from relay_process import probe
 from stack import wait_until
 
 pytestmark = pytest.mark.timeout(3600)
@@ -240,3 +244,43 @@ def test_the_node_of_the_image_owns_its_data_directory(release):
         with tarfile.open(fileobj=image.extractfile(manifest["Layers"][0])) as layer:
             data, program = layer.getmember("var/lib/concordat"), layer.getmember("opt/concordat/libexec/concordatd")
     assert (data.uid, data.mode & 0o777, program.uid) == (10001, 0o700, 0)
+
+
+def unpacked_image(release: Path, name: str, folder: Path) -> ForeignRoot:
+    (folder / name).mkdir()
+    with tarfile.open(release / f"images/{name}-{VERSION}.tar") as image:
+        for layer in json.load(image.extractfile("manifest.json"))[0]["Layers"]:
+            subprocess.run(["tar", "-x", "-C", folder / name], input=image.extractfile(layer).read(), check=True)
+    return ForeignRoot(folder / name, "/usr/bin")
+
+
+@pytest.mark.parametrize("mechanism", SCRAM)
+def test_relay_and_consumer_of_the_images_use_kafka_4_with_tls_and_scram(release, mechanism, tmp_path):
+    main, examples = (unpacked_image(release, name, tmp_path) for name in ("concordat", "concordat-examples"))
+    tls = TlsListeners(main.certificates)
+    (main.folder / "password").write_text(PASSWORD, "utf-8")
+    shutil.copy(main.certificates.authority, examples.folder / "ca.pem")
+    properties = f"""security.protocol=sasl_ssl
+        ssl.ca.location=/ca.pem
+        sasl.mechanism={mechanism}
+        sasl.username={USER}
+        sasl.password={PASSWORD}"""
+    (examples.folder / "kafka.properties").write_text(properties, "utf-8")
+    relay = f"""concordat-relay --http.port=0 --kafka.bootstrap_servers={tls.with_password}
+        --kafka.security_protocol=sasl_ssl --kafka.ca_file=/tls/ca.pem --kafka.sasl_mechanism={mechanism}
+        --kafka.sasl_username={USER} --kafka.sasl_password_file=/password"""
+    shipping = f"shipping-service --kafka {tls.with_password} --kafka-properties-file /kafka.properties"
+    publish = """INSERT INTO concordat_outbox (topic, type, payload) SELECT 'order', 'order.placed',
+        json_build_object('order', n, 'customer', 'ada', 'sku', 'lamp', 'quantity', 1)::text::bytea
+        FROM generate_series(1, 100) n"""
+    with KafkaBroker(tls=tls) as broker, PostgresCluster() as postgres:
+        probe("create", broker.bootstrap, "outbox.event.order:4")
+        main.run("concordat", "schema", "apply", "--database", postgres.url())
+        postgres.execute("postgres", publish)
+        with (
+            main.running(*relay.split(), f"--database.conninfo={postgres.url()}"),
+            examples.running(*shipping.split(), "--database", postgres.url()),
+        ):
+            wait_until(lambda: postgres.execute("postgres", "SELECT to_regclass('shipment')")[0][0], "shipping starts")
+            shipped = "SELECT count(*), count(DISTINCT order_id) FROM shipment"
+            wait_until(lambda: postgres.execute("postgres", shipped) == [(100, 100)], "each order is shipped once")

@@ -14,6 +14,14 @@ SOURCE = Path(os.environ["CONCORDAT_SOURCE_DIR"])
 BUILD = Path(os.environ["CONCORDAT_BUILD_DIR"])
 
 
+@pytest.fixture(scope="session", autouse=True)
+def librdkafka_of_the_system() -> Iterator[None]:
+    """Compiling a newer one takes a minute. campaign_release.py tests it, because scripts/release ignores this."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CONCORDAT_TEST_PACKAGES", "1")
+        yield
+
+
 @pytest.fixture(scope="session")
 def package_files(tmp_path_factory) -> dict[str, Path]:
     """Package name -> the Debian package."""

@@ -11,11 +11,13 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import package_archives
+import package_programs
 import pytest
 import release_files
 import versions
 import yaml
 from needs import SOURCE
+from stack import build_directory
 
 URL = "https://example.org/shop?a&b"
 
@@ -67,3 +69,35 @@ def test_the_owners_choices_reach_the_metadata(copy, licence, url):
         metadata = wheel.read(f"concordat_sdk-{versions.current()}.dist-info/METADATA").decode()
         assert wheel.read("concordat_sdk/LICENSE").decode() == choices
     assert (f"License-Expression: MIT\nProject-URL: Source, {URL}\n" in metadata) == bool(licence)
+
+
+@pytest.fixture
+def compiled(tmp_path, monkeypatch) -> Path:
+    """The folder of `scripts/setup librdkafka`. On every Debian, the system's library counts as too old here."""
+    monkeypatch.delenv("CONCORDAT_TEST_PACKAGES")
+    monkeypatch.setattr(package_programs, "COMPILED_LIBRDKAFKA", tmp_path)
+    monkeypatch.setattr(package_programs, "OLDEST_LIBRDKAFKA", "9.6.1")
+    return tmp_path
+
+
+def write_record(folder: Path, version: str) -> None:
+    (folder / "status").write_text(f"Package: librdkafka1\nArchitecture: amd64\nVersion: {version}\n", "utf-8")
+
+
+@pytest.mark.parametrize("version", [None, "9.6.0-1"])
+def test_an_old_librdkafka_is_not_bundled(compiled, version):
+    if version:
+        write_record(compiled, version)
+    with pytest.raises(SystemExit, match="Run scripts/setup librdkafka"):
+        package_programs.collect(build_directory(), ["concordat-relay"])
+
+
+def test_the_compiled_librdkafka_is_bundled_with_its_own_version_and_notice(compiled):
+    write_record(compiled, "9.10.0-1")
+    library = Path(shutil.copy("/usr/bin/true", compiled / "librdkafka.so.1"))  # any file that ldd can read
+    (compiled / "copyright").write_bytes(b"its notice")
+    tree, _ = package_programs.collect(build_directory(), ["concordat-relay"])
+    assert tree["lib/librdkafka.so.1"] == library.read_bytes()
+    assert tree["share/notices/librdkafka1.txt"] == b"its notice"
+    components = json.loads(tree["share/libraries.cdx.json"])["components"]
+    assert [one["version"] for one in components if one["name"] == "librdkafka1"] == ["9.10.0-1"]

@@ -14,6 +14,7 @@
 
 #include <charconv>
 #include <expected>
+#include <fstream>
 #include <sstream>
 #include <stdexcept>
 #include <stop_token>
@@ -71,6 +72,7 @@ void report(const inbox::Event& event) {
 
 struct Settings {
     std::string kafka;
+    std::string kafka_properties_file;
     std::string topics = "outbox.event.order";
     std::string dead_letter_topic;
     std::string batch = "500";
@@ -85,6 +87,24 @@ unsigned number(const char* flag, const std::string& text) {
         throw std::invalid_argument(fmt::format("{} needs a whole number, not '{}'", flag, text));
     }
     return value;
+}
+
+// The properties come from a file, because other users can see a password on a command line.
+void read_kafka_properties(const std::string& path, inbox::Options& options) {
+    std::ifstream file(path);
+    for (std::string line; std::getline(file >> std::ws, line);) {
+        if (line.starts_with('#')) {
+            continue;
+        }
+        const auto equals = line.find('=');
+        if (equals == std::string::npos) {
+            throw std::invalid_argument(fmt::format("each line of {} must be NAME=VALUE", path));
+        }
+        options.kafka_properties[line.substr(0, equals)] = line.substr(equals + 1);
+    }
+    if (!file.eof()) {
+        throw std::invalid_argument(fmt::format("--kafka-properties-file {} cannot be read", path));
+    }
 }
 
 inbox::Options inbox_options(const concordat::ServiceOptions& service, const Settings& settings) {
@@ -111,6 +131,9 @@ inbox::Options inbox_options(const concordat::ServiceOptions& service, const Set
     options.kafka_properties["heartbeat.interval.ms"] = std::to_string(session / 4);
     // The topic may be created later than this service starts. The default notices it in 5 minutes.
     options.kafka_properties["topic.metadata.refresh.interval.ms"] = "2000";
+    if (!settings.kafka_properties_file.empty()) {
+        read_kafka_properties(settings.kafka_properties_file, options);
+    }
     return options;
 }
 
@@ -138,6 +161,8 @@ int main(int argc, char** argv) {
     inbox::Options options;
     concordat::Service service({.name = "shipping", .tables = schema, .strict = true});
     service.setting("kafka", settings.kafka, "host:port of some brokers, by commas")
+        .setting("kafka-properties-file", settings.kafka_properties_file,
+                 "properties of librdkafka, e.g. for TLS and SASL: one NAME=VALUE on each line")
         .setting("topic", settings.topics, "Kafka topics of the events, by commas")
         .setting("dead-letter-topic", settings.dead_letter_topic,
                  "where events go that cannot be handled; without it they block their partition")

@@ -39,9 +39,9 @@ std::map<std::string, std::string> dead_letter_settings(const Options& options) 
     return values;
 }
 
-void DeadLetter::note_trouble(rd_kafka_t*, int code, const char* reason, void* self) {
+void DeadLetter::note_trouble(rd_kafka_t* handle, int code, const char* reason, void* self) {
     if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
-        static_cast<DeadLetter*>(self)->trouble_ = reason;
+        static_cast<DeadLetter*>(self)->trouble_ = kafka::describe_error(handle, code, reason);
     }
 }
 

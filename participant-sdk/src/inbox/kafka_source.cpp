@@ -161,10 +161,11 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
 }
 
 // Each with the address that it is about. The same one comes again after half a minute.
-void KafkaSource::trouble(rd_kafka_t*, int code, const char* reason, void* self) {
+void KafkaSource::trouble(rd_kafka_t* handle, int code, const char* reason, void* self) {
     // That all brokers are down only sums up the errors before it; fatal_error() tells the other.
     if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && code != RD_KAFKA_RESP_ERR__FATAL) {
-        static_cast<KafkaSource*>(self)->listener_.on_source_event(Event::Kind::trouble, reason);
+        static_cast<KafkaSource*>(self)->listener_.on_source_event(
+            Event::Kind::trouble, kafka::describe_error(handle, code, reason));
     }
 }
 

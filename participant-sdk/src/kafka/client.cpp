@@ -205,4 +205,20 @@ std::expected<rd_kafka_t*, std::string> make_client(rd_kafka_type_t type,
     return handle;
 }
 
+std::string describe_error(rd_kafka_t* handle, int code, const char* reason) {
+    // Earlier versions repeat their nonce, which Kafka 4 answers with "invalid credentials".
+    constexpr int first_with_correct_scram = 0x02'06'01'00;
+    std::string text = reason == nullptr ? "" : reason;
+    if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION &&
+        rd_kafka_version() < first_with_correct_scram &&
+        value_of(rd_kafka_conf(handle), "sasl.mechanisms").starts_with("SCRAM")) {
+        text += fmt::format(
+            ". The password may be correct: this program uses librdkafka {}, and SCRAM with "
+            "Kafka 4 needs 2.6.1 or newer. Debian 13 has such a version, and so do Concordat's "
+            "images, archive and wheel",
+            rd_kafka_version_str());
+    }
+    return text;
+}
+
 } // namespace concordat::kafka

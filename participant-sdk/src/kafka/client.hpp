@@ -26,4 +26,8 @@ make_configuration(std::map<std::string, std::string> properties);
 [[nodiscard]] std::expected<rd_kafka_t*, std::string> make_client(rd_kafka_type_t type,
                                                                   Configuration configuration);
 
+// The text of an error that librdkafka reports to its callback. If the library's version may be the
+// cause, the text also says so and names the remedy.
+[[nodiscard]] std::string describe_error(rd_kafka_t* handle, int code, const char* reason);
+
 } // namespace concordat::kafka

@@ -12,8 +12,12 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from certificates import Certificates
 from deliveries import assert_in_order, first_deliveries, values_by_key  # noqa: F401 - for the tests
+from identity_provider import IdentityProvider
 from kafka import KafkaBroker
+from kafka_tls import TlsListeners
+from kerberos import REALM, KerberosRealm
 from postgres import UNSYNCED, PostgresCluster
 from relay_process import Relay, Worker, probe, records
 from stack import DEADLINE_SECONDS, SOURCE, program, wait_until
@@ -23,9 +27,10 @@ NUMBERS = itertools.count(1)
 # Everybody may do everything, except where kafka_probe permits less.
 PERMISSIONS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                "allow.everyone.if.no.acl.found": "true"}
+LOGINS = "org.apache.kafka.common.security.oauthbearer"
 MIGRATIONS = SOURCE / "migrations/participant"
 # Fixtures that start servers for a few tests.
-RARE_SERVERS = ("two_brokers", "mortal_kafka", "generous_kafka", "world", "guarded_kafka", "oldest")
+RARE_SERVERS = ("two_brokers", "mortal_kafka", "generous_kafka", "world", "oldest")
 
 
 def pytest_collection_modifyitems(items):
@@ -67,10 +72,37 @@ def mortal_kafka():
 
 
 @pytest.fixture(scope="session")
-def guarded_kafka():
+def world(tmp_path_factory):
+    """A broker that accepts each login of the manual, with its identity provider and its Kerberos realm."""
+    folder = tmp_path_factory.mktemp("logins")
+    made = Certificates(folder / "certificates")
+    with (IdentityProvider(folder / "provider", {"relay": "a+b%c:d"}, tls=made.served()) as provider,
+          KerberosRealm(folder / "realm") as realm):
+        provider.authority = made.authority
+        service = f"kafka/127.0.0.1@{REALM}"
+        settings = {
+            "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,GSSAPI",
+            "sasl.oauthbearer.jwks.endpoint.url": f"file://{provider.keys}",
+            "sasl.oauthbearer.expected.issuer": "test",
+            "sasl.oauthbearer.expected.audience": "kafka",
+            "listener.name.client.oauthbearer.sasl.jaas.config": f"{LOGINS}.OAuthBearerLoginModule required;",
+            "listener.name.client.oauthbearer.sasl.server.callback.handler.class": f"{LOGINS}.OAuthBearerValidatorCallbackHandler",
+            "listener.name.client.gssapi.sasl.jaas.config":
+                "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+                f'keyTab="{realm.keytab(service)}" principal="{service}";',
+            "sasl.kerberos.service.name": "kafka",
+            "auto.create.topics.enable": "true",
+        }
+        java = {"org.apache.kafka.sasl.oauthbearer.allowed.urls": f"file://{provider.keys}",
+                "java.security.krb5.conf": realm.configuration}
+        with KafkaBroker(settings, sasl_users={"relay": "secret"}, system_properties=java, tls=TlsListeners(made)) as broker:
+            yield broker, provider, realm
+
+
+@pytest.fixture(scope="session")
+def guarded_kafka(world):
     """It asks for a password."""
-    with KafkaBroker(sasl_users={"relay": "secret"}) as broker:
-        yield broker
+    return world[0]
 
 
 def database_with_tables(postgres):

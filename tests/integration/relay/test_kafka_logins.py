@@ -1,42 +1,20 @@
-"""Relay and inbox log in at a broker that asks for tokens of an identity provider, or for Kerberos."""
+"""Relay and inbox log in at a broker in each way that the manual names."""
+
+import ctypes
+import subprocess
+from contextlib import contextmanager
 
 import pytest
 from certificates import Certificates
-from identity_provider import IdentityProvider
-from kafka import KafkaBroker
-from kerberos import REALM, KerberosRealm
+from kafka import KAFKA_3, VERSION, KafkaBroker
+from kafka_tls import PASSWORD, SCRAM, USER, TlsListeners
+from kerberos import REALM
 from relay_process import Worker
 from stack import wait_until
 from test_command_line import run
 
-LOGINS = "org.apache.kafka.common.security.oauthbearer"
-
-
-@pytest.fixture(scope="module")
-def world(tmp_path_factory):
-    """A broker that knows both ways in; topics are made by its password, for kafka_probe knows no other."""
-    folder = tmp_path_factory.mktemp("logins")
-    made = Certificates(folder / "certificates")
-    with (IdentityProvider(folder / "provider", {"relay": "a+b%c:d"}, tls=made.served()) as provider,
-          KerberosRealm(folder / "realm") as realm):
-        provider.authority = made.authority
-        service = f"kafka/127.0.0.1@{REALM}"
-        settings = {
-            "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER,GSSAPI",
-            "sasl.oauthbearer.jwks.endpoint.url": f"file://{provider.keys}",
-            "sasl.oauthbearer.expected.issuer": "test",
-            "listener.name.client.oauthbearer.sasl.jaas.config": f"{LOGINS}.OAuthBearerLoginModule required;",
-            "listener.name.client.oauthbearer.sasl.server.callback.handler.class": f"{LOGINS}.OAuthBearerValidatorCallbackHandler",
-            "listener.name.client.gssapi.sasl.jaas.config":
-                "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
-                f'keyTab="{realm.keytab(service)}" principal="{service}";',
-            "sasl.kerberos.service.name": "kafka",
-            "auto.create.topics.enable": "true",
-        }
-        java = {"org.apache.kafka.sasl.oauthbearer.allowed.urls": f"file://{provider.keys}",
-                "java.security.krb5.conf": realm.configuration}
-        with KafkaBroker(settings, sasl_users={"admin": "admin"}, system_properties=java) as broker:
-            yield broker, provider, realm
+HAS_OLD_LIBRARY = ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100
+ADVICE = "SCRAM with Kafka 4 needs 2.6.1 or newer"
 
 
 def guarded(broker, mechanism, **options):
@@ -121,3 +99,87 @@ def test_relay_has_a_ticket_of_its_keytab(world, outbox, tmp_path, monkeypatch):
     with outbox.relay(**guarded(broker, "GSSAPI", kafka__sasl_username=f"relay$@{REALM}", kafka__sasl_keytab_file=keytab)) as relay:
         outbox.publish_many("tickets", 20)
         outbox.wait_empty(relay.log)
+
+
+@contextmanager
+def relay_and_consumer(outbox, address, topic, options, properties):
+    """Publishes one event. The relay logs in with its `kafka` options, and the consumer with the properties."""
+    outbox.publish(topic, "a", topic)
+    options = {**options, "properties.allow.auto.create.topics": "true"}
+    properties = {**properties, "topic.metadata.refresh.interval.ms": 200}  # the relay has yet to create the topic
+    flags = [part for name, value in properties.items() for part in ("--property", f"{name}={value}")]
+    with (outbox.relay(bootstrap=address, **{f"kafka__{name}": value for name, value in options.items()}) as relay,
+          Worker(outbox.folder, address, outbox.url, f"outbox.event.{topic}", "--consumer", topic, *flags) as worker):
+        yield relay, worker
+    outbox.end_leases()
+
+
+def with_password(outbox, tls, mechanism, password=PASSWORD):
+    """The topic has the name of the mechanism."""
+    file, authority = outbox.folder / "password", tls.certificates.authority
+    file.write_text(password, encoding="utf-8")
+    options = {"security_protocol": "sasl_ssl", "ca_file": authority, "sasl_mechanism": mechanism,
+               "sasl_username": USER, "sasl_password_file": file}
+    properties = {"security.protocol": "sasl_ssl", "ssl.ca.location": authority, "sasl.mechanism": mechanism,
+                  "sasl.username": USER, "sasl.password": password}
+    return relay_and_consumer(outbox, tls.with_password, mechanism, options, properties)
+
+
+def wait_until_handled(outbox, topic, relay, worker):
+    wait_until(lambda: (topic,) in outbox.execute("SELECT value FROM effect"), lambda: relay.log() + worker.log())
+
+
+def wait_until_both_say(text, relay, worker):
+    wait_until(lambda: text in relay.log(), relay.log)
+    wait_until(lambda: text in worker.log(), worker.log)
+
+
+@pytest.mark.parametrize("mechanism", ["PLAIN", *SCRAM])
+def test_a_password_works_over_tls_or_the_error_names_the_old_library(world, outbox, mechanism):
+    """tests/package/campaign_release.py logs in with the library that a release bundles."""
+    outbox.make_effect_table()
+    with with_password(outbox, world[0].tls, mechanism) as programs:
+        if mechanism in SCRAM and HAS_OLD_LIBRARY and not VERSION.startswith("3."):
+            wait_until_both_say(ADVICE, *programs)
+        else:
+            wait_until_handled(outbox, mechanism, *programs)
+
+
+def test_a_library_that_is_not_the_cause_is_not_blamed(world, outbox):
+    with with_password(outbox, world[0].tls, "PLAIN" if HAS_OLD_LIBRARY else SCRAM[0], "guess") as (relay, worker):
+        wait_until(lambda: "Authentication failed" in str(relay.events("kafka_trouble")), relay.log)
+        wait_until(lambda: "Authentication failed" in worker.log(), worker.log)
+        assert ADVICE not in relay.log() + worker.log()
+
+
+def test_events_pass_through_kafka_3_with_scram(outbox, tmp_path):
+    """This is the smoke test on Kafka 3, which accepts SCRAM from every librdkafka."""
+    outbox.make_effect_table()
+    tls = TlsListeners(Certificates(tmp_path / "certificates"))
+    with KafkaBroker({"auto.create.topics.enable": "true"}, version=KAFKA_3, tls=tls):
+        for mechanism in SCRAM:
+            with with_password(outbox, tls, mechanism) as programs:
+                wait_until_handled(outbox, mechanism, *programs)
+
+
+def test_a_client_certificate_is_a_login(world, outbox):
+    outbox.make_effect_table()
+    tls = world[0].tls
+    files = {"ca": tls.certificates.authority, "certificate": tls.certificates.certificate, "key": tls.certificates.key}
+    options = {"security_protocol": "ssl"} | {f"{name}_file": file for name, file in files.items()}
+    properties = {"security.protocol": "ssl"} | {f"ssl.{name}.location": file for name, file in files.items()}
+    with relay_and_consumer(outbox, tls.with_certificate, "certified", options, properties) as programs:
+        wait_until_handled(outbox, "certified", *programs)
+
+
+def test_another_program_may_provide_the_kerberos_ticket(world, outbox, tmp_path, monkeypatch):
+    broker, _, realm = world
+    outbox.make_effect_table()
+    monkeypatch.setenv("KRB5_CONFIG", str(realm.configuration))
+    monkeypatch.setenv("KRB5CCNAME", f"FILE:{tmp_path / 'tickets'}")
+    subprocess.run(["kinit", "-k", "-t", realm.keytab("shop"), f"shop@{REALM}"], check=True)
+    renewal = "sasl.kerberos.min.time.before.relogin"
+    options = {"security_protocol": "sasl_plaintext", "sasl_mechanism": "GSSAPI", f"properties.{renewal}": 0}
+    properties = {"security.protocol": "sasl_plaintext", "sasl.mechanism": "GSSAPI", renewal: 0}
+    with relay_and_consumer(outbox, broker.bootstrap, "renewed", options, properties) as programs:
+        wait_until_handled(outbox, "renewed", *programs)
