@@ -3,9 +3,9 @@ package concordat
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
-	"strings"
+	"maps"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/events"
@@ -16,18 +16,24 @@ import (
 const (
 	maxStatementBytes = 64 << 20 // the default limit of go-sql-driver/mysql
 	maxReasonBytes    = 2000
-	parkingBytes      = 16 << 10 // of the statement without id, key and payload
+	parkingBytes      = 16 << 10 // of the statement without id, key, payload and headers
+
+	storeErrorTimeout   = 5 * time.Second
+	conflictLogInterval = time.Minute
 )
 
 // Cursor is how far a consumer has come in one Kafka partition. Adapters for Kafka clients use it, such as the package
 // franz. It is always strict, and one goroutine uses it at a time.
 type Cursor[Tx any] struct {
-	// Offset is the next offset to read. Before the first Resume, set it to the group's offset, or leave it at -1.
+	// Offset is the next offset to read. Before the first Locate, set it to the group's offset, or leave it at -1.
 	Offset int64
 	// Checkpoint is the metadata that Kafka stores with Offset. By it, the database notices that it has lost commits.
 	Checkpoint string
 	// MaxAttempts is how many failures of the handler park a record. The default is 10. A negative value never parks.
 	MaxAttempts int
+	// IDOf returns the id of a record, in place of its header. It gets the argument of Process, or a [ParkedRecord].
+	// With an empty id, its position identifies the record.
+	IDOf func(record any) string
 
 	protocol        *protocol[Tx]
 	consumer, topic string
@@ -35,6 +41,9 @@ type Cursor[Tx any] struct {
 	log             *slog.Logger
 	failedOffset    int64
 	attempts        int
+	storesState     bool // the adapter calls Locate, and the database has that function
+	hasRetries      bool
+	outdatedAt      time.Time // when Locate last found the schema or the grants of 0.6.0
 }
 
 // Cursor returns the cursor for a partition that has been assigned to the consumer. It does not use the database.
@@ -45,40 +54,8 @@ func (p *Participants[Tx]) Cursor(consumer, topic string, partition int32) *Curs
 	}
 }
 
-// Resume asks the database where to read. Call it first, after each error, and every few seconds. If it changes Offset,
-// drop all fetched records and read from there. Offset stays negative if the database has no position either.
-func (c *Cursor[Tx]) Resume(ctx context.Context) error {
-	var offset, checkpoint any
-	if c.Offset >= 0 {
-		offset = c.Offset
-	}
-	// Other programs may have committed any metadata, also text that the database rejects.
-	if !strings.ContainsFunc(c.Checkpoint, func(letter rune) bool { return letter <= ' ' || letter > '~' }) {
-		checkpoint = c.Checkpoint
-	}
-	var answer, reason string
-	err := c.transact(ctx, func(tx adapters.Transaction[Tx]) (err error) {
-		answer, err = c.call(ctx, tx.Query, "inbox_resume", offset, checkpoint)
-		return err
-	})
-	if err != nil || answer == "" {
-		return err
-	}
-	_, err = fmt.Sscan(answer, &reason, &c.Offset, &c.Checkpoint)
-	switch reason {
-	case "lost":
-		c.protocol.metrics.Count(participant.RewindsMetric, c.consumer)
-		c.log.Warn("concordat: the database has lost commits, so the consumer reads again", "offset", c.Offset)
-	case "skipped":
-		c.log.Warn("concordat: the group's offset skips records", "offset", c.Offset)
-	case "retry":
-		c.log.Info("concordat: the consumer retries parked records", "offset", c.Offset)
-	}
-	return err
-}
-
 // Process is [Participants.Once] for the next record of the partition. It returns nil if the record is handled, skipped
-// or parked, and the cursor has moved. After an error, wait, call Resume, and read from Offset.
+// or parked, and the cursor has moved. After an error, wait, call Locate, and read from Offset.
 func (c *Cursor[Tx]) Process(
 	ctx context.Context, record any, key, value []byte, handle func(context.Context, Tx) error,
 ) error {
@@ -86,31 +63,94 @@ func (c *Cursor[Tx]) Process(
 	if err != nil {
 		return err
 	}
+	if err = c.process(ctx, c.newDelivery(parsed), record, key, value, handle); err != nil {
+		c.storeError(ctx, parsed.Offset, parsed.TimeMS(), err)
+	}
+	return err
+}
+
+// StoreError shows an operator an error of the partition, such as a failed fetch, if the database can store it.
+// Process and Retry store their own errors.
+func (c *Cursor[Tx]) StoreError(ctx context.Context, cause error) { c.storeError(ctx, nil, nil, cause) }
+
+func (c *Cursor[Tx]) storeError(ctx context.Context, offset, timeMS any, cause error) (isStored bool) {
+	if !c.storesState {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeErrorTimeout)
+	defer cancel()
+	_, err := c.callAlone(ctx, "inbox_fail", offset, timeMS, []byte(shared.Shortened(cause.Error(), maxReasonBytes)))
+	return err == nil
+}
+
+func (c *Cursor[Tx]) process(
+	ctx context.Context, attempt *delivery[Tx], record any, key, value []byte, handle func(context.Context, Tx) error,
+) error {
+	offset, content := attempt.record.Offset, events.ContentOf(key, value)
 	var next string
 	advance := func(tx adapters.QueryFunc) (err error) {
-		next, err = c.call(ctx, tx, "inbox_advance", parsed.Offset, parsed.Offset, c.Checkpoint)
+		next, err = c.call(ctx, tx, "inbox_advance", offset, offset, c.Checkpoint)
 		return err
 	}
-	attempt := delivery[Tx]{protocol: c.protocol, consumer: c.consumer, record: parsed, isStrict: true, before: advance}
-	if cause := attempt.run(ctx, handle); cause != nil {
-		if !attempt.isBlamed || !c.countAttempt(parsed.Offset) {
+	attempt.before = func(tx adapters.QueryFunc) error {
+		if err := advance(tx); err != nil {
+			return err
+		}
+		return c.identify(attempt, record)
+	}
+	if cause := attempt.run(ctx, handle); cause == nil {
+		c.compare(attempt, content)
+	} else {
+		if !attempt.isBlamed || !c.countAttempt(offset) {
 			return cause
 		}
-		err := c.transact(ctx, func(tx adapters.Transaction[Tx]) error {
+		err := c.protocol.transactInbox(ctx, func(tx adapters.Transaction[Tx]) error {
 			if err := advance(tx.Query); err != nil {
 				return err
 			}
-			return c.park(ctx, tx.TxAccess, parsed, key, value, cause)
+			return c.park(ctx, tx.TxAccess, attempt.record, key, value, events.HeadersJSON(record), cause)
 		})
 		if err != nil {
 			return err
 		}
 		c.protocol.metrics.Count(participant.RecordsMetric, c.consumer, "parked")
 		c.log.Error("concordat: a record is parked: see concordat inbox parked --database URL",
-			"offset", parsed.Offset, "error", cause)
+			"offset", offset, "error", cause)
 	}
-	c.Offset, c.Checkpoint, c.attempts = parsed.Offset+1, next, 0
+	c.Offset, c.Checkpoint, c.attempts = offset+1, next, 0
 	return nil
+}
+
+func (c *Cursor[Tx]) newDelivery(record events.Record) *delivery[Tx] {
+	return &delivery[Tx]{protocol: c.protocol, consumer: c.consumer, record: record, isStrict: true}
+}
+
+// identify applies IDOf, whose panic counts as a failure of the handler.
+func (c *Cursor[Tx]) identify(attempt *delivery[Tx], record any) error {
+	if c.IDOf == nil {
+		return nil
+	}
+	headers := map[string]string{} // the map of a Record is the caller's
+	maps.Copy(headers, attempt.record.Headers)
+	err := shared.Recovering(func() error {
+		headers["id"], headers["ce_id"] = c.IDOf(record), ""
+		return nil
+	})
+	attempt.record.Headers, attempt.isBlamed = headers, err != nil
+	return err
+}
+
+// compare reports a duplicate that differs from the handled record.
+func (c *Cursor[Tx]) compare(attempt *delivery[Tx], content events.Content) {
+	consumer := c.protocol.consumerNamed(c.consumer)
+	if !consumer.Differs(attempt.record, content, attempt.isHandled) {
+		return
+	}
+	c.protocol.metrics.Count(participant.IDConflictsMetric, c.consumer)
+	if consumer.ConflictLog.Claim(conflictLogInterval) {
+		c.log.Warn("concordat: a skipped record has the id of a record with another key or payload: "+
+			"if these are different events, tell them apart with IDOf", "offset", attempt.record.Offset)
+	}
 }
 
 func (c *Cursor[Tx]) countAttempt(offset int64) (isLast bool) {
@@ -121,9 +161,9 @@ func (c *Cursor[Tx]) countAttempt(offset int64) (isLast bool) {
 	return c.MaxAttempts >= 0 && c.attempts >= cmp.Or(c.MaxAttempts, 10)
 }
 
-// park leaves out what is too large for the database.
+// park leaves out what is too large for the database. Such a row has no headers, so a retry reads it from Kafka.
 func (c *Cursor[Tx]) park(
-	ctx context.Context, tx adapters.TxAccess, record events.Record, key, value []byte, cause error,
+	ctx context.Context, tx adapters.TxAccess, record events.Record, key, value []byte, headers string, cause error,
 ) error {
 	limit := maxStatementBytes
 	if tx.MySQL != nil {
@@ -135,12 +175,22 @@ func (c *Cursor[Tx]) park(
 	values := []any{record.Offset, record.TimeMS()}
 	for _, part := range [][]byte{append([]byte(nil), record.ID()...), key, value} {
 		if len(part) > room {
-			part = nil
+			part, headers = nil, ""
 		}
 		room, values = room-len(part), append(values, events.Nullable(part))
 	}
-	reason := []byte(shared.Shortened(cause.Error(), maxReasonBytes))
-	_, err := c.call(ctx, tx.Query, "inbox_park", append(values, reason)...)
+	if len(headers) > room {
+		headers = ""
+	}
+	function, values := "inbox_park", append(values, []byte(shared.Shortened(cause.Error(), maxReasonBytes)))
+	if c.storesState {
+		isAppendTime := 0
+		if record.IsLogAppendTime {
+			isAppendTime = 1
+		}
+		function, values = "inbox_park_record", append(values, isAppendTime, shared.NilIfEmpty(headers))
+	}
+	_, err := c.call(ctx, tx.Query, function, values...)
 	return err
 }
 
@@ -148,9 +198,7 @@ func (c *Cursor[Tx]) call(ctx context.Context, tx adapters.QueryFunc, function s
 	return c.protocol.db.CallInbox(ctx, tx, function, append([]any{c.consumer, c.topic, c.partition}, values...)...)
 }
 
-func (c *Cursor[Tx]) transact(ctx context.Context, work func(adapters.Transaction[Tx]) error) error {
-	if err := c.protocol.db.Refresh(ctx, c.protocol.pool); err != nil {
-		return err
-	}
-	return transact(ctx, c.protocol.store, c.protocol.options.PoolTimeout, work)
+// callAlone is call in a transaction of its own.
+func (c *Cursor[Tx]) callAlone(ctx context.Context, function string, values ...any) (string, error) {
+	return c.protocol.callInbox(ctx, function, append([]any{c.consumer, c.topic, c.partition}, values...)...)
 }

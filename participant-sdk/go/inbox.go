@@ -68,8 +68,10 @@ type delivery[Tx any] struct {
 	isStrict bool
 	before   func(tx adapters.QueryFunc) error // may be nil
 
-	isUnknown bool
-	isBlamed  bool // the error is the handler's, and not the database's
+	hasNoRecord bool // before has found nothing to deliver, but its transaction must commit
+	isHandled   bool
+	isUnknown   bool
+	isBlamed    bool // the error is the handler's, and not the database's
 }
 
 // run returns a panic of the handler as an error.
@@ -89,6 +91,9 @@ func (d *delivery[Tx]) run(ctx context.Context, handle func(context.Context, Tx)
 	if err == nil {
 		err = d.transactLocally(ctx, around, handle)
 	}
+	if d.hasNoRecord {
+		return err
+	}
 	if err != nil {
 		if result == "handled" { // the commit has failed
 			d.isBlamed = !events.IsOutage(err) && !shared.IsConnectionLost(err)
@@ -99,12 +104,16 @@ func (d *delivery[Tx]) run(ctx context.Context, handle func(context.Context, Tx)
 		result = "unknown"
 	}
 	d.metrics.Count(participant.RecordsMetric, d.consumer, result)
+	d.isHandled = result == "handled"
+	if err == nil {
+		d.trimInbox(ctx)
+	}
 	return err
 }
 
 func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNew bool, err error) {
 	if d.before != nil {
-		if err := d.before(tx); err != nil {
+		if err := d.before(tx); err != nil || d.hasNoRecord {
 			return false, err
 		}
 	}
@@ -158,8 +167,9 @@ func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx
 			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
 		}
 	}
+	lacksCoordinator := errors.Is(err, ErrNotBegun) || errors.Is(err, ErrOutcomeUnknown)
 	// HTTP clients and decoders return the same errors as a broken connection, so the connection itself is asked.
-	d.isBlamed = err != nil && !events.IsOutage(err) && !errors.Is(err, ErrTryLater) &&
+	d.isBlamed = err != nil && !events.IsOutage(err) && !errors.Is(err, ErrTryLater) && !lacksCoordinator &&
 		!shared.IsConnectionLost(adapters.Ping(ctx, tx.Query))
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/events"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -32,6 +33,8 @@ type protocol[Tx any] struct {
 
 	warnings        sync.Map // the subjects of warnOnce
 	inboxOutdatedAt atomic.Pointer[time.Time]
+	consumers       sync.Map // an *events.Consumer for each name
+	trimming        events.Schedule
 }
 
 func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer string, err error) {

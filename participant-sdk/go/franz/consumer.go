@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,13 +24,13 @@ const (
 
 type partition[Tx any] struct {
 	*concordat.Cursor[Tx]
-	place        place
-	hasResumed   bool
-	isReading    bool
-	isRestarting bool   // the group's offset has vanished
-	committed    string // a checkpoint
-	resumeAt     time.Time
-	backoff      time.Duration
+	place      place
+	hasResumed bool
+	isReading  bool
+	readTo     int64  // the offset after the last marker of a transaction, since the client began to read
+	committed  string // a checkpoint
+	resumeAt   time.Time
+	backoff    time.Duration
 }
 
 // consumer has two clients: a member of the group that fetches nothing, and a reader outside the group. A member
@@ -58,14 +57,19 @@ func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 		c.replaceReader()
 		member.ForceMetadataRefresh()
 	}
+	wait := pollTimeout
 	for _, p := range c.partitions {
 		if !c.mustYield(ctx) && time.Now().After(p.resumeAt) {
 			if err := c.resume(ctx, p); err != nil && ctx.Err() == nil {
+				p.StoreError(ctx, err)
 				c.backOff(p, err)
 			}
 		}
+		if !c.mustYield(ctx) && p.Retry(context.WithoutCancel(ctx), c.handleParked) {
+			wait = time.Millisecond
+		}
 	}
-	brief, cancel := context.WithTimeout(ctx, pollTimeout)
+	brief, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	c.reader.PollRecords(brief, pollRecords).EachPartition(func(fetched kgo.FetchTopicPartition) {
 		if p := c.partitions[place{fetched.Topic, fetched.Partition}]; p != nil && p.isReading {
@@ -82,6 +86,32 @@ func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 			c.Log.Warn("concordat: the consumer group has failed", "topic", failure.Topic, "error", failure.Err)
 		}
 	}
+}
+
+func (c *consumer[Tx]) maintain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	c.service.MaintainInbox(ctx, c.Name)
+}
+
+func (c *consumer[Tx]) handleParked(ctx context.Context, tx Tx, parked concordat.ParkedRecord) error {
+	return c.handle(ctx, tx, recordOf(parked))
+}
+
+// recordOf takes a *kgo.Record or a parked record. The latter gets no Attrs, because only franz-go can set them.
+func recordOf(record any) *kgo.Record {
+	parked, isParked := record.(concordat.ParkedRecord)
+	if !isParked {
+		return record.(*kgo.Record)
+	}
+	rebuilt := &kgo.Record{
+		Topic: parked.Topic, Partition: parked.Partition, Offset: parked.Offset, Timestamp: parked.Time,
+		Key: parked.Key, Value: parked.Value, Context: context.Background(),
+	}
+	for _, header := range parked.Headers {
+		rebuilt.Headers = append(rebuilt.Headers, kgo.RecordHeader(header))
+	}
+	return rebuilt
 }
 
 // replaceReader is needed because a client never fetches from a topic whose id has changed.
@@ -104,69 +134,71 @@ func (c *consumer[Tx]) mustYield(ctx context.Context) bool {
 	return ctx.Err() != nil || c.rebalances.Load() > 0
 }
 
-func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) error {
+func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if !p.hasResumed {
-		if err := c.findStart(ctx, p); err != nil {
+	if p.isReading {
+		if err := p.SkipTo(ctx, p.readTo); err != nil {
 			return err
 		}
 	}
 	before := p.Offset
-	if err := p.Resume(ctx); err != nil {
+	switch {
+	case p.isReading:
+		err = p.Locate(ctx, nil)
+	case p.hasResumed:
+		err = c.locateInRange(ctx, p, 0)
+	default:
+		err = c.start(ctx, p)
+	}
+	if err != nil {
 		return err
 	}
-	if !p.hasResumed && p.isRestarting {
-		c.Log.Warn("concordat: the consumer starts again at the earliest offset: "+
-			"the group's offset has vanished, as it does when a topic is recreated", "partition", p.place)
-		delete(c.hadOffset, p.place)
-	}
 	p.hasResumed, p.resumeAt = true, time.Now().Add(resumeInterval)
-	if p.isReading && p.Offset == before {
-		return nil
+	if !p.isReading || p.Offset != before {
+		c.stopReading(p)
+		at := map[int32]kgo.Offset{p.place.Partition: kgo.NewOffset().At(p.Offset)}
+		c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{p.place.Topic: at})
+		p.isReading, p.readTo = true, 0
 	}
-	return c.seek(ctx, p)
+	return nil
 }
 
-func (c *consumer[Tx]) findStart(ctx context.Context, p *partition[Tx]) error {
+func (c *consumer[Tx]) start(ctx context.Context, p *partition[Tx]) error {
 	found, err := committed(ctx, c.reader, c.Group, p.place)
 	if err != nil {
 		return err
 	}
 	p.Offset, p.Checkpoint = found[p.place].offset, found[p.place].checkpoint
-	p.isRestarting = p.Offset < 0 && c.hadOffset[p.place]
+	hasVanished, latestPartitions := p.Offset < 0 && c.hadOffset[p.place], 0
 	if p.Offset >= 0 {
 		c.hadOffset[p.place] = true
-	} else if !c.StartAtEnd || p.isRestarting {
-		p.Offset, err = p.place.offsetAt(ctx, c.reader, earliest)
-	} else if err = p.Resume(ctx); err == nil && p.Offset < 0 {
-		p.Offset, err = p.place.offsetAt(ctx, c.reader, latest)
+	}
+	if c.StartAtEnd && !hasVanished {
+		if latestPartitions, err = countPartitions(ctx, c.reader, p.place.Topic); err != nil {
+			return err
+		}
+	}
+	if err = c.locateInRange(ctx, p, latestPartitions); err == nil && hasVanished {
+		c.Log.Warn("concordat: the consumer starts again at the earliest offset: "+
+			"the group's offset has vanished, as it does when a topic is recreated", "partition", p.place)
+		delete(c.hadOffset, p.place)
 	}
 	return err
 }
 
-func (c *consumer[Tx]) seek(ctx context.Context, p *partition[Tx]) error {
-	c.stopReading(p)
+func (c *consumer[Tx]) locateInRange(ctx context.Context, p *partition[Tx], latestPartitions int) error {
 	first, firstErr := p.place.offsetAt(ctx, c.reader, earliest)
 	end, endErr := p.place.offsetAt(ctx, c.reader, latest)
 	if err := cmp.Or(firstErr, endErr); err != nil {
 		return err
 	}
-	start := first
-	switch {
-	case p.Offset < first:
-		c.Log.Error(fmt.Sprintf("concordat: the consumer of %s cannot read offsets %d to %d: Kafka has deleted them",
-			p.place, p.Offset, first-1))
-	case p.Offset > end:
+	if p.Offset > end {
 		c.Log.Error("concordat: the partition ends before the offset, so the consumer reads it from its start",
 			"partition", p.place, "offset", p.Offset)
-	default:
-		start = p.Offset
+		p.Offset, latestPartitions = -1, 0
 	}
-	at := map[int32]kgo.Offset{p.place.Partition: kgo.NewOffset().At(start)}
-	c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{p.place.Topic: at})
-	p.isReading = true
-	return nil
+	return p.Locate(ctx, &concordat.PartitionRange{First: first, End: end, LatestPartitions: latestPartitions})
 }
 
 // stopReading also drops the records that the client has fetched.
@@ -184,6 +216,10 @@ func (c *consumer[Tx]) process(ctx context.Context, p *partition[Tx], fetched kg
 			p.resumeAt = time.Now()
 			return
 		}
+		if record.Attrs.IsControl() {
+			p.readTo = record.Offset + 1
+			continue
+		}
 		handle := func(ctx context.Context, tx Tx) error { return c.handle(ctx, tx, record) }
 		if err := p.Process(context.WithoutCancel(ctx), record, record.Key, record.Value, handle); err != nil {
 			c.backOff(p, err)
@@ -192,6 +228,7 @@ func (c *consumer[Tx]) process(ctx context.Context, p *partition[Tx], fetched kg
 		p.backoff = 0
 	}
 	if fetched.Err != nil {
+		p.StoreError(ctx, fetched.Err)
 		c.backOff(p, fetched.Err)
 	}
 }
@@ -207,7 +244,7 @@ func (c *consumer[Tx]) backOff(p *partition[Tx], err error) {
 func (c *consumer[Tx]) moved() map[place]position {
 	moved := map[place]position{}
 	for _, p := range c.partitions {
-		if p.hasResumed && p.Checkpoint != p.committed {
+		if p.hasResumed && p.Offset >= 0 && p.Checkpoint != p.committed {
 			moved[p.place] = position{p.Offset, p.Checkpoint}
 		}
 	}
@@ -279,6 +316,9 @@ func (c *consumer[Tx]) assign(_ context.Context, _ *kgo.Client, assigned map[str
 func (c *consumer[Tx]) add(place place) {
 	p := &partition[Tx]{Cursor: c.service.Cursor(c.Name, place.Topic, place.Partition), place: place}
 	p.MaxAttempts, c.partitions[place] = c.MaxAttempts, p
+	if c.IDOf != nil {
+		p.IDOf = func(record any) string { return c.IDOf(recordOf(record)) }
+	}
 }
 
 func (c *consumer[Tx]) revoke(ctx context.Context, member *kgo.Client, revoked map[string][]int32) {

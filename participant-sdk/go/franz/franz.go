@@ -24,12 +24,14 @@ type Options struct {
 	Kafka []kgo.Opt
 	// Name is the consumer's name in the inbox. The default is Group.
 	Name string
-	// StartAtEnd skips the existing records of a partition that neither the group nor the inbox knows.
+	// StartAtEnd skips the records that a topic has at the consumer's first start. Later partitions are read in full.
 	StartAtEnd bool
 	// MaxAttempts is how many failures of the handler park a record. The default is 10. A negative value never parks.
 	MaxAttempts int
 	// Log receives the failures that the consumer retries. The default is slog.Default().
 	Log *slog.Logger
+	// IDOf returns the id of a record, in place of its header. With an empty id, its position identifies the record.
+	IDOf func(*kgo.Record) string
 }
 
 // Consume handles one record at a time, each in a transaction of its own. When the context ends, it finishes the
@@ -64,12 +66,13 @@ func Consume[Tx any](
 	member.PauseFetchTopics(options.Topics...)
 	for ctx.Err() == nil {
 		c.turn(ctx, member)
+		c.maintain(ctx)
 	}
 	return nil
 }
 
 func newReader(options []kgo.Opt) (*kgo.Client, error) {
 	briefFetches := []kgo.Opt{kgo.FetchMaxWait(500 * time.Millisecond)} // an added partition waits for the next fetch
-	return kgo.NewClient(append(slices.Concat(briefFetches, options),
+	return kgo.NewClient(append(slices.Concat(briefFetches, options), kgo.KeepControlRecords(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
 }

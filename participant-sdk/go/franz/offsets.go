@@ -78,6 +78,16 @@ func (p place) offsetAt(ctx context.Context, client *kgo.Client, timestamp int64
 	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
 }
 
+func countPartitions(ctx context.Context, client *kgo.Client, topic string) (int, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil || len(response.Topics) != 1 {
+		return 0, cmp.Or(err, errNoPartition)
+	}
+	return len(response.Topics[0].Partitions), kerr.ErrorForCode(response.Topics[0].ErrorCode)
+}
+
 // commit stores each offset with its checkpoint as metadata.
 func commit(ctx context.Context, member *kgo.Client, positions map[place]position) (err error) {
 	if len(positions) == 0 {

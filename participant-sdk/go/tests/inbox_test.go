@@ -95,6 +95,9 @@ func (c eventCases[Tx]) run(t *testing.T) {
 	}
 	t.Run("an unknown record is skipped unless strict", c.unknown)
 	t.Run("a cursor counts only failures of the record", c.park)
+	t.Run("a parked record is applied from its row", c.retry)
+	t.Run("a consumer can choose its ids", c.chooseIDs)
+	t.Run("Once lets old ids expire", c.trim)
 }
 
 func unhex(t *testing.T, text string) []byte {
@@ -184,10 +187,85 @@ func (c eventCases[Tx]) park(t *testing.T) {
 			}), number)
 		}
 	}
+	for _, outage := range []error{concordat.ErrNotBegun, concordat.ErrOutcomeUnknown} {
+		contains(t, process(func(context.Context, Tx) error { return outage }), outage.Error())
+	}
 	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
 	must(t, process(func(context.Context, Tx) error { panic("a bug") }))
 	equal(t, cursor.Offset, 5)
 	equal(t, column(t, c.db, "SELECT payload FROM concordat_inbox_parked"), []string{"\xff"})
+}
+
+func (c eventCases[Tx]) retry(t *testing.T) {
+	service := newService(c.store, concordat.Options{})
+	cursor := service.Cursor("retrying", "order", 0)
+	cursor.Offset, cursor.MaxAttempts = 1, 1
+	must(t, cursor.Locate(t.Context(), &concordat.PartitionRange{First: 4, End: 9}))
+	record := concordat.ParkedRecord{
+		Topic: "order", Offset: 4, Time: time.UnixMilli(time.Now().UnixMilli()), Value: []byte{},
+		Headers: []concordat.RecordHeader{{Key: "a"}, {Key: "a", Value: []byte{}}, {Key: "\xff", Value: []byte{0}}},
+	}
+	must(t, cursor.Process(t.Context(), record, nil, record.Value, func(context.Context, Tx) error { panic("a bug") }))
+	cursor.StoreError(t.Context(), errors.New("a fetch has failed"))
+	must(t, errorOf(c.db.Exec("UPDATE concordat_inbox_state SET failing_since = '2020-01-01' WHERE error_offset = 5")))
+	service.MaintainInbox(t.Context(), "retrying")
+	labels := map[string]string{"consumer": "retrying"}
+	equal(t, metric(service, "concordat_inbox_parked_records", labels), 1)
+	equal(t, metric(service, "concordat_inbox_lost_offsets", labels), 3)
+	equal(t, metric(service, "concordat_inbox_blocked_seconds", labels) > 0, true)
+
+	var seen []concordat.ParkedRecord
+	for _, result := range []error{errors.New("still a bug"), nil} {
+		handle := func(_ context.Context, _ Tx, parked concordat.ParkedRecord) error {
+			seen = append(seen, parked)
+			return result
+		}
+		must(t, errorOf(c.db.Exec("UPDATE concordat_inbox_retry SET is_requested = true")))
+		must(t, cursor.Locate(t.Context(), nil))
+		equal(t, []bool{cursor.Retry(t.Context(), handle), cursor.Retry(t.Context(), handle)}, []bool{true, false})
+	}
+	equal(t, seen, []concordat.ParkedRecord{record, record})
+	equal(t, cursor.Offset, 5)
+	equal(t, column(t, c.db, "SELECT consumer FROM concordat_inbox_retry"), nil)
+
+	// An adapter of 0.6.0 never calls Retry, so its records must be read from Kafka again.
+	cursor = service.Cursor("released", "order", 0)
+	cursor.Offset, cursor.MaxAttempts = 4, 1
+	must(t, cursor.Resume(t.Context()))
+	must(t, cursor.Process(t.Context(), record, nil, nil, func(context.Context, Tx) error { panic("a bug") }))
+	equal(t, column(t, c.db, "SELECT consumer FROM concordat_inbox_retry"), nil)
+}
+
+func (c eventCases[Tx]) chooseIDs(t *testing.T) {
+	options, lines := logged()
+	service := newService(c.store, options)
+	applied := func(consumer string, idOf func(any) string) (values string) {
+		cursor := service.Cursor(consumer, "order", 0)
+		cursor.IDOf = idOf
+		must(t, cursor.Locate(t.Context(), &concordat.PartitionRange{}))
+		for _, value := range []string{"a", "a", "b", "c"} {
+			headers := map[string]string{"id": "7", "ce_id": "7", "line": value}
+			record := concordat.Record{Topic: "order", Offset: cursor.Offset, Time: time.Now(), Headers: headers}
+			handle := func(context.Context, Tx) error { values += value; return nil }
+			must(t, cursor.Process(t.Context(), record, nil, []byte(value), handle))
+		}
+		return values
+	}
+	equal(t, applied("header", nil), "a")
+	equal(t, applied("line", func(record any) string { return record.(concordat.Record).Headers["line"] }), "abc")
+	equal(t, applied("position", func(any) string { return "" }), "aabc")
+	equal(t, metric(service, "concordat_inbox_id_conflicts_total", map[string]string{"consumer": "header"}), 2)
+	equal(t, lines.count("IDOf"), 1)
+}
+
+func (c eventCases[Tx]) trim(t *testing.T) {
+	record := concordat.Record{Topic: "order", Time: time.Now()}
+	equal(t, isApplied(t, newService(c.store, concordat.Options{}), "expired", record), true)
+	must(t, errorOf(c.db.Exec("UPDATE concordat_inbox_id SET day = '2020-01-01' WHERE consumer = 'expired'")))
+	must(t, errorOf(c.db.Exec("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")))
+	equal(t, isApplied(t, newService(c.store, concordat.Options{}), "trimming", record), true)
+	must(t, errorOf(c.db.Exec("DELETE FROM concordat_inbox_retention")))
+	equal(t, column(t, c.db, "SELECT topic FROM concordat_inbox_id WHERE consumer = 'expired'"), nil)
 }
 
 func aReadOnlyConnectionIsDropped[Tx any](t *testing.T, store concordat.Store[Tx]) {

@@ -21,6 +21,7 @@ def ship(connection: Connection, record: Message) -> None:
 config = {
     "bootstrap.servers": os.environ["KAFKA_BROKERS"],
     "group.id": os.environ.get("CONSUMER", "shipping"),
+    "auto.offset.reset": os.environ.get("START", "earliest"),
     "session.timeout.ms": 10_000,
 }
 with ConnectionPool(os.environ["DATABASE_URL"], min_size=1, timeout=5, reconnect_timeout=5) as pool:

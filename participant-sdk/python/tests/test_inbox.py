@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import re
 import time
 import uuid
 from types import SimpleNamespace
@@ -11,14 +12,26 @@ from unittest import mock
 import pytest
 import scene_stores
 import sqlalchemy as sa
-from concordat_sdk import AsyncEvents, Events, Participants, Payload, UnknownRecord, current_branch
+from concordat_sdk import (
+    AsyncEvents,
+    Events,
+    NotBegun,
+    OutcomeUnknown,
+    Participants,
+    Payload,
+    UnknownRecord,
+    current_branch,
+)
 from concordat_sdk._internal import doubts
 from concordat_sdk._internal.events import checks
+from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor
 from concordat_sdk.concurrency import run
+from concordat_sdk.kafka import _Partition
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.store import resolved
 from concordat_sdk.testing import Rehearsal
+from confluent_kafka import Message
 from django.db import connections
 from mysql_server import MysqlServer
 from postgres import UNSYNCED, PostgresCluster
@@ -236,16 +249,26 @@ def test_the_rights_of_the_last_release_keep_working(shop, caplog, monkeypatch):
     assert shop.sql(f"SELECT 1 FROM concordat_inbox_id WHERE consumer = '{shop.consumer}'")
 
 
+def start_cursor(shop, id_of=None, first=0):
+    state = ConsumerState(shop.strict._inbox, shop.consumer, 1, id_of)
+    cursor = Cursor(state, "order", 0)
+    shop.wait(cursor.locate(0, None, (first, 9)))
+    return cursor, state
+
+
+def message_at(offset, **members):
+    return Message(topic="order", partition=0, offset=offset, timestamp=(2, int(time.time() * 1000)), **members)
+
+
 def test_only_failures_of_the_record_count_as_attempts(shop):
-    cursor = Cursor(shop.strict._inbox, shop.consumer, "order", 0, 1)
-    shop.wait(cursor.resume(0, None))
+    cursor, _ = start_cursor(shop)
 
     def take(handler, value=b"\xff"):
-        members = record_at(cursor.offset, timestamp=(1, 1), key=None, value=value)
+        members = record_at(cursor.offset, timestamp=(1, 1), key=None, value=value, headers=None)
         message = SimpleNamespace(**{name: lambda one=one: one for name, one in members.items()})
         with contextlib.suppress(Exception):
             shop.wait(cursor.take(message, handler))
-        shop.wait(cursor.resume(cursor.offset, cursor.checkpoint))
+        shop.wait(cursor.locate(cursor.offset, cursor.checkpoint))
         return cursor.offset
 
     def session():
@@ -260,6 +283,7 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert take(shop.effect(shop.failure("25006", 1290))) == 0
     if not hasattr(shop.app, "pool"):  # these pools may have several connections
         assert session() != before
+    assert [take(mock.Mock(side_effect=kind("xid"))) for kind in (NotBegun, OutcomeUnknown)] == [0, 0]
     kill = "KILL CONNECTION_ID()" if shop.is_mysql else "SELECT pg_terminate_backend(pg_backend_pid())"
     outages = [shop.failure("40P01", 1213), shop.failure("53100", 1114), kill]
     assert [take(shop.effect(text)) for text in (*outages, insert("a"))] == [0, 0, 0, 1]
@@ -268,3 +292,55 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert [take(fail), take(fail), take(poison), take(poison, b"a" * 9_000_000)] == [1, 2, 2, 3]
     parked = f"SELECT record_offset, payload FROM concordat_inbox_parked WHERE consumer = '{shop.consumer}' ORDER BY 1"
     assert shop.sql(parked) == [(1, b"\xff"), (2, None)]
+    assert shop.sql(f"SELECT record_offset FROM concordat_inbox_retry WHERE consumer = '{shop.consumer}'") == [(1,)]
+
+
+def test_a_parked_record_is_applied_from_its_row(shop):
+    cursor, state = start_cursor(shop, first=3)
+    message = message_at(3, value=b"", headers=[("a", None), ("a", b""), ("ü", b"\xff\0")])
+    handler = mock.Mock(side_effect=[KeyError(), KeyError(), None])
+    with pytest.raises(KeyError):
+        shop.wait(cursor.take(message, handler))
+    shop.wait(cursor.take(message, handler))
+    assert shop.wait(cursor.store_error(OSError("a fetch has failed")))
+    shop.sql("UPDATE concordat_inbox_state SET failing_since = '2020-01-01' WHERE error_offset = 4")
+    shop.wait(state.maintain())
+    gauges = dict(re.findall(r'concordat_inbox_(\w+){consumer="\w+"} (\d+)', shop.strict.metrics()))
+    assert (gauges["parked_records"], gauges["lost_offsets"], int(gauges["blocked_seconds"]) > 0) == ("1", "3", True)
+
+    for calls in (2, 3):
+        shop.sql("UPDATE concordat_inbox_retry SET is_requested = true")
+        shop.wait(cursor.locate(cursor.offset, cursor.checkpoint))
+        while cursor.has_retries:
+            shop.wait(cursor.retry(_Partition("order", 0, cursor).rebuild, handler))
+        assert (handler.call_count, cursor.offset) == (calls, 4)
+    for name in ("topic", "partition", "offset", "timestamp", "key", "value", "headers", "error"):
+        assert getattr(handler.call_args.args[1], name)() == getattr(message, name)()
+    assert not shop.sql(f"SELECT 1 FROM concordat_inbox_parked WHERE consumer = '{shop.consumer}'")
+
+
+@on_both_servers
+def test_a_consumer_can_choose_its_ids(shop, caplog):
+    for id_of, applied in ((None, b"a"), (Message.value, b"abc"), (lambda _: None, b"aabc")):
+        shop.consumer = uuid.uuid4().hex
+        (cursor, _), handler = start_cursor(shop, id_of), mock.Mock()
+        for value in (b"a", b"a", b"b", b"c"):
+            message = message_at(cursor.offset, value=value, headers=[("id", b"7"), ("ce_id", b"7")])
+            shop.wait(cursor.take(message, handler))
+        assert b"".join(call.args[1].value() for call in handler.call_args_list) == applied
+    assert re.findall(r"id_conflicts_total{.*} (\d+)", shop.strict.metrics()) == ["2"]
+    assert caplog.text.count("id_of") == 1
+
+
+@pytest.mark.parametrize("shop", ["django-unpooled", "django-unpooled-mariadb"], indirect=True)
+def test_once_lets_old_ids_expire_outside_the_callers_transaction(shop, request):
+    shop.sql("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")
+    request.addfinalizer(lambda: shop.sql("DELETE FROM concordat_inbox_retention"))
+    old = "SELECT 1 FROM concordat_inbox_id WHERE day = '2020-01-01'"
+    for offset in (0, 1):
+        shop.sql(f"UPDATE concordat_inbox_id SET day = '2020-01-01' WHERE consumer = '{shop.consumer}'")
+        with shop.app.store.transaction():
+            assert shop.once(record_at(offset))
+    assert shop.sql(old)
+    assert shop.once(record_at(2))
+    assert not shop.sql(old)

@@ -101,7 +101,7 @@ def a_different_record_with_a_known_id_is_logged(scenes):
 
 def a_record_that_times_out_is_shown_and_discarded(scenes):
     offset = scenes.send("slow", 1)
-    blocked = f"concordat_inbox_state WHERE partition = 1 AND error_offset = {offset}"
+    blocked = f"concordat_inbox_state WHERE partition = 1 AND error_offset = {offset} AND failing_since IS NOT NULL"
     scenes.wait(lambda: scenes.count(blocked), "the database names the blocking record")
     scenes.send("behind the slow one", 1)
     assert "statement timeout" in scenes.concordat("inbox", "status")

@@ -38,9 +38,10 @@ func main() {
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{Strict: true})
 	brokers := kgo.SeedBrokers(strings.Split(os.Getenv("KAFKA_BROKERS"), ",")...)
 	options := franz.Options{
-		Group:  cmp.Or(os.Getenv("CONSUMER"), "shipping"),
-		Topics: []string{"outbox.event.order"},
-		Kafka:  []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
+		Group:      cmp.Or(os.Getenv("CONSUMER"), "shipping"),
+		Topics:     []string{"outbox.event.order"},
+		Kafka:      []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
+		StartAtEnd: os.Getenv("START") == "latest",
 	}
 	if err := franz.Consume(ctx, service, options, ship); err != nil {
 		log.Fatal(err)

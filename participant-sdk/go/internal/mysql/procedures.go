@@ -41,7 +41,8 @@ func (p *Procedures) callSince(
 	revision := max(first, p.revisions[name])
 	p.mutex.Unlock()
 	var result sql.NullString
-	statement := fmt.Sprintf("CALL concordat_%s_%d(?%s)", name, revision, strings.Repeat(", ?", len(values)-1))
+	marks := strings.TrimPrefix(strings.Repeat(", ?", len(values)), ", ")
+	statement := fmt.Sprintf("CALL concordat_%s_%d(%s)", name, revision, marks)
 	if err := query(ctx, &result, statement, values...); err != nil {
 		return "", err
 	}

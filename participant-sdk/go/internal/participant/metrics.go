@@ -4,39 +4,49 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-// counter describes a family of time series.
-type counter struct {
+// metric describes a family of time series. A name that ends in _total is a counter, and any other is a gauge.
+type metric struct {
 	name, help string
 	labels     []string
 	values     []string // of the only label; these series exist from the start
 }
 
 var (
-	VotesMetric = &counter{"concordat_branch_votes_total", "Votes on branches.",
+	VotesMetric = &metric{"concordat_branch_votes_total", "Votes on branches.",
 		[]string{"vote"}, []string{"yes", "no"}}
-	OutcomesMetric = &counter{"concordat_branch_outcomes_total", "Branches that have been committed or aborted.",
+	OutcomesMetric = &metric{"concordat_branch_outcomes_total", "Branches that have been committed or aborted.",
 		[]string{"outcome"}, []string{shared.Committed, shared.Aborted}}
-	NotDoneMetric = &counter{"concordat_branch_calls_not_done_total", "Calls that were not carried out.",
+	NotDoneMetric = &metric{"concordat_branch_calls_not_done_total", "Calls that were not carried out.",
 		[]string{"why"}, []string{"refused", "later", "unknown", "overloaded"}}
-	RecoveredMetric = &counter{"concordat_branch_recovered_total", "Branches in doubt that recovery has ended.",
+	RecoveredMetric = &metric{"concordat_branch_recovered_total", "Branches in doubt that recovery has ended.",
 		[]string{"by"}, []string{"coordinator", "peers", "ballot"}}
-	InquiriesMetric = &counter{name: "concordat_branch_inquiries_total", help: "Requests for the outcome of a branch."}
-	BallotsMetric   = &counter{name: "concordat_branch_ballots_total", help: "Ballots that this service has started."}
-	AlarmsMetric    = &counter{name: "concordat_branch_alarms_total", help: "Alarms that need an operator."}
-	RecordsMetric   = &counter{"concordat_inbox_records_total", "Kafka records.", []string{"consumer", "result"}, nil}
-	RewindsMetric   = &counter{"concordat_inbox_rewinds_total", "Rewinds after the database has lost commits.",
+	InquiriesMetric = &metric{name: "concordat_branch_inquiries_total", help: "Requests for the outcome of a branch."}
+	BallotsMetric   = &metric{name: "concordat_branch_ballots_total", help: "Ballots that this service has started."}
+	AlarmsMetric    = &metric{name: "concordat_branch_alarms_total", help: "Alarms that need an operator."}
+	RecordsMetric   = &metric{"concordat_inbox_records_total", "Kafka records.", []string{"consumer", "result"}, nil}
+	RewindsMetric   = &metric{"concordat_inbox_rewinds_total", "Rewinds after the database has lost commits.",
 		[]string{"consumer"}, nil}
-	DoubtsMetric = &counter{"concordat_doubts_total", "Doubts that work does what it would do alone.",
+	IDConflictsMetric = &metric{"concordat_inbox_id_conflicts_total", "Duplicates with another key or payload.",
+		[]string{"consumer"}, nil}
+	ParkedMetric = &metric{"concordat_inbox_parked_records", "Parked records that wait for an operator.",
+		[]string{"consumer"}, nil}
+	BlockedMetric = &metric{"concordat_inbox_blocked_seconds", "Longest time that a partition has been failing.",
+		[]string{"consumer"}, nil}
+	LostMetric = &metric{"concordat_inbox_lost_offsets", "Offsets that Kafka deleted before they were read.",
+		[]string{"consumer"}, nil}
+	DoubtsMetric = &metric{"concordat_doubts_total", "Doubts that work does what it would do alone.",
 		[]string{"kind"}, nil}
 
-	counters = []*counter{VotesMetric, OutcomesMetric, NotDoneMetric, RecoveredMetric, InquiriesMetric, BallotsMetric,
-		AlarmsMetric, RecordsMetric, RewindsMetric, DoubtsMetric}
+	families = []*metric{VotesMetric, OutcomesMetric, NotDoneMetric, RecoveredMetric, InquiriesMetric, BallotsMetric,
+		AlarmsMetric, RecordsMetric, RewindsMetric, IDConflictsMetric, ParkedMetric, BlockedMetric, LostMetric,
+		DoubtsMetric}
 )
 
 // The kinds of branches in doubt.
@@ -49,14 +59,14 @@ type labelValues [2]string
 
 type Metrics struct {
 	mutex   sync.Mutex
-	counts  map[*counter]map[labelValues]float64
+	counts  map[*metric]map[labelValues]float64
 	inDoubt [2]int // by kind, in the last round of recovery
 	oldest  [2]time.Duration
 }
 
 func NewMetrics() *Metrics {
-	m := &Metrics{counts: map[*counter]map[labelValues]float64{}}
-	for _, family := range counters {
+	m := &Metrics{counts: map[*metric]map[labelValues]float64{}}
+	for _, family := range families {
 		m.counts[family] = map[labelValues]float64{}
 		for _, value := range family.values {
 			m.counts[family][labelValues{value}] = 0
@@ -68,12 +78,19 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-func (m *Metrics) Count(family *counter, values ...string) {
+func (m *Metrics) Count(family *metric, values ...string) {
 	var key labelValues
 	copy(key[:], values)
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
 	m.counts[family][key]++
+}
+
+// Set sets a gauge that has one label.
+func (m *Metrics) Set(family *metric, label string, value float64) {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.counts[family][labelValues{label}] = value
 }
 
 func (m *Metrics) CountStatus(status int, isOverload bool) {
@@ -117,13 +134,14 @@ func (m *Metrics) Samples() (all []sample) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
 	byValues := func(a, b labelValues) int { return slices.Compare(a[:], b[:]) }
-	for _, family := range counters {
+	for _, family := range families {
 		for _, values := range slices.SortedFunc(maps.Keys(m.counts[family]), byValues) {
 			labels := map[string]string{}
 			for i, label := range family.labels {
 				labels[label] = values[i]
 			}
-			all = append(all, sample{family.name, family.help, true, labels, m.counts[family][values]})
+			isCounter := strings.HasSuffix(family.name, "_total")
+			all = append(all, sample{family.name, family.help, isCounter, labels, m.counts[family][values]})
 		}
 	}
 	return append(all,

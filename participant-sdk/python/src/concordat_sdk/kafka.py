@@ -12,9 +12,17 @@ from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 import confluent_kafka
-from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import (
+    TIMESTAMP_CREATE_TIME,
+    TIMESTAMP_LOG_APPEND_TIME,
+    KafkaError,
+    KafkaException,
+    Message,
+    TopicPartition,
+)
 
 from concordat_sdk import concurrency
+from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor
 from concordat_sdk._internal.events.inbox import Inbox
 from concordat_sdk.errors import describe
@@ -31,6 +39,7 @@ _RESUME_INTERVAL = 5.0
 _COMMIT_INTERVAL = 1.0
 _KAFKA_TIMEOUT = 10.0
 _FIXED = {"enable.auto.commit": "false", "isolation.level": "read_committed"}
+_DEFAULTS = {"fetch.wait.max.ms": 50}  # a request for a partition's range waits behind the current fetch
 _EARLIEST = ("earliest", "smallest", "beginning")
 _LATEST = ("latest", "largest", "end")
 _VANISHED = "the group's offset has vanished, as it does when a topic is recreated"
@@ -42,7 +51,7 @@ class _Partition:
     number: int
     cursor: Cursor
     is_positioned: bool = False  # the client's next record is the cursor's next one
-    is_restarting: bool = False  # the group's offset has vanished
+    read_to: int = 0  # the end of the partition, when the client last reached it
     resume_at: float = 0
     pause: float = _SHORTEST_PAUSE
     committed: str | None = None  # the checkpoint that Kafka has
@@ -54,21 +63,45 @@ class _Partition:
     def at(self, offset: int = confluent_kafka.OFFSET_INVALID) -> TopicPartition:
         return TopicPartition(self.topic, self.number, offset)
 
-    def back_off(self, error: Exception, step: str) -> None:
+    def rebuild(self, row: dict[str, Any]) -> Message:
+        """Makes a message of a parked record's row."""
+        headers: Any = [(bytes.fromhex(name).decode(), _from_hex(value)) for name, value in row["headers"]]
+        return Message(
+            topic=self.topic,
+            partition=self.number,
+            offset=row["offset"],
+            key=_from_hex(row["key"]),
+            value=_from_hex(row["payload"]),
+            headers=headers or None,
+            timestamp=(TIMESTAMP_LOG_APPEND_TIME if row["is_append_time"] else TIMESTAMP_CREATE_TIME, row["time_ms"]),
+        )
+
+    async def back_off(self, error: Exception, step: str, message: Message | None = None) -> None:
         # The client rejects a seek until it has begun to fetch.
         if not (isinstance(error, KafkaException) and error.args == (KafkaError._STATE,)):
             _log.warning(
                 "%s fails %s, and tries again in %.1f s: %s", self.cursor.name, step, self.pause, describe(error)
             )
+            await self.cursor.store_error(error, message)
         self.is_positioned, self.resume_at = False, time.monotonic() + self.pause
         self.pause = min(2 * self.pause, _LONGEST_PAUSE)
+
+
+def _from_hex(text: str | None) -> bytes | None:
+    return None if text is None else bytes.fromhex(text)
 
 
 class _Consumer:
     _client: confluent_kafka.Consumer
 
     def _configure(
-        self, store: Adapter, config: Mapping[str, Any], name: str | None, max_attempts: int | None, keep_days: int
+        self,
+        store: Adapter,
+        config: Mapping[str, Any],
+        name: str | None,
+        max_attempts: int | None,
+        keep_days: int,
+        id_of: Callable[[Message], bytes | str | None] | None,
     ) -> None:
         policy = config.get("auto.offset.reset", "earliest")
         if not config.get("group.id") or policy not in (*_EARLIEST, *_LATEST):
@@ -80,11 +113,12 @@ class _Consumer:
             raise ValueError("max_attempts must be at least 1, or None")
         self.metrics = Metrics()
         self._inbox = Inbox(store, self.metrics, keep_days, strict=True)
-        # The client must not jump to the end when Kafka has deleted its offset.
-        self._config = {**config, **_FIXED, "auto.offset.reset": "earliest"}
+        # The client must not jump to the end when Kafka has deleted its offset. With `error`, it would stop fetching
+        # and reject every seek. So it jumps to the start, and `_has_jumped` notices that before a record is applied.
+        self._config = {**_DEFAULTS, **config, **_FIXED, "auto.offset.reset": "earliest", "enable.partition.eof": True}
         self._starts_at_end = policy in _LATEST
         self._name: str = name or config["group.id"]
-        self._max_attempts = max_attempts
+        self._state = ConsumerState(self._inbox, self._name, max_attempts, id_of)
         self._partitions: dict[tuple[object, object], _Partition] = {}
         # Partitions in which the group has had an offset. Deleting a topic ends the assignment, so the set outlasts it.
         self._had_offset: set[tuple[str, int]] = set()
@@ -108,9 +142,13 @@ class _Consumer:
                 if first and first.resume_at <= time.monotonic():
                     await self._resume(first)
                     wait = 0
+                elif retrying := next((one for one in self._partitions.values() if one.cursor.has_retries), None):
+                    await retrying.cursor.retry(retrying.rebuild, handler)
+                    wait = 0
                 message = await self._ask(self._client.poll, wait)
                 if message is not None:
                     await self._take(message, handler)
+                await self._state.maintain()
                 if time.monotonic() >= commit_at:
                     if self._moved() or time.monotonic() >= check_at:
                         await self._ask(self._check_and_commit)
@@ -129,70 +167,87 @@ class _Consumer:
 
     async def _take(self, message: Message, handler: Callable[[Any, Message], object]) -> None:
         partition = self._partitions.get((message.topic(), message.partition()))
-        if (problem := message.error()) is not None:
+        if (problem := message.error()) is not None and problem.code() != KafkaError._PARTITION_EOF:
             if problem.fatal():
                 raise KafkaException(problem)
-            if problem.code() == KafkaError._PARTITION_EOF:
-                return
             if partition:  # the client may have skipped records that it cannot read
-                partition.back_off(KafkaException(problem), "to fetch")
+                await partition.back_off(KafkaException(problem), "to fetch")
             else:
                 _log.warning("consumer %s: %s", self._name, problem.str())
         elif partition and not partition.is_positioned:
             await self._ask(self._client.pause, [partition.at()])
         elif partition:
             try:
-                if await self._has_lost_seek(partition, message):
+                if await self._has_jumped(partition, message.offset() or 0):
                     partition.is_positioned, partition.resume_at = False, 0
-                    return
-                await partition.cursor.take(message, handler)
-                partition.pause = _SHORTEST_PAUSE
+                elif problem is not None:
+                    partition.read_to = message.offset() or 0
+                else:
+                    partition.read_to = 0
+                    await partition.cursor.take(message, handler)
+                    partition.pause = _SHORTEST_PAUSE
             except Exception as error:  # noqa: BLE001 - the cursor has counted the attempt
-                partition.back_off(error, f"at offset {message.offset()}")
+                await partition.back_off(error, f"at offset {message.offset()}", message if problem is None else None)
 
-    async def _has_lost_seek(self, partition: _Partition, message: Message) -> bool:
-        """The client's own lookup of the earliest offset can overrule a seek. Only a shorter log explains it too."""
+    async def _has_jumped(self, partition: _Partition, offset: int) -> bool:
+        """Tells whether the client has gone to the earliest offset, so that the database must be asked again."""
         wanted = partition.cursor.offset or 0
-        return (message.offset() or 0) < wanted <= (await self._ask(self._range, partition))[1]
+        if offset <= wanted:  # the client's own lookup can overrule a seek. Only a shorter log explains it too
+            return offset < wanted <= (await self._ask(self._range, partition))[1]
+        # Transactions and compaction leave gaps too. Each fetch reports the first offset, so they cost no request.
+        first = self._client.get_watermark_offsets(partition.at(), cached=True)[0]
+        return wanted < (first if first >= 0 else (await self._ask(self._range, partition))[0])
 
     async def _resume(self, partition: _Partition) -> None:
-        cursor, before = partition.cursor, partition.cursor.offset
+        cursor = partition.cursor
         try:
-            start = await self._ask(self._start, partition) if before is None else (before, cursor.checkpoint)
-            await cursor.resume(*start)
-            if before is None and partition.is_restarting:
-                _log.warning("%s starts again at the earliest offset: %s", cursor.name, _VANISHED)
-                self._had_offset.discard(partition.key)
-            if cursor.offset is None:
-                await cursor.resume((await self._ask(self._range, partition))[1], None)
+            if partition.is_positioned:
+                await cursor.skip_to(partition.read_to)
+            before, partition.read_to = cursor.offset, 0
+            if before is None:
+                await self._start(partition)
+            elif partition.is_positioned:
+                await cursor.locate(before, cursor.checkpoint)
+            else:
+                await cursor.locate(before, cursor.checkpoint, await self._ask(self._range, partition))
             if cursor.offset != before or not partition.is_positioned:
                 await self._ask(self._seek, partition, cursor.offset)
             partition.is_positioned, partition.resume_at = True, time.monotonic() + _RESUME_INTERVAL
         except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
-            partition.back_off(error, "to find its position")
+            await partition.back_off(error, "to find its position")
 
-    def _start(self, partition: _Partition) -> tuple[int | None, str | None]:
+    async def _start(self, partition: _Partition) -> None:
+        offset, checkpoint = await self._ask(self._group_offset, partition)
+        has_vanished = offset is None and partition.key in self._had_offset
+        is_latest = self._starts_at_end and not has_vanished
+        count = await self._ask(self._count_partitions, partition.topic) if is_latest else None
+        await partition.cursor.locate(offset, checkpoint, await self._ask(self._range, partition), count)
+        if has_vanished:
+            _log.warning("%s starts again at the earliest offset: %s", partition.cursor.name, _VANISHED)
+            self._had_offset.discard(partition.key)
+
+    def _count_partitions(self, topic: str) -> int:
+        found = self._client.list_topics(topic, _KAFKA_TIMEOUT).topics[topic]
+        if found.error:
+            raise KafkaException(found.error)
+        return len(found.partitions)
+
+    def _group_offset(self, partition: _Partition) -> tuple[int | None, str | None]:
         [found] = self._client.committed([partition.at()], _KAFKA_TIMEOUT)
         if found.error:
             raise KafkaException(found.error)
-        partition.is_restarting = found.offset < 0 and partition.key in self._had_offset
         if found.offset >= 0:
             self._had_offset.add(partition.key)
             return found.offset, found.metadata if found.metadata and found.metadata.isascii() else None
-        return None if self._starts_at_end and not partition.is_restarting else self._range(partition)[0], None
+        return None, None
 
     def _range(self, partition: _Partition) -> tuple[int, int]:
         return self._client.get_watermark_offsets(partition.at(), _KAFKA_TIMEOUT)
 
     def _seek(self, partition: _Partition, offset: int) -> None:
         """The client drops what it has fetched before a seek."""
-        first = self._range(partition)[0]
         self._client.resume([partition.at()])
-        self._client.seek(partition.at(max(offset, first)))
-        if offset < first:
-            _log.error(
-                "%s cannot read offsets %d to %d: Kafka has deleted them", partition.cursor.name, offset, first - 1
-            )
+        self._client.seek(partition.at(offset))
 
     def _moved(self) -> list[TopicPartition]:
         return [
@@ -234,7 +289,7 @@ class _Consumer:
 
     def _add(self, _client: object, places: list[TopicPartition]) -> None:
         for one in places:
-            cursor = Cursor(self._inbox, self._name, one.topic, one.partition, self._max_attempts)
+            cursor = Cursor(self._state, one.topic, one.partition)
             self._partitions[one.topic, one.partition] = _Partition(one.topic, one.partition, cursor)
 
     def _revoke(self, client: object, places: list[TopicPartition]) -> None:
@@ -260,6 +315,7 @@ class Consumer(_Consumer, Generic[Tx]):
     name: the consumer in the inbox. The default is `group.id`.
     max_attempts: how often the handler may fail before its record is parked. None never parks a record.
     keep_days: see `Events`.
+    id_of: returns the id of a record, in place of its header. With an empty id, its position identifies the record.
     """
 
     def __init__(
@@ -270,8 +326,9 @@ class Consumer(_Consumer, Generic[Tx]):
         name: str | None = None,
         max_attempts: int | None = 10,
         keep_days: int = KEEP_DAYS,
+        id_of: Callable[[Message], bytes | str | None] | None = None,
     ) -> None:
-        self._configure(Adapter(store, is_async=False), config, name, max_attempts, keep_days)
+        self._configure(Adapter(store, is_async=False), config, name, max_attempts, keep_days, id_of)
 
     def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], object]) -> None:
         """Calls `handler(tx, record)` in a transaction for each new record, until `stop` or a fatal KafkaException."""
@@ -293,8 +350,9 @@ class AsyncConsumer(_Consumer, Generic[Tx]):
         name: str | None = None,
         max_attempts: int | None = 10,
         keep_days: int = KEEP_DAYS,
+        id_of: Callable[[Message], bytes | str | None] | None = None,
     ) -> None:
-        self._configure(Adapter(store, is_async=True), config, name, max_attempts, keep_days)
+        self._configure(Adapter(store, is_async=True), config, name, max_attempts, keep_days, id_of)
 
     async def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], Awaitable[object]]) -> None:
         """Awaits `handler(tx, record)` in a transaction for each new record, until `stop` or a cancellation."""

@@ -34,6 +34,10 @@ DOUBTS = Family("concordat_doubts_total", "Doubts that work does what it would d
 RECORDS = Family("concordat_inbox_records_total", "Kafka records.", ("consumer", "result"))
 BATCHES = Family("concordat_inbox_batches_total", "Transactions that the inbox has committed.", ("consumer",))
 REWINDS = Family("concordat_inbox_rewinds_total", "Partitions that were read again after lost commits.", ("consumer",))
+ID_CONFLICTS = Family("concordat_inbox_id_conflicts_total", "Duplicates with another key or payload.", ("consumer",))
+PARKED = Family("concordat_inbox_parked_records", "Parked records that wait for an operator.", ("consumer",))
+BLOCKED = Family("concordat_inbox_blocked_seconds", "Longest time that a partition has been failing.", ("consumer",))
+LOST = Family("concordat_inbox_lost_offsets", "Offsets that Kafka deleted before they were read.", ("consumer",))
 
 SERVICE_SERIES: dict[Family, tuple[str, ...]] = {
     VOTES: ("yes", "no"),

@@ -43,5 +43,5 @@ _by_registry: WeakKeyDictionary[CollectorRegistry, _Collectors] = WeakKeyDiction
 
 
 def register(source: _Source, registry: CollectorRegistry = REGISTRY) -> None:
-    """Adds the metrics of a service or of `Events` to the registry. The counters of several sources add up."""
+    """Adds the metrics of a service, a consumer or `Events` to the registry. The counters of several sources add up."""
     source.metrics.subscribe(_by_registry.setdefault(registry, _Collectors(registry)))

@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import logging
+import time
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 from concordat_sdk import errors, metrics
-from concordat_sdk._internal.events.inbox import Inbox, span
-from concordat_sdk._internal.events.records import Record
+from concordat_sdk._internal.events import old_schema
+from concordat_sdk._internal.events.checks import warn_once
+from concordat_sdk._internal.events.consumer_state import ConsumerState
+from concordat_sdk._internal.events.inbox import span
 from concordat_sdk.database import PING
-from concordat_sdk.store import resolved
+from concordat_sdk.results import NotBegun, OutcomeUnknown
+from concordat_sdk.store import Value, resolved
 
 log = logging.getLogger("concordat")
 
@@ -19,41 +24,83 @@ READ_ONLY = ("25006", 1290, 1792, 1836)
 OUTAGE_STATES = ("25P03", "25P04", "40", "53", "58", "IN410")
 OUTAGE_NUMBERS = (3, 1021, 1030, 1037, 1041, 1114, 1180, 1206, 1792, 3100, 3101)  # disk, memory and replication
 LONGEST_STATEMENT = 2**24  # that all drivers send
-REASONS = {
-    "lost": (logging.WARNING, "the database has lost commits"),
-    "skipped": (logging.WARNING, "another program has moved the group's offset past unprocessed records"),
-    "retry": (logging.INFO, "an operator retries parked records"),
-}
+LONGEST_REASON = 2000
+LOG_APPEND_TIME = 2  # a type of time stamp in confluent-kafka
+LEVELS = {"deleted": logging.ERROR, "retry": logging.INFO}
 
 
 class Cursor:
-    """One thread or task calls it. After any error the caller must `resume`, and read from `offset` again."""
+    """One thread or task calls it. After any error the caller must `locate`, and read from `offset` again."""
 
-    def __init__(self, inbox: Inbox, consumer: str, topic: str, partition: int, max_attempts: int | None) -> None:
-        self.name = f"consumer {consumer} on {topic}[{partition}]"
+    def __init__(self, state: ConsumerState, topic: str, partition: int) -> None:
+        self.name = f"consumer {state.name} on {topic}[{partition}]"
         self.offset: int | None = None
         self.checkpoint: str | None = None
-        self._inbox = inbox
-        self._consumer = consumer
-        self._place = (consumer, topic, partition)
-        self._max_attempts = max_attempts
+        self.has_retries = False
+        self._state = state
+        self._inbox = state.inbox
+        self._consumer = state.name
+        self._place = (state.name, topic, partition)
         self._failed_offset = -1
         self._attempts = 0
         self._reason = ""
         self._blames_record = False
 
-    async def resume(self, offset: int | None, checkpoint: str | None) -> None:
-        """Asks the database where to read. Changes nothing if neither the caller nor the database has an offset."""
-        async with self._transaction() as tx:
-            answer = await self._inbox.call(tx, "inbox_resume", *self._place, offset, checkpoint)
-        if answer is None:
-            return
-        reason, start, self.checkpoint = answer.split(" ")
-        self.offset = int(start)
-        if reason in REASONS:
-            log.log(REASONS[reason][0], "%s reads from offset %s, because %s", self.name, start, REASONS[reason][1])
-        if reason == "lost":
+    async def locate(
+        self,
+        offset: int | None,
+        checkpoint: str | None,
+        bounds: tuple[int, int] | tuple[None, None] = (None, None),
+        latest_partitions: int | None = None,
+    ) -> None:
+        """Asks the database where to read. `bounds` is Kafka's range of offsets, which is required without `offset`."""
+        state, answer = self._state, None
+        if state.old_schema_at is None or time.monotonic() - state.old_schema_at >= old_schema.RECHECK_INTERVAL:
+            try:
+                answer = json.loads(await self._call("inbox_locate", offset, checkpoint, *bounds, latest_partitions))
+                state.old_schema_at = None
+            except Exception as error:
+                if not old_schema.explains(error):
+                    raise
+                state.old_schema_at = time.monotonic()
+                warn_once(old_schema.WARNING)
+        answer = answer or await old_schema.locate(self._call, offset, checkpoint, bounds, latest_partitions)
+        self.offset, self.checkpoint, self.has_retries = answer["offset"], answer["checkpoint"], answer["has_retries"]
+        if answer["message"]:
+            log.log(LEVELS.get(answer["reason"], logging.WARNING), "%s %s", self.name, answer["message"])
+        if answer["reason"] == "lost":
             self._inbox.metrics.record(metrics.REWINDS, self._consumer)
+
+    async def skip_to(self, offset: int) -> None:
+        """Passes offsets that have no record for a consumer, such as the markers of Kafka's transactions."""
+        if self.offset is not None and self.offset < offset:
+            self.checkpoint = await self._call("inbox_advance", self.offset, offset - 1, self.checkpoint)
+            self.offset = offset
+
+    async def store_error(self, error: Exception, message: Any = None) -> bool:
+        """Shows an operator the partition's error, and the message that has caused it. Returns whether it is stored."""
+        if self._state.old_schema_at is None:
+            record = (None, None) if message is None else (message.offset(), message.timestamp()[1])
+            with contextlib.suppress(Exception):  # the database may be what has failed
+                await self._call("inbox_fail", *record, errors.describe(error).encode()[:LONGEST_REASON])
+                return True
+        return False
+
+    async def retry(self, rebuild: Callable[[dict[str, Any]], Any], handler: Callable[[Any, Any], object]) -> None:
+        """Applies one parked record that an operator has asked for. If that fails, the record stays parked."""
+        message = None
+        try:
+            async with self._transaction() as tx:
+                if (row := await self._inbox.call(tx, "inbox_next_retry", *self._place)) is None:
+                    self.has_retries = False
+                    return
+                message = rebuild(json.loads(row))
+                result = await self._process(tx, message, handler)
+            self._inbox.count(self._consumer, result)
+        except Exception as error:  # noqa: BLE001 - a handler can raise anything
+            self._inbox.count_failure(self._consumer, error)
+            log.warning("%s fails to retry a parked record: %s", self.name, errors.describe(error))
+            self.has_retries = message is not None and await self.store_error(error, message)
 
     async def take(self, message: Any, handler: Callable[[Any, Any], object]) -> None:
         """Processes a message of confluent-kafka, or parks it after the last attempt."""
@@ -66,7 +113,7 @@ class Cursor:
                 checkpoint = await self._inbox.call(tx, "inbox_advance", *self._place, offset, offset, self.checkpoint)
                 result = await (
                     self._park(tx, message)
-                    if self._attempts == self._max_attempts
+                    if self._attempts == self._state.max_attempts
                     else self._process(tx, message, handler)
                 )
                 is_committing = True
@@ -90,29 +137,48 @@ class Cursor:
             self._blames_record = True
             await resolved(handler(tx, message))
 
-        self._blames_record = True  # the client cannot read a header whose name is not UTF-8
-        record = Record(message)
+        self._blames_record = True  # the client cannot read a header whose name is not UTF-8, and id_of can fail
+        record, content = self._state.read(message), hash((message.key(), message.value()))
         self._blames_record = False
         try:
             with span(self._consumer, record):
-                return await self._inbox.process(tx, self._consumer, record, effect)
+                result = await self._inbox.process(tx, self._consumer, record, effect)
         except Exception as error:
             if self._looks_lost(error) and not await self._answers(tx):  # an OSError may be the handler's own
                 self._blames_record = False
             raise
+        self._state.compare(record, content, result)
+        return result
 
     async def _park(self, tx: Any, message: Any) -> str:
-        parts, room = [None, message.key(), message.value()], LONGEST_STATEMENT
-        with contextlib.suppress(Exception):  # the headers may be what has failed
-            parts[0] = Record(message).id
+        parts, headers, room = [None, message.key(), message.value()], None, LONGEST_STATEMENT
+        with contextlib.suppress(Exception):  # the headers or id_of may be what has failed
+            pairs = message.headers() or ()
+            headers = json.dumps([(name.encode().hex(), None if one is None else one.hex()) for name, one in pairs])
+            parts[0] = self._state.read(message).id
         if self._inbox.store.is_mysql():
             room = min(room, int(await self._inbox.store.query("SELECT @@max_allowed_packet", (), tx)))
-        for place in (2, 1, 0):  # a byte takes two digits, and the other arguments take less than 8192
-            if 2 * sum(len(part or b"") for part in parts) + 8192 > room:
+
+        def size() -> int:  # a byte can take two characters, and the other arguments take less than 8192
+            return 2 * sum(len(part or b"") for part in (*parts, headers)) + 8192
+
+        if size() > room:
+            headers = None  # marks the row as incomplete, so that a retry reads the record from Kafka
+        for place in (2, 1, 0):
+            if size() > room:
                 parts[place] = None
-        values = (message.offset(), message.timestamp()[1], *parts, self._reason.encode()[:2000])
-        await self._inbox.call(tx, "inbox_park", *self._place, *values)
+        time_type, time_ms = message.timestamp()
+        values = (*self._place, message.offset(), time_ms, *parts, self._reason.encode()[:LONGEST_REASON])
+        if self._state.old_schema_at is None:
+            await self._inbox.call(tx, "inbox_park_record", *values, int(time_type == LOG_APPEND_TIME), headers)
+        else:
+            await self._inbox.call(tx, "inbox_park", *values)
         return "parked"
+
+    async def _call(self, function: str, *values: Value | bytes) -> Any:
+        """Calls a function for this partition, in a transaction of its own."""
+        async with self._transaction() as tx:
+            return await self._inbox.call(tx, function, *self._place, *values)
 
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[Any]:
@@ -147,6 +213,8 @@ class Cursor:
 def _is_outage(error: Exception) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(map(_is_outage, error.exceptions))
+    if any(isinstance(cause, (NotBegun, OutcomeUnknown)) for cause in errors.causes(error)):
+        return True  # the coordinators do not answer
     has_code = errors.sqlstate(error).startswith(OUTAGE_STATES) or errors.error_number(error) in OUTAGE_NUMBERS
     is_conflict = bool(errors.error_code(error)) and errors.is_conflict(error)
     return has_code or is_conflict or errors.is_unavailable(error) or errors.is_login_rejected(error)

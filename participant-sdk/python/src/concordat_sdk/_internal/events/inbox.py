@@ -16,12 +16,14 @@ from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
 from concordat_sdk._internal.events.records import Record
 from concordat_sdk.database import INSTALL, PING
-from concordat_sdk.errors import UnknownRecord, error_number
+from concordat_sdk.errors import UnknownRecord, describe, error_code, error_number
 from concordat_sdk.mysql import events as mysql
 from concordat_sdk.store import Adapter, Value, resolved
 
 RESULTS = ("handled", "duplicate", "unknown")  # by the verdict of concordat_receive()
 MISSING_NUMBERS = (1142, 1143, 1305, 1370)  # a procedure or a right
+NO_FUNCTION = ("42883", 1305)
+TRIM_INTERVAL = 60  # seconds
 HAS_RECEIVE = "SELECT to_regproc('concordat_receive') IS NOT NULL"
 MAY_RECEIVE = "SELECT concordat_may_receive()"
 AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: turn autocommit off"
@@ -41,6 +43,7 @@ class _Known:
     has_transactions: bool = False
     can_receive: bool = False
     old_since: float = float("-inf")
+    trim_at: float = float("-inf")
 
 
 _by_store: weakref.WeakKeyDictionary[object, _Known] = weakref.WeakKeyDictionary()
@@ -68,7 +71,22 @@ class Inbox:
             self.count_failure(consumer, error)
             raise
         self.count(consumer, result)
+        await self.trim()
         return result == "handled"
+
+    async def trim(self) -> None:
+        """Lets some old ids expire if that is due, but never in the caller's transaction. It only logs a failure."""
+        if time.monotonic() < self._known.trim_at or self.store.has_outer_transaction():
+            return
+        self._known.trim_at = time.monotonic() + TRIM_INTERVAL
+        try:
+            async with self.transaction() as tx:
+                has_more = int(await self.call(tx, "inbox_trim"))
+            if has_more:
+                self._known.trim_at = time.monotonic()
+        except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
+            if error_code(error) not in NO_FUNCTION:
+                warn_once(f"the inbox cannot delete old ids, and tries again each minute: {describe(error)}")
 
     def count(self, consumer: str, result: str) -> None:
         """Counts a record whose transaction has committed."""

@@ -12,7 +12,7 @@ from concordat_sdk.store import Value
 class Record:
     """What the inbox needs of a record. `headers` has each header's last value, as the text that 0.5.0 made of it."""
 
-    def __init__(self, record: Any) -> None:
+    def __init__(self, record: Any, chosen_id: bytes | str | None = None) -> None:
         time = _field(record, "timestamp")
         if isinstance(time, tuple):  # confluent-kafka
             is_append_time, time = time[0] == 2, time[1]
@@ -26,6 +26,8 @@ class Record:
         given = _field(record, "headers") or {}
         pairs = list(given.items() if hasattr(given, "items") else given)
         self._first, self._last = dict(reversed(pairs)), dict(pairs)
+        if chosen_id is not None:
+            self._last |= {"id": _bytes(chosen_id), "ce_id": None}
         self.headers = {name: _text(value) for name, value in self._last.items() if value is not None}
         self._identity = ("id" if self.headers.get("id") else "ce_id", "ce_source")
         self.id = _bytes(self._last.get(self._identity[0]))
