@@ -35,3 +35,6 @@ spec:
           env:
             {{- include "shop.database" $own | nindent 12 }}
             - {name: SERVICE_KAFKA, value: {{ $own.brokers | quote }}}
+            - {name: SERVICE_LISTEN, value: "{{ include "concordat.listen" (dict "root" .Subcharts.concordat "port" 8080) }}"}
+          ports:
+            - {name: metrics, containerPort: 8080}

@@ -22,16 +22,17 @@ static std::string setting(const char* name, const char* otherwise = "") {
 }
 
 int main() {
-    static const auto consumer =
-        inbox::Consumer::create({.consumer = setting("CONSUMER", "shipping"),
-                                 .bootstrap_servers = setting("KAFKA_BROKERS"),
-                                 .topics = {"outbox.event.order"},
-                                 .conninfo = setting("DATABASE_URL"),
-                                 .kafka_properties = {{"session.timeout.ms", "10000"}},
-                                 .longest_retry = std::chrono::seconds(5),
-                                 .on_failure = inbox::OnFailure::park,
-                                 .strict = true},
-                                ship);
+    const std::string start = setting("START", "earliest");
+    static const auto consumer = inbox::Consumer::create(
+        {.consumer = setting("CONSUMER", "shipping"),
+         .bootstrap_servers = setting("KAFKA_BROKERS"),
+         .topics = {"outbox.event.order"},
+         .conninfo = setting("DATABASE_URL"),
+         .kafka_properties = {{"session.timeout.ms", "10000"}, {"auto.offset.reset", start}},
+         .longest_retry = std::chrono::seconds(5),
+         .on_failure = inbox::OnFailure::park,
+         .strict = true},
+        ship);
     if (consumer) {
         std::signal(SIGTERM, [](int /*signal*/) { (*consumer)->stop(); });
     }

@@ -122,6 +122,8 @@ inbox::Options inbox_options(const concordat::ServiceOptions& service, const Set
     }
     options.batch_records = number("--batch", settings.batch);
     options.on_event = report;
+    options.metrics_address = service.server.address; // --listen serves GET /metrics
+    options.metrics_port = service.server.port;
     if (!settings.dead_letter_topic.empty()) {
         options.dead_letter_topic = settings.dead_letter_topic;
         options.on_failure = inbox::OnFailure::dead_letter;

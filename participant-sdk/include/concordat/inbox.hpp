@@ -112,7 +112,7 @@ struct Options {
     OnFailure on_failure = OnFailure::block;
     unsigned max_attempts = 10;      // dead_letter and park
     std::string dead_letter_topic{}; // dead_letter only
-    std::chrono::hours keep{8 * 24};
+    std::chrono::hours keep{8 * 24}; // a retention that is stored in the database overrides it
     // Called on the thread of run(). None: events are lines of <concordat/log.hpp>.
     std::function<void(const Event&)> on_event{};
     // A file whose first line is the password, for `conninfo`, which then names none. Read for each
@@ -122,6 +122,12 @@ struct Options {
     // inbox settle`. The consumer also waits for migration 000027. False: it warns, and skips such
     // a record, unless set_strict() applies.
     bool strict = false;
+    // Returns a record's id, in place of the id header. An empty id identifies the record by its
+    // position. If it throws, the record has failed. The consumer waits for migration 000027.
+    std::function<std::string(const Record&)> id_of{};
+    // Unless the port is 0, run() answers GET /metrics there with Consumer::metrics().
+    std::string metrics_address = "127.0.0.1";
+    std::uint16_t metrics_port = 0;
 };
 
 struct Statistics {
@@ -132,7 +138,8 @@ struct Statistics {
     std::uint64_t batches = 0; // transactions committed
     std::uint64_t rewinds = 0; // partitions read again because the database had lost commits
     std::uint64_t parked = 0;
-    std::uint64_t unknown = 0; // records that were skipped without proof; see Options::strict
+    std::uint64_t unknown = 0;      // records that were skipped without proof; see Options::strict
+    std::uint64_t id_conflicts = 0; // duplicates with another key or payload; see Options::id_of
 };
 
 struct Error {
@@ -153,7 +160,8 @@ public:
     [[nodiscard]] std::expected<void, Error> run();
     void stop() noexcept; // also from a signal handler
     [[nodiscard]] Statistics statistics() const noexcept;
-    // The same in the text format of Prometheus, for the service's own /metrics.
+    // The same in the text format of Prometheus, for the service's own /metrics. It adds gauges
+    // for parked records, blocked partitions and lost offsets.
     [[nodiscard]] std::string metrics() const;
 
 private:

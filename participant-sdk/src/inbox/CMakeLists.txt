@@ -1,9 +1,11 @@
 # The consumer without a database.
 concordat_add_library(
     concordat_inbox_loop
-    SOURCES checkpoint.cpp cursors.cpp dead_letter.cpp inbox.cpp kafka_source.cpp record.cpp warnings.cpp
+    SOURCES checkpoint.cpp cursors.cpp dead_letter.cpp functions.cpp inbox.cpp kafka_source.cpp metrics.cpp
+            options.cpp record.cpp upkeep.cpp warnings.cpp
     PUBLIC_HEADERS ../../include
-    PRIVATE concordat_kafka concordat_tracing concordat_wire concordat_dep::fmt concordat_dep::openssl)
+    PRIVATE concordat_kafka concordat_tracing concordat_transport concordat_wire concordat_dep::fmt concordat_dep::json
+            concordat_dep::openssl)
 
 if(NOT CONCORDAT_COMPONENTS OR "inbox" IN_LIST CONCORDAT_COMPONENTS)
     concordat_add_library(

@@ -5,35 +5,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <locale>
-#include <sstream>
 #include <stdexcept>
+#include <tuple>
 
 namespace concordat::inbox {
-namespace {
-
-struct Resumption {
-    std::string reason;
-    GroupOffset next;
-};
-
-Resumption read_resumption(const std::string& answer) {
-    Resumption read;
-    std::istringstream words(answer);
-    words.imbue(std::locale::classic());
-    if (!(words >> read.reason >> read.next.offset >> read.next.metadata)) {
-        throw std::runtime_error("concordat_inbox_resume gave an unknown answer: " + answer);
-    }
-    return read;
-}
-
-bool starts_at_earliest(const Options& options) {
-    const auto policy = options.kafka_properties.find("auto.offset.reset");
-    return policy == options.kafka_properties.end() || policy->second == "earliest" ||
-           policy->second == "smallest" || policy->second == "beginning";
-}
-
-} // namespace
 
 void Cursors::assign(const Partition& partition) {
     unloaded_.insert(partition);
@@ -42,6 +17,7 @@ void Cursors::assign(const Partition& partition) {
 void Cursors::revoke(const Partition& partition) {
     unloaded_.erase(partition);
     cursors_.erase(partition);
+    retries_.erase(partition);
 }
 
 void Cursors::check(const Seek& seek) {
@@ -59,52 +35,96 @@ void Cursors::check(const Seek& seek) {
         }
         auto& [partition, cursor] = *entry;
         last_checked_ = partition;
-        if (cursor.next.offset < 0 && (cursor.is_resumed || starts_at_earliest(options_))) {
-            cursor.is_resumed = true; // the first record begins a run
-            continue;
+        if (cursor.next.offset < 0 && start_of(options_) == Start::error) {
+            continue; // the client reports it, and reads nothing
         }
-        cursor.is_resumed = false; // also if the next line throws
-        cursor.is_resumed = resume(partition, cursor.next, seek);
+        const auto view = ask_kafka(partition, cursor);
+        if (!view) {
+            cursor.obstacle = "the consumer waits for Kafka: " + view.error();
+            return; // each further partition could take as long
+        }
+        try {
+            locate(partition, *view, seek);
+        } catch (const std::exception& error) {
+            cursor.obstacle = fmt::format("{}: {}", not_compared, error.what());
+            throw;
+        }
     }
 }
 
-bool Cursors::resume(const Partition& partition, GroupOffset& next, const Seek& seek) {
-    GroupOffset from = next;
-    std::optional<std::int64_t> old_gap;
+std::expected<KafkaView, std::string> Cursors::ask_kafka(const Partition& partition,
+                                                         const Cursor& cursor) {
+    KafkaView view{.from = cursor.next};
+    if (cursor.next.offset < 0 || cursor.is_overtaken) {
+        const auto range = source_.range(partition);
+        if (!range) {
+            return std::unexpected(range.error());
+        }
+        view.range = *range;
+    }
+    if (cursor.is_new && start_of(options_) == Start::latest) {
+        const auto count = source_.count_partitions(partition.first);
+        if (!count) {
+            return std::unexpected(count.error());
+        }
+        view.latest_partitions = *count;
+    }
+    return view;
+}
+
+void Cursors::locate(const Partition& partition, KafkaView view, const Seek& seek) {
+    const GroupOffset next = view.from;
+    GroupOffset& from = view.from;
+    std::optional<std::int64_t> old_gap; // SQL cannot read the checkpoints of 0.5.0
     if (const auto old = from_metadata(next, options_.consumer)) {
         old_gap = rewind_offset(*old, store_.position(partition));
         from = {.offset = old_gap.value_or(next.offset)};
     } else if (!std::ranges::all_of(from.metadata, [](char c) { return c > ' ' && c <= '~'; })) {
         from.metadata.clear(); // of another program, and perhaps no text for the database
     }
-    const std::string answer = store_.resume(partition, from);
-    if (answer.empty()) {
-        return true;
+    Location found = functions_.locate(partition, view);
+    if (old_gap && found.message.empty()) {
+        found.message =
+            fmt::format("reads from offset {}, because {}", found.next.offset, lost_commits);
     }
-    const auto [reason, resumed] = read_resumption(answer);
-    std::int64_t start = resumed.offset;
-    if (start != next.offset) {
-        const bool is_loss = old_gap || reason == "lost";
-        std::string cause = lost_commits;
-        if (!is_loss) {
-            cause = reason == "retry" ? "retrying parked records" : "the group has no offset";
+    const bool is_at_first = next.offset < 0 && !view.latest_partitions; // the client went there
+    if (found.next.offset != (is_at_first && view.range ? view.range->first : next.offset)) {
+        seek(partition, found.next.offset, old_gap || found.has_lost_commits);
+    }
+    if (found.next != next) {
+        source_.store(partition, found.next);
+    }
+    if (found.has_retries) {
+        retries_.insert(partition);
+    }
+    cursors_[partition] = {.next = found.next, .obstacle = {}, .is_new = false};
+    if (!found.message.empty()) {
+        options_.on_event(
+            {.kind = Event::Kind::trouble,
+             .detail = fmt::format("consumer {} on {}[{}] {}", options_.consumer, partition.first,
+                                   partition.second, found.message)});
+    }
+}
+
+void Cursors::pass_gaps(bool is_idle) {
+    for (auto& [partition, cursor] : cursors_) {
+        const GroupOffset& next = cursor.next;
+        const std::int64_t position = source_.position(partition);
+        const bool has_moved = position > next.offset;
+        // A busy consumer may have fetched the deleted records in time.
+        const bool is_behind = is_idle && source_.fetched_range(partition).first > next.offset;
+        if (!cursor.obstacle.empty() || (!has_moved && !is_behind)) {
+            continue;
         }
-        const auto found = find_start(options_, source_, partition, cause, next.offset, start);
-        if (!found) {
-            return false;
+        cursor.is_overtaken = source_.has_deleted(partition, next.offset);
+        if (has_moved && !cursor.is_overtaken) {
+            pending_ = {
+                {partition,
+                 {.first = next.offset, .last = position - 1, .checkpoint = next.metadata}}};
+            store_.transact([this] { std::ignore = store_.receive(pending_, {}); });
+            confirm({});
         }
-        start = *found;
-        seek(partition, start, is_loss);
-    } else if (reason == "skipped") {
-        const Progress position = store_.position(partition).value_or(Progress{});
-        warn_of_skip(options_, partition, position.next_offset, start);
     }
-    // With a deleted offset in Kafka, a successor would follow auto.offset.reset.
-    if (resumed != next && start == resumed.offset) {
-        source_.store(partition, resumed);
-    }
-    next = resumed;
-    return true;
 }
 
 std::vector<Verdict> Cursors::receive(std::span<const Message> batch,
@@ -115,13 +135,21 @@ std::vector<Verdict> Cursors::receive(std::span<const Message> batch,
         Stretch& stretch = entry->second;
         if (is_first) {
             const auto cursor = cursors_.find(entry->first);
-            if (cursor == cursors_.end() || !cursor->second.is_resumed) {
-                throw std::runtime_error(
-                    "the group's offset is not yet compared with the database");
+            if (cursor == cursors_.end() || !cursor->second.obstacle.empty()) {
+                throw std::runtime_error(cursor == cursors_.end() ? not_compared
+                                                                  : cursor->second.obstacle);
             }
-            stretch = {.first = message->offset, .checkpoint = cursor->second.next.metadata};
+            stretch = {.first = message->offset,
+                       .last = cursor->second.next.offset - 1,
+                       .checkpoint = cursor->second.next.metadata};
         } else if (message->offset <= stretch.last) { // the caller then takes them one by one
             throw std::runtime_error("the topic was recreated within a batch");
+        }
+        // Transactions and compaction leave gaps too. The check after this failure stores the loss.
+        if (message->offset > stretch.last + 1 &&
+            source_.has_deleted(entry->first, stretch.last + 1)) {
+            cursors_.at(entry->first).is_overtaken = true;
+            throw std::runtime_error("Kafka has deleted the records before this one");
         }
         stretch.last = message->offset;
     }
@@ -129,28 +157,23 @@ std::vector<Verdict> Cursors::receive(std::span<const Message> batch,
 }
 
 std::vector<Verdict> Cursors::enter(std::span<const Message> batch,
-                                    const std::vector<Record>& records) {
-    std::vector<Arrival> arrivals;
-    arrivals.reserve(batch.size());
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-        arrivals.push_back(arrival_of(*batch[i], records[i]));
-    }
+                                    const std::vector<Record>& /*records*/,
+                                    std::span<const Arrival> arrivals) {
     return receive(batch, arrivals);
 }
 
 // Only concordat_inbox gets the id, because an operator deletes that row to replay the record.
 void Cursors::enter_dead_letter(const Message& message) {
-    Arrival arrival = arrival_of(*message, to_record(*message));
+    Record record = to_record(*message);
+    Arrival arrival = identify(record, stamp_of(*message), options_);
     arrival.legacy_id = std::exchange(arrival.id, {});
     arrival.origin = {};
     receive({&message, 1}, {&arrival, 1});
 }
 
 void Cursors::park(const Message& message, const std::string& reason) {
-    constexpr std::size_t longest_reason = 2000;
-    const Record record = to_record(*message);
     receive({&message, 1}, {});
-    store_.park(arrival_of(*message, record), record, reason.substr(0, longest_reason));
+    functions_.park(*message, reason);
 }
 
 void Cursors::confirm(std::span<const Message> /*batch*/) {

@@ -4,7 +4,7 @@
 // Ownership: the constructor's arguments outlive it.
 #pragma once
 
-#include "participant-sdk/src/inbox/store.hpp"
+#include "participant-sdk/src/inbox/functions.hpp"
 
 #include <map>
 #include <set>
@@ -14,30 +14,40 @@ namespace concordat::inbox {
 class Cursors final : public Tracker {
 public:
     Cursors(const Options& options, KafkaSource& source, Store& store) noexcept
-        : options_(options), source_(source), store_(store) {}
+        : options_(options), source_(source), store_(store), functions_(options, store) {}
 
     void assign(const Partition& partition) override;
     void revoke(const Partition& partition) override;
     void check(const Seek& seek) override;
-    std::vector<Verdict> enter(std::span<const Message> batch,
-                               const std::vector<Record>& records) override;
+    std::set<Partition> take_retries() override { return std::exchange(retries_, {}); }
+    void pass_gaps(bool is_idle) override;
+    std::vector<Verdict> enter(std::span<const Message> batch, const std::vector<Record>& records,
+                               std::span<const Arrival> arrivals) override;
     void enter_dead_letter(const Message& message) override;
     void park(const Message& message, const std::string& reason) override;
     void confirm(std::span<const Message> batch) override;
 
 private:
+    static constexpr const char* not_compared =
+        "the group's offset is not yet compared with the database";
+
     struct Cursor {
         GroupOffset next;
-        bool is_resumed = false;
+        std::string obstacle = not_compared; // why no record may be processed, unless it is empty
+        bool is_new = true;                  // it has not been located since the assignment
+        bool is_overtaken = false;           // Kafka has deleted the next offset
     };
 
-    // False: Kafka did not answer. The next call finds the same gap.
-    [[nodiscard]] bool resume(const Partition& partition, GroupOffset& next, const Seek& seek);
+    [[nodiscard]] std::expected<KafkaView, std::string> ask_kafka(const Partition& partition,
+                                                                  const Cursor& cursor);
+    void locate(const Partition& partition, KafkaView view, const Seek& seek);
     std::vector<Verdict> receive(std::span<const Message> batch, std::span<const Arrival> arrivals);
 
     const Options& options_;
     KafkaSource& source_;
     Store& store_;
+    Functions functions_;
+    std::set<Partition> retries_;
     std::set<Partition> unloaded_; // assigned partitions whose group offset is not read yet
     std::map<Partition, Cursor> cursors_;
     Partition last_checked_;

@@ -1,11 +1,13 @@
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
 #include "participant-sdk/base/wire/doubts.hpp"
-#include "participant-sdk/base/wire/log_lines.hpp"
-#include "participant-sdk/base/wire/metric_text.hpp"
 #include "participant-sdk/src/inbox/dead_letter.hpp"
 #include "participant-sdk/src/inbox/kafka_source.hpp"
+#include "participant-sdk/src/inbox/metrics.hpp"
+#include "participant-sdk/src/inbox/options.hpp"
+#include "participant-sdk/src/inbox/recent_ids.hpp"
 #include "participant-sdk/src/inbox/store.hpp"
+#include "participant-sdk/src/inbox/upkeep.hpp"
 #include "participant-sdk/src/inbox/warnings.hpp"
 
 #include <concordat/inbox.hpp>
@@ -21,33 +23,18 @@
 namespace concordat::inbox {
 namespace {
 
-void log_event(const std::string& consumer, const Event& event) {
-    const auto [level, name] = [&event]() -> std::pair<LogLevel, std::string_view> {
-        switch (event.kind) {
-        case Event::Kind::assigned:
-            return {LogLevel::info, "inbox_assigned"};
-        case Event::Kind::revoked:
-            return {LogLevel::info, "inbox_revoked"};
-        case Event::Kind::retrying:
-            return {LogLevel::warning, "inbox_retrying"};
-        case Event::Kind::dead_lettered:
-            return {LogLevel::warning, "inbox_dead_lettered"};
-        case Event::Kind::trouble:
-            break;
-        }
-        return {LogLevel::warning, "inbox_trouble"};
-    }();
-    wire::log({level, name, consumer + ": " + event.detail});
-}
-
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds poll_patience{100};
-constexpr std::chrono::minutes maintenance_interval{60};
-constexpr std::chrono::minutes maintenance_retry{1};
 constexpr std::chrono::minutes examination_interval{1};
-constexpr std::chrono::seconds connect_retry{1};
+constexpr std::chrono::minutes conflict_warning_interval{1};
 constexpr std::chrono::seconds loss_check_interval{5};
+
+constexpr const char* doubt =
+    "the inbox cannot know whether the record was processed: run `concordat inbox settle "
+    "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`";
+constexpr const char* threw_no_exception =
+    "the handler threw something that is not a std::exception";
 
 struct Pause {
     Clock::time_point until;
@@ -56,20 +43,12 @@ struct Pause {
     std::int64_t offset = 0; // that failed
     bool paused = false;
     bool rewound = false; // the next record that comes is the one at the offset
+    std::optional<Failure> failure{};
 };
 
 enum class Outcome : std::uint8_t { committed, record_failed, database_failed };
 
 } // namespace
-
-std::optional<std::string_view> Record::header(std::string_view name) const noexcept {
-    for (const auto& [header_name, value] : headers) {
-        if (header_name == name) {
-            return value;
-        }
-    }
-    return std::nullopt;
-}
 
 class Consumer::State final : private SourceListener {
 public:
@@ -78,12 +57,16 @@ public:
 
     std::expected<void, Error> run();
     void stop() noexcept { stopping_ = true; }
-    [[nodiscard]] const std::string& name() const noexcept { return options_.consumer; }
+    [[nodiscard]] const Options& options() const noexcept { return options_; }
+    [[nodiscard]] std::optional<Health> health() const { return upkeep_.health(); }
     [[nodiscard]] Statistics statistics() const noexcept;
 
 private:
     void on_source_event(Event::Kind kind, const std::string& detail) override {
         tell(kind, detail);
+    }
+    void on_fetch_error(const Partition& partition, const std::string& reason) override {
+        upkeep_.note(partition, {.reason = reason});
     }
     void on_assigned(const std::vector<Partition>& partitions) override {
         for (const Partition& partition : partitions) {
@@ -97,6 +80,7 @@ private:
     void on_revoked(const std::vector<Partition>& partitions) override {
         for (const Partition& partition : partitions) {
             pauses_.erase(partition);
+            retries_.erase(partition);
             assigned_.erase(partition);
             warned_of_unknown_.erase(partition);
             if (tracker_) {
@@ -116,9 +100,13 @@ private:
     void tell(Event::Kind kind, const std::string& detail);
     [[nodiscard]] std::expected<void, std::string> connect();
     void examine();
-    void maintain();
     // Seeks where the database says, as after it has lost commits.
     void check_for_loss();
+    void pass_gaps(bool is_idle);
+    // Applies one parked record from its row, if an operator has asked for that.
+    void retry_parked();
+    // Returns whether the database work has succeeded. If not, it reports why and closes the store.
+    bool with_store(const std::function<void()>& work);
     void resume_due();
     void process(std::span<const Message> batch);
     void process_one_by_one(std::span<const Message> batch);
@@ -126,10 +114,12 @@ private:
     [[nodiscard]] Outcome attempt(std::span<const Message> batch, HandlerError& error);
     // Returns the verdicts. Throws if a strict consumer meets an unknown record.
     [[nodiscard]] std::vector<Verdict> enter(std::span<const Message> batch,
-                                             const std::vector<Record>& records);
-    void count(const std::vector<Verdict>& verdicts);
+                                             const std::vector<Record>& records,
+                                             std::span<const Arrival> arrivals);
+    void count(Verdict verdict, const Record& record, const Arrival& arrival);
     // The service's function, as a part of the trace that the record names.
-    [[nodiscard]] std::expected<void, HandlerError> handle(const Record& record);
+    [[nodiscard]] std::expected<void, HandlerError> handle(const Record& record,
+                                                           const Arrival& arrival);
     // Parks the record, or makes it a dead letter.
     [[nodiscard]] bool put_aside(const Message& message, const std::string& reason);
     [[nodiscard]] unsigned failures_of(const Message& message) const;
@@ -139,11 +129,16 @@ private:
     DeadLetter dead_letter_;
     std::unique_ptr<KafkaSource> source_;
     const std::unique_ptr<Store> store_;
+    Functions functions_{options_, *store_};
+    Upkeep upkeep_{options_, *store_};
+    RecentIds recent_ids_;
     std::unique_ptr<Tracker> tracker_; // none before the first connection
     std::set<Partition> assigned_;
+    std::set<Partition> retries_; // these have parked records to apply
     std::set<Partition> warned_of_unknown_;
     std::map<Partition, Pause> pauses_;
-    Clock::time_point next_maintenance_{};
+    Clock::time_point next_gap_check_{};
+    Clock::time_point next_conflict_warning_{};
     Clock::time_point next_examination_{};
     Clock::time_point next_loss_check_{};
     std::atomic<bool> stopping_{false};
@@ -155,6 +150,7 @@ private:
     std::atomic<std::uint64_t> rewinds_{0};
     std::atomic<std::uint64_t> parked_{0};
     std::atomic<std::uint64_t> unknown_{0};
+    std::atomic<std::uint64_t> id_conflicts_{0};
 };
 
 void Consumer::State::tell(Event::Kind kind, const std::string& detail) {
@@ -169,7 +165,8 @@ Statistics Consumer::State::statistics() const noexcept {
             .batches = batches_,
             .rewinds = rewinds_,
             .parked = parked_,
-            .unknown = unknown_};
+            .unknown = unknown_,
+            .id_conflicts = id_conflicts_};
 }
 
 std::expected<void, std::string> Consumer::State::connect() {
@@ -199,29 +196,17 @@ void Consumer::State::examine() {
     next_examination_ = Clock::now() + examination_interval;
 }
 
-void Consumer::State::maintain() {
-    const auto now = Clock::now();
-    if (now < next_maintenance_) {
-        return;
-    }
+bool Consumer::State::with_store(const std::function<void()>& work) {
     if (!connect()) {
-        next_maintenance_ = now + connect_retry;
-        return;
+        return false;
     }
-    std::string complaint;
     try {
-        Maintenance done = store_->maintain();
-        if (done.has_more) {
-            return;
-        }
-        complaint = std::move(done.complaint);
+        work();
+        return true;
     } catch (const std::exception& error) {
-        complaint = error.what();
         store_->close();
-    }
-    next_maintenance_ = now + (complaint.empty() ? maintenance_interval : maintenance_retry);
-    if (!complaint.empty()) {
-        tell(Event::Kind::trouble, fmt::format("inbox maintenance: {}", complaint));
+        tell(Event::Kind::trouble, error.what());
+        return false;
     }
 }
 
@@ -231,11 +216,12 @@ std::expected<void, Error> Consumer::State::run() {
         return std::unexpected(Error{.detail = source.error()});
     }
     source_ = std::move(*source);
+    check_for_loss();
     std::optional<std::string> fatal;
     while (!stopping_ && !fatal) {
-        maintain();
         resume_due();
-        std::vector<Message> batch = source_->poll(poll_patience);
+        std::vector<Message> batch =
+            source_->poll(retries_.empty() ? poll_patience : std::chrono::milliseconds(0));
         check_for_loss();
         std::erase_if(batch, [this](const Message& message) { // fetched before a seek
             const auto pause = pauses_.find(partition_of(*message));
@@ -244,6 +230,9 @@ std::expected<void, Error> Consumer::State::run() {
         if (!batch.empty()) {
             process(batch);
         }
+        pass_gaps(batch.empty());
+        retry_parked();
+        upkeep_.run();
         fatal = source_->fatal_error();
     }
     source_->close();
@@ -271,18 +260,84 @@ void Consumer::State::check_for_loss() {
         seek(partition, offset);
         rewinds_ += is_loss ? 1 : 0;
     };
-    try {
-        if (connect()) {
+    for (const auto& [partition, pause] : pauses_) {
+        if (pause.paused && pause.failure) { // the database ends a failure that is not renewed
+            upkeep_.note(partition, *pause.failure);
+        }
+    }
+    // This comes first, because a locked partition makes each check fail and close the store.
+    if (with_store([this] { upkeep_.run(); })) {
+        with_store([&] {
             if (Clock::now() >= next_examination_) {
                 examine();
             }
             tracker_->check(go_to);
-        }
-    } catch (const std::exception& error) {
-        store_->close();
-        tell(Event::Kind::trouble, error.what());
+        });
+        retries_.merge(tracker_->take_retries());
     }
     next_loss_check_ = Clock::now() + loss_check_interval;
+}
+
+void Consumer::State::pass_gaps(bool is_idle) {
+    if (Clock::now() >= next_gap_check_ && store_->is_open()) {
+        with_store([&] { tracker_->pass_gaps(is_idle); });
+        next_gap_check_ = Clock::now() + loss_check_interval;
+    }
+}
+
+void Consumer::State::retry_parked() {
+    if (retries_.empty()) {
+        return;
+    }
+    // If the database fails, the next check finds the partition again.
+    const Partition partition = retries_.extract(retries_.begin()).value();
+    if (!connect()) {
+        return;
+    }
+    std::unique_ptr<ParkedRecord> parked;
+    std::string reason;
+    try {
+        Arrival arrival;
+        Verdict verdict = Verdict::unknown;
+        store_->transact([&] {
+            parked = functions_.next_retry(partition);
+            if (!parked) {
+                return;
+            }
+            arrival = identify(parked->record, parked->time_ms, options_);
+            Stretches none; // the cursor stays
+            verdict = store_->receive(none, {&arrival, 1}).at(0);
+            if (verdict == Verdict::unknown) {
+                throw std::runtime_error(doubt);
+            }
+            if (verdict == Verdict::fresh) {
+                if (const auto done = handle(parked->record, arrival); !done) {
+                    throw std::runtime_error(done.error().detail);
+                }
+            }
+        });
+        if (parked) {
+            count(verdict, parked->record, arrival);
+            retries_.insert(partition);
+        }
+        return;
+    } catch (const std::exception& error) {
+        reason = error.what();
+    } catch (...) {
+        reason = threw_no_exception;
+    }
+    warn(options_, partition, "the retry of a parked record has failed: " + reason);
+    if (store_->is_to_blame()) {
+        store_->close();
+    }
+    if (parked) {
+        ++failures_;
+        const Failure failure{
+            .offset = parked->record.offset, .time_ms = parked->time_ms, .reason = reason};
+        if (with_store([&] { functions_.fail(partition, failure); })) {
+            retries_.insert(partition);
+        }
+    }
 }
 
 void Consumer::State::resume_due() {
@@ -362,30 +417,35 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
     bool in_effect = false; // only then a failure may be the record's
     try {
         std::vector<Record> records;
+        std::vector<Arrival> arrivals;
         for (const Message& message : batch) {
             records.push_back(to_record(*message));
+            arrivals.push_back(identify(records.back(), stamp_of(*message), options_));
         }
         std::vector<Verdict> verdicts;
         store_->transact([&] {
-            verdicts = enter(batch, records);
+            verdicts = enter(batch, records, arrivals);
             for (std::size_t i = 0; i < batch.size(); ++i) {
                 if (verdicts[i] != Verdict::fresh) {
                     continue;
                 }
                 in_effect = true;
-                if (const auto done = handle(records[i]); !done) {
+                if (const auto done = handle(records[i], arrivals[i]); !done) {
                     error.retry = done.error().retry;
                     throw std::runtime_error(done.error().detail);
                 }
             }
         });
         tracker_->confirm(batch);
-        count(verdicts);
+        ++batches_;
+        for (std::size_t i = 0; i < batch.size(); ++i) {
+            count(verdicts[i], records[i], arrivals[i]);
+        }
         return Outcome::committed;
     } catch (const std::exception& failure) {
         error.detail = failure.what();
     } catch (...) {
-        error.detail = "the handler threw something that is not a std::exception";
+        error.detail = threw_no_exception;
     }
     if (in_effect && !store_->is_to_blame()) {
         ++failures_;
@@ -398,11 +458,9 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
 }
 
 std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
-                                            const std::vector<Record>& records) {
-    constexpr const char* doubt =
-        "the inbox cannot know whether the record was processed: run `concordat inbox settle "
-        "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`";
-    std::vector<Verdict> verdicts = tracker_->enter(batch, records);
+                                            const std::vector<Record>& records,
+                                            std::span<const Arrival> arrivals) {
+    std::vector<Verdict> verdicts = tracker_->enter(batch, records, arrivals);
     for (std::size_t i = 0; i < batch.size(); ++i) {
         if (verdicts.at(i) != Verdict::unknown) {
             continue;
@@ -421,17 +479,31 @@ std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
     return verdicts;
 }
 
-void Consumer::State::count(const std::vector<Verdict>& verdicts) {
-    const auto number = [&](Verdict verdict) {
-        return static_cast<std::uint64_t>(std::ranges::count(verdicts, verdict));
-    };
-    handled_ += number(Verdict::fresh);
-    duplicates_ += number(Verdict::repeat);
-    unknown_ += number(Verdict::unknown);
-    ++batches_;
+void Consumer::State::count(Verdict verdict, const Record& record, const Arrival& arrival) {
+    if (verdict == Verdict::fresh) {
+        ++handled_;
+        recent_ids_.remember(arrival, record);
+        return;
+    }
+    ++(verdict == Verdict::repeat ? duplicates_ : unknown_);
+    if (!recent_ids_.conflicts(arrival, record)) {
+        return;
+    }
+    ++id_conflicts_;
+    if (Clock::now() >= next_conflict_warning_) {
+        next_conflict_warning_ = Clock::now() + conflict_warning_interval;
+        warn(options_, arrival.partition,
+             fmt::format("offset {} is skipped as a duplicate of id {}, but has another key or "
+                         "payload. If these are different events, set the option id_of",
+                         record.offset, record.message_id));
+    }
 }
 
-std::expected<void, HandlerError> Consumer::State::handle(const Record& record) {
+std::expected<void, HandlerError> Consumer::State::handle(const Record& record,
+                                                          const Arrival& arrival) {
+    if (arrival.id_error) {
+        std::rethrow_exception(arrival.id_error);
+    }
     const std::string name = tracing::is_on() ? "process " + std::string(record.topic) : "";
     tracing::Span span(name, tracing::Kind::consumer, tracing::read_headers(record.headers));
     span.set("messaging.system", "kafka");
@@ -487,6 +559,9 @@ void Consumer::State::fail(const Message& message, const std::string& detail, Ou
     pause.until = Clock::now() + wait;
     pause.paused = true;
     pause.rewound = source_->pause_at(partition, message->offset);
+    upkeep_.note(partition,
+                 pause.failure.emplace(Failure{
+                     .offset = message->offset, .time_ms = stamp_of(*message), .reason = detail}));
     tell(Event::Kind::retrying,
          fmt::format("{}[{}] offset {} again in {} ms: {}", partition.first, partition.second,
                      message->offset, wait.count(), detail));
@@ -494,35 +569,8 @@ void Consumer::State::fail(const Message& message, const std::string& detail, Ou
 
 std::expected<std::unique_ptr<Consumer>, Error>
 ConsumerFactory::create(Options options, const MakeStore& make_store) {
-    const auto refuse = [](std::string detail) {
-        return std::unexpected(Error{.detail = std::move(detail)});
-    };
-    if (options.consumer.empty() || options.consumer.size() > 200) {
-        return refuse("consumer must have 1 to 200 bytes");
-    }
-    if (options.bootstrap_servers.empty() || options.topics.empty()) {
-        return refuse("bootstrap_servers and topics are needed");
-    }
-    if (options.batch_records < 1 || options.batch_records > 10'000) {
-        return refuse("batch_records must be 1 to 10000");
-    }
-    if (options.first_retry.count() < 1 || options.longest_retry < options.first_retry) {
-        return refuse("first_retry must be at least 1 ms and at most longest_retry");
-    }
-    if (options.keep < std::chrono::hours(24)) {
-        return refuse("keep must be at least a day");
-    }
-    if (options.on_failure == OnFailure::dead_letter &&
-        (options.dead_letter_topic.empty() || options.max_attempts < 1)) {
-        return refuse("dead_letter needs dead_letter_topic and max_attempts");
-    }
-    if (options.on_failure == OnFailure::park && options.max_attempts < 1) {
-        return refuse("park needs max_attempts");
-    }
-    if (!options.on_event) {
-        options.on_event = [consumer = options.consumer](const Event& event) {
-            log_event(consumer, event);
-        };
+    if (const auto checked = complete(options); !checked) {
+        return std::unexpected(checked.error());
     }
     return std::unique_ptr<Consumer>(
         new Consumer(std::make_unique<Consumer::State>(std::move(options), make_store)));
@@ -532,7 +580,8 @@ Consumer::Consumer(std::unique_ptr<State> state) : state_(std::move(state)) {}
 Consumer::~Consumer() = default;
 
 std::expected<void, Error> Consumer::run() {
-    return state_->run();
+    return serve_metrics_during(
+        state_->options(), [this] { return metrics(); }, [this] { return state_->run(); });
 }
 
 void Consumer::stop() noexcept {
@@ -544,20 +593,7 @@ Statistics Consumer::statistics() const noexcept {
 }
 
 std::string Consumer::metrics() const {
-    const Statistics now = statistics();
-    wire::MetricText text("consumer", state_->name());
-    text.counters("concordat_inbox_records_total", "Records, by what became of them.", "result",
-                  {{"handled", now.handled},
-                   {"duplicate", now.duplicates},
-                   {"failed", now.failures},
-                   {"dead_lettered", now.dead_lettered},
-                   {"parked", now.parked},
-                   {"unknown", now.unknown}});
-    text.counter("concordat_inbox_batches_total", "Transactions that have committed.", now.batches);
-    text.counter("concordat_inbox_rewinds_total",
-                 "Partitions that were read again because the database had lost commits.",
-                 now.rewinds);
-    return text.take();
+    return write_metrics(state_->options().consumer, statistics(), state_->health());
 }
 
 } // namespace concordat::inbox

@@ -3,11 +3,13 @@
 #include "participant-sdk/src/kafka/client.hpp"
 
 #include <fmt/format.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <array>
 #include <iterator>
 #include <span>
+#include <stdexcept>
 
 namespace concordat::inbox {
 namespace {
@@ -68,6 +70,18 @@ void discard_error(rd_kafka_error_t* error) {
 
 } // namespace
 
+Start start_of(const Options& options) {
+    const auto found = options.kafka_properties.find("auto.offset.reset");
+    const auto is = [&](const char* value) {
+        return found != options.kafka_properties.end() &&
+               strcasecmp(found->second.c_str(), value) == 0;
+    };
+    if (is("latest") || is("largest") || is("end")) {
+        return Start::latest;
+    }
+    return is("error") ? Start::error : Start::earliest;
+}
+
 std::expected<std::unique_ptr<KafkaSource>, std::string>
 KafkaSource::open(const Options& options, SourceListener& listener) {
     std::map<std::string, std::string> values{
@@ -77,6 +91,9 @@ KafkaSource::open(const Options& options, SourceListener& listener) {
     };
     for (const auto& [name, value] : options.kafka_properties) {
         values[name] = value;
+    }
+    if (start_of(options) == Start::latest) { // it would also skip the records behind deleted ones
+        values["auto.offset.reset"] = "earliest";
     }
     // These are what the promise rests on, so they come last.
     const std::map<std::string, std::string> own{
@@ -136,6 +153,9 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
     auto& source = *static_cast<KafkaSource*>(self);
     const bool cooperative = std::string_view(rd_kafka_rebalance_protocol(handle)) == "COOPERATIVE";
     if (code == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS) {
+        if (start_of(source.options_) == Start::latest) {
+            source.start_at_end(partitions);
+        }
         if (cooperative) {
             discard_error(rd_kafka_incremental_assign(handle, partitions));
         } else {
@@ -143,6 +163,9 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
         }
         const std::vector<Partition> added = partitions_in(partitions);
         source.assigned_.insert(added.begin(), added.end());
+        for (const Partition& partition : added) {
+            source.stale_positions_[partition] = source.client_position(partition);
+        }
         source.listener_.on_assigned(added);
         source.listener_.on_source_event(Event::Kind::assigned, describe(partitions));
         return;
@@ -158,6 +181,20 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
         rd_kafka_assign(handle, nullptr);
     }
     source.listener_.on_source_event(Event::Kind::revoked, describe(partitions));
+}
+
+// The tracker may still seek elsewhere. A lookup by the client itself could overrule that seek.
+void KafkaSource::start_at_end(rd_kafka_topic_partition_list_t* partitions) {
+    const std::vector<Partition> added = partitions_in(partitions);
+    for (const auto& [partition, found] : ask_group({added.begin(), added.end()})) {
+        if (found.offset >= 0) {
+            continue;
+        }
+        if (const auto offsets = range(partition)) {
+            rd_kafka_topic_partition_list_set_offset(partitions, partition.first.c_str(),
+                                                     partition.second, offsets->end);
+        }
+    }
 }
 
 // Each with the address that it is about. The same one comes again after half a minute.
@@ -204,6 +241,11 @@ std::vector<Message> KafkaSource::poll(std::chrono::milliseconds patience) {
             }
             continue;
         }
+        if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR && message->rkt != nullptr &&
+            assigned_.contains(partition_of(*message))) {
+            listener_.on_fetch_error(partition_of(*message),
+                                     rd_kafka_message_errstr(message.get()));
+        }
         // librdkafka would go on behind a batch that it cannot decode.
         if (message->rkt != nullptr && (message->err == RD_KAFKA_RESP_ERR__BAD_MSG ||
                                         message->err == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
@@ -220,6 +262,7 @@ std::vector<Message> KafkaSource::poll(std::chrono::milliseconds patience) {
         if (collected_.empty()) {
             deadline = now() + options_.batch_wait;
         }
+        stale_positions_.erase(partition_of(*message));
         collected_.push_back(std::move(message));
     }
     return std::exchange(collected_, {});
@@ -276,13 +319,13 @@ std::set<Partition> KafkaSource::commit(bool waits) {
 
 void KafkaSource::start_again(const std::set<Partition>& partitions) {
     for (const Partition& partition : partitions) {
-        const auto earliest = earliest_offset(partition);
-        if (!earliest) {
+        const auto offsets = range(partition);
+        if (!offsets) {
             return; // the topic may not exist yet, and the next check finds the partition again
         }
         had_offset_.erase(partition);
-        store(partition, {.offset = *earliest});
-        listener_.on_offset_vanished(partition, *earliest);
+        store(partition, {.offset = offsets->first});
+        listener_.on_offset_vanished(partition, offsets->first);
     }
 }
 
@@ -342,15 +385,63 @@ std::map<Partition, GroupOffset> KafkaSource::ask_group(const std::set<Partition
     return offsets;
 }
 
-std::expected<std::int64_t, std::string> KafkaSource::earliest_offset(const Partition& partition) {
-    std::int64_t low = 0;
-    std::int64_t high = 0;
-    const auto code = rd_kafka_query_watermark_offsets(
-        handle_, partition.first.c_str(), partition.second, &low, &high, query_timeout_ms);
+std::expected<Range, std::string> KafkaSource::range(const Partition& partition) {
+    Range found;
+    const auto code =
+        rd_kafka_query_watermark_offsets(handle_, partition.first.c_str(), partition.second,
+                                         &found.first, &found.end, query_timeout_ms);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return std::unexpected(std::string(rd_kafka_err2str(code)));
     }
-    return low;
+    return found;
+}
+
+std::expected<int, std::string> KafkaSource::count_partitions(const std::string& topic) {
+    const std::unique_ptr<rd_kafka_topic_t, decltype(&rd_kafka_topic_destroy)> named(
+        rd_kafka_topic_new(handle_, topic.c_str(), nullptr), &rd_kafka_topic_destroy);
+    const rd_kafka_metadata_t* metadata = nullptr;
+    const auto code = rd_kafka_metadata(handle_, 0, named.get(), &metadata, query_timeout_ms);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return std::unexpected(std::string(rd_kafka_err2str(code)));
+    }
+    const int count = metadata->topic_cnt == 1 ? metadata->topics->partition_cnt : 0;
+    rd_kafka_metadata_destroy(metadata);
+    if (count == 0) {
+        return std::unexpected("the broker does not know the topic");
+    }
+    return count;
+}
+
+Range KafkaSource::fetched_range(const Partition& partition) const {
+    Range found;
+    rd_kafka_get_watermark_offsets(handle_, partition.first.c_str(), partition.second, &found.first,
+                                   &found.end);
+    return found;
+}
+
+bool KafkaSource::has_deleted(const Partition& partition, std::int64_t offset) {
+    if (const std::int64_t first = fetched_range(partition).first; first >= 0 && first <= offset) {
+        return false;
+    }
+    const auto offsets = range(partition);
+    if (!offsets) {
+        throw std::runtime_error("cannot read the partition's first offset: " + offsets.error());
+    }
+    return offsets->first > offset;
+}
+
+std::int64_t KafkaSource::client_position(const Partition& partition) const {
+    PartitionList list;
+    const rd_kafka_topic_partition_t& entry = list.add(partition);
+    rd_kafka_position(handle_, list.get());
+    return entry.offset;
+}
+
+std::int64_t KafkaSource::position(const Partition& partition) const {
+    const std::int64_t offset = client_position(partition);
+    const auto stale = stale_positions_.find(partition);
+    const bool is_stale = stale != stale_positions_.end() && stale->second == offset;
+    return is_stale || unreadable_ || paused_.contains(partition) ? -1 : offset;
 }
 
 bool KafkaSource::pause_at(const Partition& partition, std::int64_t offset) {
@@ -359,6 +450,7 @@ bool KafkaSource::pause_at(const Partition& partition, std::int64_t offset) {
     entry.offset = offset;
     rd_kafka_pause_partitions(handle_, list.get());
     paused_.insert(partition);
+    stale_positions_[partition] = client_position(partition);
     entry.err = RD_KAFKA_RESP_ERR_NO_ERROR;
     if (rd_kafka_error_t* error = rd_kafka_seek_partitions(handle_, list.get(), seek_timeout_ms)) {
         listener_.on_source_event(Event::Kind::trouble, rd_kafka_error_string(error));

@@ -4,6 +4,9 @@
 // collected by poll(); partitions that are revoked meanwhile lose their records from the batch, so
 // that nothing is handled for a partition that another consumer owns already.
 //
+// If Kafka rejects an offset, the client continues at the earliest one, and the tracker notices the
+// gap with has_deleted(). With auto.offset.reset=error, librdkafka would refuse to seek afterwards.
+//
 // Threading: one thread. Ownership: messages belong to the batch. Errors: in words, through
 // SourceListener; after open() only fatal_error() is final.
 #pragma once
@@ -25,9 +28,20 @@
 
 namespace concordat::inbox {
 
+// The offsets that Kafka has of a partition. They are negative if they are not known.
+struct Range {
+    std::int64_t first = -1;
+    std::int64_t end = -1;
+};
+
+// The user's auto.offset.reset: where to start if the group has no offset.
+enum class Start : std::uint8_t { earliest, latest, error };
+[[nodiscard]] Start start_of(const Options& options);
+
 struct SourceListener {
     virtual ~SourceListener() = default;
     virtual void on_source_event(Event::Kind kind, const std::string& detail) = 0;
+    virtual void on_fetch_error(const Partition& partition, const std::string& reason) = 0;
     virtual void on_assigned(const std::vector<Partition>& partitions) = 0;
     virtual void on_revoked(const std::vector<Partition>& partitions) = 0;
     // The group's offset has vanished, as it does with a deleted topic. The source has stored
@@ -52,9 +66,15 @@ public:
     // Asks the brokers for the group's offsets. Partitions without an answer are left out.
     // A stored offset counts as committed.
     [[nodiscard]] std::map<Partition, GroupOffset> committed(const std::set<Partition>& partitions);
-    // Asks the brokers for the first offset that they still have.
-    [[nodiscard]] std::expected<std::int64_t, std::string>
-    earliest_offset(const Partition& partition);
+    // These two ask the brokers.
+    [[nodiscard]] std::expected<Range, std::string> range(const Partition& partition);
+    [[nodiscard]] std::expected<int, std::string> count_partitions(const std::string& topic);
+    // The range according to the latest fetch.
+    [[nodiscard]] Range fetched_range(const Partition& partition) const;
+    // Asks the brokers, unless the latest fetch rules it out. Throws if they do not answer.
+    [[nodiscard]] bool has_deleted(const Partition& partition, std::int64_t offset);
+    // poll() has delivered all records before this offset. It is negative if that is not known.
+    [[nodiscard]] std::int64_t position(const Partition& partition) const;
     // Stops delivery and goes back, so that `offset` is the next one after resume(). False: it is
     // not known whether it went back; ask again before resume().
     [[nodiscard]] bool pause_at(const Partition& partition, std::int64_t offset);
@@ -74,6 +94,8 @@ private:
     [[nodiscard]] std::map<Partition, GroupOffset> ask_group(const std::set<Partition>& partitions);
     // Returns the partitions whose group offset has vanished, and drops their stored offsets.
     std::set<Partition> commit(bool waits);
+    void start_at_end(rd_kafka_topic_partition_list_t* partitions);
+    [[nodiscard]] std::int64_t client_position(const Partition& partition) const;
     void start_again(const std::set<Partition>& partitions);
     void revoke(const rd_kafka_topic_partition_list_t* partitions);
 
@@ -85,6 +107,8 @@ private:
     std::set<Partition> assigned_;
     std::set<Partition> had_offset_; // in the group. The set outlasts assignments
     std::set<Partition> paused_;
+    // After a seek, librdkafka reports its former position until it has delivered something.
+    std::map<Partition, std::int64_t> stale_positions_;
     std::map<Partition, GroupOffset> uncommitted_;
     std::chrono::steady_clock::time_point next_commit_{};
     std::chrono::steady_clock::time_point next_check_{}; // of the group's offsets

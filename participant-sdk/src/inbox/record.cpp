@@ -21,30 +21,25 @@ namespace {
 constexpr std::int64_t year_2200_ms = 7'258'118'400'000;
 
 // What the relay says of rows that had waited so long that their records bear another time.
-std::int64_t row_time_ms(const rd_kafka_message_t& message) {
-    rd_kafka_headers_t* headers = nullptr;
-    const void* value = nullptr;
-    std::size_t size = 0;
-    if (rd_kafka_message_headers(&message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR ||
-        rd_kafka_header_get_last(headers, outbox::created_at_header, &value, &size) !=
-            RD_KAFKA_RESP_ERR_NO_ERROR ||
-        value == nullptr) {
-        return 0;
+std::int64_t row_time_ms(const Record& record) {
+    std::string_view text;
+    for (const auto& [name, value] : record.headers) {
+        if (name == outbox::created_at_header) {
+            text = value;
+        }
     }
-    const auto* const text = static_cast<const char*>(value);
     std::int64_t time = 0;
-    const auto [end, error] = std::from_chars(text, text + size, time);
-    return error == std::errc{} && end == text + size && time > 0 && time < year_2200_ms ? time : 0;
+    const char* const first = text.data();
+    const char* const last = first + text.size();
+    const auto [end, error] = std::from_chars(first, last, time);
+    return error == std::errc{} && end == last && time > 0 && time < year_2200_ms ? time : 0;
 }
 
-std::int64_t creation_time_ms(const rd_kafka_message_t& message) {
-    if (const std::int64_t time = row_time_ms(message); time != 0) {
+std::int64_t creation_time_ms(const Record& record, std::int64_t create_time_ms) {
+    if (const std::int64_t time = row_time_ms(record); time != 0) {
         return time;
     }
-    rd_kafka_timestamp_type_t type = RD_KAFKA_TIMESTAMP_NOT_AVAILABLE;
-    const std::int64_t time = rd_kafka_message_timestamp(&message, &type);
-    const bool usable = type == RD_KAFKA_TIMESTAMP_CREATE_TIME && time > 0 && time < year_2200_ms;
-    return usable ? time : 0;
+    return create_time_ms < year_2200_ms ? create_time_ms : 0;
 }
 
 // The table takes text of 1 to 200 bytes in the database's encoding. An id that may be none is told
@@ -63,6 +58,12 @@ std::optional<std::string_view> given_id(const Record& record) {
         }
     }
     return std::nullopt;
+}
+
+std::string message_id_of(const Record& record, std::string_view id) {
+    return id.empty() ? fmt::format("{}/{}/{}", record.topic.substr(0, 160), record.partition,
+                                    record.offset)
+                      : as_text(id);
 }
 
 // Reads a big-endian number that is not negative.
@@ -100,6 +101,15 @@ Origin origin_of(const Record& record) {
 
 } // namespace
 
+std::optional<std::string_view> Record::header(std::string_view name) const noexcept {
+    for (const auto& [header_name, value] : headers) {
+        if (header_name == name) {
+            return value;
+        }
+    }
+    return std::nullopt;
+}
+
 std::string digest_of(std::string_view text) {
     std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
     unsigned length = 0;
@@ -109,14 +119,42 @@ std::string digest_of(std::string_view text) {
     return wire::to_hex(std::string_view(reinterpret_cast<const char*>(digest.data()), length));
 }
 
-Arrival arrival_of(const rd_kafka_message_t& message, const Record& record) {
-    return {.partition = partition_of(message),
-            .offset = record.offset,
-            .time_ms = stamp_of(message),
-            .created_ms = record.timestamp_ms,
-            .id = given_id(record).value_or(""),
-            .source = record.header(outbox::cloudevents_source_header).value_or(""),
-            .origin = origin_of(record)};
+void derive_id_and_time(Record& record, std::int64_t create_time_ms) {
+    record.timestamp_ms = creation_time_ms(record, create_time_ms);
+    record.message_id = message_id_of(record, given_id(record).value_or(""));
+}
+
+Arrival identify(Record& record, std::int64_t time_ms, const Options& options) {
+    Arrival arrival{.partition = {std::string(record.topic), record.partition},
+                    .offset = record.offset,
+                    .time_ms = time_ms,
+                    .created_ms = record.timestamp_ms,
+                    .id = {},
+                    .source = record.header(outbox::cloudevents_source_header).value_or(""),
+                    .origin = origin_of(record)};
+    if (!options.id_of) {
+        arrival.id = given_id(record).value_or("");
+        return arrival;
+    }
+    try {
+        arrival.id = options.id_of(record);
+    } catch (...) {
+        arrival.id_error = std::current_exception();
+    }
+    record.message_id = message_id_of(record, arrival.id);
+    return arrival;
+}
+
+bool has_append_time(const rd_kafka_message_t& message) {
+    rd_kafka_timestamp_type_t type = RD_KAFKA_TIMESTAMP_NOT_AVAILABLE;
+    rd_kafka_message_timestamp(&message, &type);
+    return type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME;
+}
+
+bool has_readable_headers(const rd_kafka_message_t& message) {
+    rd_kafka_headers_t* headers = nullptr;
+    const auto code = rd_kafka_message_headers(&message, &headers);
+    return code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR__NOENT;
 }
 
 Partition partition_of(const rd_kafka_message_t& message) {
@@ -128,7 +166,6 @@ Record to_record(const rd_kafka_message_t& message) {
     record.topic = rd_kafka_topic_name(message.rkt);
     record.partition = message.partition;
     record.offset = message.offset;
-    record.timestamp_ms = creation_time_ms(message);
     if (message.key != nullptr) {
         record.key.emplace(static_cast<const char*>(message.key), message.key_len);
     }
@@ -147,16 +184,13 @@ Record to_record(const rd_kafka_message_t& message) {
                                                                value == nullptr ? 0 : size));
         }
     }
-    const auto id = given_id(record);
-    record.message_id =
-        id ? as_text(*id)
-           : fmt::format("{}/{}/{}", record.topic.substr(0, 160), record.partition, record.offset);
+    derive_id_and_time(record, has_append_time(message) ? 0 : stamp_of(message));
     return record;
 }
 
-std::int32_t day_of(const rd_kafka_message_t& message) {
+std::int32_t day_of(const Record& record) {
     using namespace std::chrono;
-    return static_cast<std::int32_t>(floor<days>(milliseconds(creation_time_ms(message))).count());
+    return static_cast<std::int32_t>(floor<days>(milliseconds(record.timestamp_ms)).count());
 }
 
 std::int64_t stamp_of(const rd_kafka_message_t& message) {

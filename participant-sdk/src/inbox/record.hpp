@@ -12,6 +12,7 @@
 #include <librdkafka/rdkafka.h>
 
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,19 +51,27 @@ struct Arrival {
     std::int64_t offset = 0;
     std::int64_t time_ms = 0;
     std::int64_t created_ms = 0;
-    std::string_view id;
+    std::string id;
     std::string_view source;
     Origin origin;
-    std::string_view legacy_id{};
+    std::string legacy_id{};
+    std::exception_ptr id_error{}; // what Options::id_of has thrown
 };
 
 [[nodiscard]] Partition partition_of(const rd_kafka_message_t& message);
 [[nodiscard]] Record to_record(const rd_kafka_message_t& message);
-[[nodiscard]] Arrival arrival_of(const rd_kafka_message_t& message, const Record& record);
+// Sets `message_id` and `timestamp_ms` from the other fields. `create_time_ms` is the producer's
+// time stamp, or 0.
+void derive_id_and_time(Record& record, std::int64_t create_time_ms);
+// Applies Options::id_of, also to the record's `message_id`. If that throws, the record is
+// identified by its position, so that it can still be parked or discarded.
+[[nodiscard]] Arrival identify(Record& record, std::int64_t time_ms, const Options& options);
+[[nodiscard]] bool has_append_time(const rd_kafka_message_t& message);
+[[nodiscard]] bool has_readable_headers(const rd_kafka_message_t& message);
 // SHA-256 in hexadecimal digits.
 [[nodiscard]] std::string digest_of(std::string_view text);
 // The day under which the record's id is kept, counted from 1970-01-01; 0 without a creation time.
-[[nodiscard]] std::int32_t day_of(const rd_kafka_message_t& message);
+[[nodiscard]] std::int32_t day_of(const Record& record);
 // The record's own time stamp, of whichever kind, in milliseconds since 1970; 0: none.
 [[nodiscard]] std::int64_t stamp_of(const rd_kafka_message_t& message);
 // Topic, source and id; of a record without an id its place and time stamp. As the text of a UUID.

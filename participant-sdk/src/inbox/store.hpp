@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <variant>
 
 namespace concordat::inbox {
 
@@ -23,6 +24,12 @@ struct Stretch {
     std::string checkpoint;
 };
 using Stretches = std::map<Partition, Stretch>;
+
+struct Bytes {
+    std::string_view value;
+};
+// An argument of an SQL function: NULL, a number, text or bytes.
+using Argument = std::variant<std::monostate, std::int64_t, std::string_view, Bytes>;
 
 struct Maintenance {
     bool has_more = false; // call again after the next poll
@@ -43,19 +50,23 @@ public:
     // Reads the schema and the rights. Returns a tracker if the caller has none, or needs another.
     [[nodiscard]] virtual std::unique_ptr<Tracker> examine(KafkaSource& source,
                                                            bool has_tracker) = 0;
-    // Takes one short step to expire old ids.
-    [[nodiscard]] virtual Maintenance maintain() = 0;
+    // Whether examine() has found concordat_inbox_locate(), and the privileges on its tables.
+    [[nodiscard]] virtual bool has_state() const noexcept = 0;
+    // Takes one short step to expire ids that are older than both Options::keep and `retention`.
+    [[nodiscard]] virtual Maintenance maintain(std::optional<std::chrono::days> retention) = 0;
     [[nodiscard]] virtual std::optional<Progress> position(const Partition& partition) = 0;
-    // The answer of concordat_inbox_resume(), or an empty text for NULL.
-    [[nodiscard]] virtual std::string resume(const Partition& partition,
-                                             const GroupOffset& from) = 0;
+    // Returns the function's answer, or an empty text for NULL. Outside transact(), the call is a
+    // transaction of its own.
+    virtual std::string call(const std::string& function,
+                             const std::vector<Argument>& arguments) = 0;
+    // How many bytes of a record fit into one call.
+    [[nodiscard]] virtual std::size_t largest_call() const = 0;
 
-    // Commits unless `work` throws. Only `work` may call the next three functions.
+    // Commits unless `work` throws. Only `work` may call the next two functions.
     virtual void transact(const std::function<void()>& work) = 0;
     // Advances the cursors and replaces their checkpoints. Returns a verdict for each arrival.
     [[nodiscard]] virtual std::vector<Verdict> receive(Stretches& stretches,
                                                        std::span<const Arrival> arrivals) = 0;
-    virtual void park(const Arrival& arrival, const Record& record, const std::string& reason) = 0;
     [[nodiscard]] virtual std::expected<void, HandlerError> handle(const Record& record) = 0;
     // Whether the last transaction failed for a reason that is not the handler's.
     [[nodiscard]] virtual bool is_to_blame() const noexcept = 0;

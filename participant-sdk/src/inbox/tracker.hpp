@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,13 +31,19 @@ public:
 
     virtual void assign(const Partition& partition) = 0;
     virtual void revoke(const Partition& partition) = 0;
-    // Compares each partition with the database. The next three functions throw for a partition
-    // that has not passed this check, or whose commits the database has lost since.
+    // Compares each partition with the database. The three functions that begin a transaction throw
+    // for a partition that has not passed this check, or whose commits the database has lost since.
     virtual void check(const Seek& seek) = 0;
+    // Returns the partitions in which check() has found parked records to retry, and forgets them.
+    [[nodiscard]] virtual std::set<Partition> take_retries() { return {}; }
+    // Moves past offsets that hold no record for the consumer, such as commit markers. No delivered
+    // record may be pending. `is_idle` says that the last poll was empty.
+    virtual void pass_gaps(bool /*is_idle*/) {}
 
     // One of these three is the first call in a transaction.
     [[nodiscard]] virtual std::vector<Verdict> enter(std::span<const Message> batch,
-                                                     const std::vector<Record>& records) = 0;
+                                                     const std::vector<Record>& records,
+                                                     std::span<const Arrival> arrivals) = 0;
     virtual void enter_dead_letter(const Message& message) = 0;
     virtual void park(const Message& message, const std::string& reason) = 0;
     // Stores the offsets for Kafka, after that transaction has committed.

@@ -4,6 +4,8 @@ import json
 from collections import Counter, defaultdict
 from contextlib import closing, contextmanager
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from urllib.request import urlopen
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -12,7 +14,8 @@ from inbox_model import Model, Record, Topics
 from kafka import KafkaBroker
 from relay_process import Worker, probe
 from run_seed import generator
-from stack import DEADLINE_SECONDS, SOURCE, wait_until
+from stack import DEADLINE_SECONDS, SOURCE, free_ports, wait_until
+from test_inbox_commands import concordat
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
 
@@ -173,6 +176,65 @@ def test_a_record_is_parked_and_retried(shipping, inbox):
         counts = shipping.finish(worker)
     assert (counts["handled"], counts["parked"], counts["rewinds"]) == (3, 1, 0)
     assert not inbox.run("SELECT 1 FROM concordat_inbox_parked")
+
+
+def wait_for_metric(worker, port, name, condition):
+    def holds():
+        with urlopen(f"http://127.0.0.1:{port}/metrics", timeout=DEADLINE_SECONDS) as answer:
+            samples = dict(line.rsplit(" ", 1) for line in answer.read().decode().splitlines())
+        value = samples.get(f'concordat_inbox_{name}{{consumer="shipping"}}')
+        return value is not None and condition(float(value))
+
+    wait_until(lambda: "assigned" in worker.log() and holds(), worker.log)
+
+
+def test_a_blocking_record_is_discarded_and_deleted_ones_are_reported(shipping, inbox):
+    """The key is the id, so `id_of` throws for the record without one."""
+    shipping.create("order")
+    for key, value in (("a", "one"), ("a", "conflict"), (None, "keyless"), ("b", "two"), ("c", "poison"), ("d", "x")):
+        shipping.send(value, key=key, headers={"id": "shared"})
+    shipping.send("three", key="")
+    [port], [topic] = free_ports(1), shipping.topics
+    with shipping.worker("--id-is-key", "--metrics-port", port) as worker:
+        errors = "SELECT error_offset, error FROM concordat_inbox_state"
+        wait_until(lambda: inbox.run(errors) == [(2, b"the record has no key")], worker.log)
+        wait_for_metric(worker, port, "id_conflicts_total", lambda count: count == 1)
+        wait_for_metric(worker, port, "blocked_seconds", lambda seconds: seconds > 0)
+        done = concordat(inbox, "discard", "--consumer=shipping", f"--topic={topic}", "--partition=0", "--offset=2")
+        assert done.returncode == 0, done.stderr
+        wait_until(lambda: shipping.effects() == ["one", "two"], worker.log)
+        probe("trim", shipping.brokers, topic, 6)
+        wait_for_metric(worker, port, "lost_offsets", lambda count: count == 2)
+        shipping.finish(worker)
+        assert "cannot read offsets 4 to 5" in worker.log()
+    assert shipping.effects() == ["one", "two", "three"]
+
+
+def test_a_parked_record_is_applied_after_kafka_has_deleted_it(shipping, inbox):
+    shipping.create("order")
+    shipping.send("poison", key="key", headers=[("null", None), ("empty", b""), ("id", b"late")])
+    [port] = free_ports(1)
+    with shipping.worker("--park", "--attempts", 1, "--metrics-port", port) as worker:
+        wait_for_metric(worker, port, "parked_records", lambda count: count == 1)
+        probe("trim", shipping.brokers, shipping.topics[0], 1)
+        inbox.run("ALTER TABLE effect DROP CONSTRAINT edible")
+        inbox.run("UPDATE concordat_inbox_retry SET is_requested = TRUE")
+        wait_until(shipping.effects, worker.log)
+    assert inbox.run("SELECT message_id, off, effect.key, value FROM effect") == [("late", 0, "key", "poison")]
+    assert not inbox.run("SELECT 1 FROM concordat_inbox_parked")
+
+
+def test_no_id_expires_before_the_stored_retention(shipping, inbox):
+    """The consumer owns the tables, and its own `keep` is eight days."""
+    shipping.create("order")
+    for offset, age in enumerate((40, 20)):
+        inbox.receive(Record(offset, inbox.now))
+        day = datetime.now(UTC).date() - timedelta(days=age)
+        inbox.run("UPDATE concordat_inbox_id SET day = %s WHERE record_offset = %s", day, offset)
+    assert concordat(inbox, "retention", "--days=30").returncode == 0
+    shipping.send("one")
+    shipping.read_all()
+    assert inbox.run("SELECT record_offset FROM concordat_inbox_id WHERE topic = 'order'") == [(1,)]
 
 
 def test_a_dead_letter_is_replayed_as_the_manual_says(shipping, inbox):

@@ -1,5 +1,7 @@
 """A consumer whose database has lost commits reads again from the database's position."""
 
+import re
+
 import pytest
 from relay_process import probe
 from stack import SOURCE, wait_until
@@ -72,11 +74,13 @@ def test_restored_database_gets_what_kafka_still_has(shipping):
     assert shipping.run("3456", "0123456")[0] == 0
     shipping.restore()
     rewinds, log = shipping.run("", "0123456")
-    assert rewinds >= 1 and "has lost commits: going back from offset 7 to 3" in log
+    assert rewinds >= 1 and re.search(
+        "lost commits: going back from offset 7 to 3|offset 3, because .* lost commits", log
+    )
     shipping.restore()
     shipping.probe("trim", 5)
     _, log = shipping.run("7", "012567", "--property", "auto.offset.reset=latest")
-    assert "Kafka has deleted offsets 3 to 4" in log
+    assert re.search("Kafka has deleted offsets 3 to 4|offsets 3 to 4: Kafka has deleted them", log)
 
 
 def test_failover_under_a_running_consumer(shipping):
@@ -123,6 +127,6 @@ def test_operator_skips_records_by_resetting_the_offset(shipping):
     assert lines == [(f"outbox.event.{shipping.topic},0,1",)]
     shipping.reset(3)
     rewinds, log = shipping.run("3", "03")
-    assert rewinds == 0 and "skipping offsets 1 to 2" in log
+    assert rewinds == 0 and re.search("skipping offsets 1 to 2|offset 3, because another program", log)
     shipping.reset(1)
     assert shipping.run("4", "03124")[0] == 0

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <stdexcept>
 
 namespace concordat::inbox {
@@ -19,6 +20,9 @@ namespace {
 constexpr std::array procedures{"concordat_receive", "concordat_inbox_resume",
                                 "concordat_inbox_advance", "concordat_inbox_park",
                                 "concordat_inbox_maintain"};
+constexpr std::array state_procedures{"concordat_inbox_locate",      "concordat_inbox_fail",
+                                      "concordat_inbox_park_record", "concordat_inbox_next_retry",
+                                      "concordat_inbox_health",      "concordat_inbox_trim"};
 
 // Beyond those of MysqlError::may_pass.
 constexpr auto faults_of_the_server = std::to_array<unsigned>({
@@ -53,6 +57,17 @@ MysqlValue unless_empty(std::string_view bytes) {
     return bytes.empty() ? MysqlValue(nullptr) : bytes_of(bytes);
 }
 
+MysqlValue value_of(const Argument& argument) {
+    if (const auto* const text = std::get_if<std::string_view>(&argument)) {
+        return bytes_of(*text);
+    }
+    if (const auto* const bytes = std::get_if<Bytes>(&argument)) {
+        return bytes_of(bytes->value);
+    }
+    const auto* const number = std::get_if<std::int64_t>(&argument);
+    return number != nullptr ? MysqlValue(*number) : MysqlValue(nullptr);
+}
+
 std::string answer_in(const MysqlResult& result) {
     return result.rows.at(0).at(0).value_or("");
 }
@@ -67,22 +82,28 @@ public:
     void close() noexcept override { session_.reset(); }
 
     std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
-        if (!read_revisions()) {
+        // The consumer works without the newer procedures, so it tries only once to install them.
+        if (!read_revisions(procedures) || (!has_tracker && !read_revisions(state_procedures))) {
             const auto made = database_.make_tables ? complete_mysql_schema(database_)
                                                     : std::expected<void, MysqlError>();
-            if (!read_revisions()) {
+            if (!read_revisions(procedures)) {
                 throw std::runtime_error("the procedures of migration 000019 are missing, or the "
                                          "user lacks EXECUTE: run "
                                          "`concordat schema apply --database URL`" +
                                          (made ? "" : " (" + made.error().detail + ")"));
             }
         }
+        has_state_ = read_revisions(state_procedures) && may_use_state();
         return has_tracker ? nullptr : std::make_unique<Cursors>(options_, source, *this);
     }
 
+    [[nodiscard]] bool has_state() const noexcept override { return has_state_; }
+
     // The procedure has no slices, so it runs on a second connection, for one replica at a time.
-    Maintenance maintain() override {
-        const mysql::Query expire = call("concordat_inbox_maintain", {keep_days()});
+    Maintenance maintain(std::optional<std::chrono::days> retention) override {
+        const std::int64_t stored = retention ? retention->count() : 0;
+        const mysql::Query expire =
+            call_of("concordat_inbox_maintain", {std::max(keep_days(), stored)});
         const auto now = std::chrono::steady_clock::now();
         if (!maintainer_) {
             auto session = or_throw(mysql::Session::open(database_));
@@ -122,12 +143,21 @@ public:
                         .next_offset = static_cast<std::int64_t>(mysql::number_in(row[1]))};
     }
 
-    std::string resume(const Partition& partition, const GroupOffset& from) override {
-        const MysqlValue offset = from.offset < 0 ? MysqlValue(nullptr) : MysqlValue(from.offset);
-        const mysql::Query query =
-            call("concordat_inbox_resume",
-                 {consumer(), partition.first, partition.second, offset, from.metadata});
-        return answer_in(send({{"START TRANSACTION"}, query, {"COMMIT"}}).at(1));
+    std::string call(const std::string& function, const std::vector<Argument>& arguments) override {
+        std::vector<MysqlValue> values;
+        std::ranges::transform(arguments, std::back_inserter(values), value_of);
+        const mysql::Query query = call_of(function, std::move(values));
+        return answer_in(transaction_ != nullptr
+                             ? send({query}).at(0)
+                             : send({{"START TRANSACTION"}, query, {"COMMIT"}}).at(1));
+    }
+
+    // Bytes travel as two hexadecimal digits each.
+    [[nodiscard]] std::size_t largest_call() const override {
+        constexpr std::size_t other_arguments = 2048;
+        return (std::max<std::size_t>(session_->largest_query(), other_arguments) -
+                other_arguments) /
+               2;
     }
 
     void transact(const std::function<void()>& work) override {
@@ -148,18 +178,18 @@ public:
     std::vector<Verdict> receive(Stretches& stretches, std::span<const Arrival> arrivals) override {
         mysql::Queries queries;
         for (const auto& [partition, stretch] : stretches) {
-            queries.push_back(
-                call("concordat_inbox_advance", {consumer(), partition.first, partition.second,
-                                                 stretch.first, stretch.last, stretch.checkpoint}));
+            queries.push_back(call_of("concordat_inbox_advance",
+                                      {consumer(), partition.first, partition.second, stretch.first,
+                                       stretch.last, stretch.checkpoint}));
         }
         for (const Arrival& one : arrivals) {
             queries.push_back(
-                call("concordat_receive",
-                     {consumer(), one.partition.first, one.partition.second, one.offset,
-                      one.time_ms, unless_empty(one.id), unless_empty(one.source),
-                      one.created_ms > 0 ? one.created_ms : one.time_ms, keep_days(),
-                      unless_empty(one.origin.topic), one.origin.partition, one.origin.offset,
-                      one.origin.time_ms, unless_empty(one.legacy_id), nullptr}));
+                call_of("concordat_receive",
+                        {consumer(), one.partition.first, one.partition.second, one.offset,
+                         one.time_ms, unless_empty(one.id), unless_empty(one.source),
+                         one.created_ms > 0 ? one.created_ms : one.time_ms, keep_days(),
+                         unless_empty(one.origin.topic), one.origin.partition, one.origin.offset,
+                         one.origin.time_ms, unless_empty(one.legacy_id), nullptr}));
         }
         const std::vector<MysqlResult> answers = send(queries);
         auto answer = answers.begin();
@@ -171,17 +201,6 @@ public:
             verdicts.push_back(static_cast<Verdict>(std::stoi(answer_in(*answer))));
         }
         return verdicts;
-    }
-
-    void park(const Arrival& arrival, const Record& record, const std::string& reason) override {
-        const auto with = [&](const MysqlValue& key, const MysqlValue& payload) {
-            return call("concordat_inbox_park",
-                        {consumer(), arrival.partition.first, arrival.partition.second,
-                         arrival.offset, arrival.time_ms, unless_empty(arrival.id), key, payload,
-                         bytes_of(reason)});
-        };
-        const mysql::Query whole = with(bytes_of(record.key), bytes_of(record.payload));
-        send({whole.sql.size() <= session_->largest_query() ? whole : with(nullptr, nullptr)});
     }
 
     std::expected<void, HandlerError> handle(const Record& record) override {
@@ -200,19 +219,31 @@ private:
         return or_throw(session_->send(queries));
     }
 
+    // The statements change nothing, but need the privileges.
+    bool may_use_state() {
+        const auto tried = session_->ask({{"DELETE FROM concordat_inbox_state WHERE FALSE"},
+                                          {"DELETE FROM concordat_inbox_retry WHERE FALSE"},
+                                          {"SELECT 1 FROM concordat_inbox_retention"}});
+        if (!tried && !mysql::lacks_table(tried.error())) {
+            throw std::runtime_error(tried.error().message);
+        }
+        return tried.has_value();
+    }
+
     // Returns whether all procedures exist. The name of each ends with its revision.
-    bool read_revisions() {
+    bool read_revisions(std::span<const char* const> names) {
         constexpr std::uint64_t needed = 19;
-        return std::ranges::all_of(procedures, [this](const char* name) {
+        return std::ranges::all_of(names, [this](const char* name) {
             revisions_[name] = or_throw(session_->revision_of(name));
             return revisions_[name] >= needed;
         });
     }
 
-    [[nodiscard]] mysql::Query call(const std::string& name, std::vector<MysqlValue> values) const {
-        std::string sql = fmt::format("CALL {}_{}(?", name, revisions_.at(name));
-        for (std::size_t i = 1; i < values.size(); ++i) {
-            sql += ", ?";
+    [[nodiscard]] mysql::Query call_of(const std::string& name,
+                                       std::vector<MysqlValue> values) const {
+        std::string sql = fmt::format("CALL {}_{}(", name, revisions_.at(name));
+        for (std::size_t i = 0; i < values.size(); ++i) {
+            sql += i == 0 ? "?" : ", ?";
         }
         return query_of({sql + ")", std::move(values)});
     }
@@ -226,6 +257,7 @@ private:
     std::map<std::string, std::uint64_t> revisions_;
     MysqlTransaction* transaction_ = nullptr; // during transact()
     bool is_to_blame_ = false;
+    bool has_state_ = false;
 };
 
 } // namespace

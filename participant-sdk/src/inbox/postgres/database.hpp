@@ -34,6 +34,7 @@ public:
 
     // Commits unless `work` throws. Throws as libpqxx does.
     void transact(const std::function<void()>& work);
+    [[nodiscard]] bool is_in_transaction() const noexcept { return transaction_ != nullptr; }
     // Only within transact().
     [[nodiscard]] pqxx::work& transaction() const { return *transaction_; }
     // Throws if a statement has aborted the transaction: its COMMIT would roll back silently.

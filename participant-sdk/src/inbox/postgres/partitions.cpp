@@ -27,7 +27,8 @@ constexpr const char* sql_is_ready =
 
 } // namespace
 
-Maintenance look_after_partitions(pqxx::connection_base& connection, std::chrono::hours keep) {
+Maintenance look_after_partitions(pqxx::connection_base& connection, std::chrono::hours keep,
+                                  bool has_retention) {
     const auto holds = [](const pqxx::result& rows) { return rows.at(0).at(0).as<bool>(); };
     pqxx::work work(connection);
     const bool may_maintain = holds(work.exec(sql_may_maintain));
@@ -41,7 +42,7 @@ Maintenance look_after_partitions(pqxx::connection_base& connection, std::chrono
     }
     const bool is_ready = holds(work.exec(sql_is_ready));
     work.commit();
-    if (is_ready) {
+    if (is_ready || has_retention) {
         return {};
     }
     return {

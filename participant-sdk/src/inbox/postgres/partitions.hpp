@@ -12,8 +12,9 @@
 namespace concordat::inbox {
 
 // If the role owns the tables, expires one slice of old ids. After the last slice it makes the
-// partitions of the coming days, and drops the old ones. Complains if tomorrow has none.
+// partitions of the coming days, and drops the old ones. Complains if tomorrow has none, unless a
+// stored retention bounds the table without partitions.
 [[nodiscard]] Maintenance look_after_partitions(pqxx::connection_base& connection,
-                                                std::chrono::hours keep);
+                                                std::chrono::hours keep, bool has_retention);
 
 } // namespace concordat::inbox

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
 #include <stdexcept>
 
@@ -31,12 +32,12 @@ SELECT concordat_receive($1::text, topic, part, place, ms, decode(nullif(id, '')
               $20::boolean[])
        AS r (topic, part, place, ms, id, source, created, o_topic, o_part, o_place, o_ms, old_id, moves))";
 
-constexpr const char* sql_resume = "SELECT coalesce(concordat_inbox_resume($1, $2, $3, "
-                                   "CASE WHEN $4::bigint >= 0 THEN $4::bigint END, $5), '')";
-
-constexpr const char* sql_park =
-    "SELECT concordat_inbox_park($1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), "
-    "decode(nullif($7, '-'), 'hex'), decode(nullif($8, '-'), 'hex'), decode($9, 'hex'))";
+constexpr const char* sql_has_state = R"(
+SELECT to_regproc('concordat_inbox_locate') IS NOT NULL
+       AND bool_and(has_table_privilege(to_regclass(name)::oid, privilege) IS TRUE)
+  FROM (VALUES ('concordat_inbox_state', 'INSERT'), ('concordat_inbox_state', 'UPDATE'),
+               ('concordat_inbox_retry', 'UPDATE'), ('concordat_inbox_retry', 'DELETE'),
+               ('concordat_inbox_retention', 'SELECT')) AS needed (name, privilege))";
 
 constexpr const char* sql_position = "SELECT newest_ms, next_offset FROM concordat_inbox_position "
                                      "WHERE consumer = $1 AND topic = $2 AND partition = $3";
@@ -56,8 +57,9 @@ std::vector<bool> find_movers(const Stretches& stretches, std::span<const Arriva
     std::map<Partition, std::size_t> newest;
     for (std::size_t i = 0; i < arrivals.size(); ++i) {
         const Arrival& arrival = arrivals[i];
-        const Stretch& stretch = stretches.at(arrival.partition);
-        moves[i] = arrival.offset == stretch.first || arrival.offset == stretch.last;
+        const auto stretch = stretches.find(arrival.partition); // a retry from a row has none
+        moves[i] = stretch == stretches.end() || arrival.offset == stretch->second.first ||
+                   arrival.offset == stretch->second.last;
         std::size_t& best = newest.try_emplace(arrival.partition, i).first->second;
         if (arrival.time_ms >= arrivals[best].time_ms) {
             best = i;
@@ -87,6 +89,10 @@ public:
         if ((options_.strict || is_strict()) && !lack.empty()) {
             throw std::runtime_error("a strict consumer waits, because " + lack);
         }
+        if (options_.id_of && !lack.empty()) {
+            throw std::runtime_error("a consumer with id_of waits, because " + lack);
+        }
+        has_state_ = lack.empty() && holds(sql_has_state);
         if (!lack.empty() && lack != lack_) {
             options_.on_event({.kind = Event::Kind::trouble, .detail = lack});
         }
@@ -99,8 +105,12 @@ public:
         return std::make_unique<LegacyTracker>(options_, source, database_, ledger_);
     }
 
-    Maintenance maintain() override {
-        return look_after_partitions(database_.connection(), options_.keep);
+    [[nodiscard]] bool has_state() const noexcept override { return has_state_; }
+
+    Maintenance maintain(std::optional<std::chrono::days> retention) override {
+        const std::chrono::hours stored = retention.value_or(std::chrono::days(0));
+        return look_after_partitions(database_.connection(), std::max(options_.keep, stored),
+                                     retention.has_value());
     }
 
     std::optional<Progress> position(const Partition& partition) override {
@@ -114,14 +124,43 @@ public:
                         .next_offset = rows[0][1].as<std::int64_t>()};
     }
 
-    std::string resume(const Partition& partition, const GroupOffset& from) override {
-        pqxx::nontransaction work(database_.connection());
-        const auto rows = work.exec_params(sql_resume, options_.consumer, partition.first,
-                                           partition.second, from.offset, from.metadata);
+    // Text and bytes travel in one array, because libpqxx 6 and 7 have no common way to pass a
+    // varying number of parameters.
+    std::string call(const std::string& function, const std::vector<Argument>& arguments) override {
+        Array texts;
+        int count = 0;
+        std::string list;
+        for (const Argument& argument : arguments) {
+            list += list.empty() ? "" : ", ";
+            if (const auto* const text = std::get_if<std::string_view>(&argument)) {
+                texts.add(*text);
+                list += fmt::format("texts[{}]", ++count);
+            } else if (const auto* const bytes = std::get_if<Bytes>(&argument)) {
+                texts.add(wire::to_hex(bytes->value));
+                list += fmt::format("decode(texts[{}], 'hex')", ++count);
+            } else {
+                const auto* const number = std::get_if<std::int64_t>(&argument);
+                list += number != nullptr ? std::to_string(*number) : "NULL";
+            }
+        }
+        const std::string sql = fmt::format(
+            "SELECT coalesce({}({})::text, '') FROM (SELECT $1::text[] AS texts OFFSET 0) given",
+            function, list);
+        const pqxx::result rows =
+            database_.is_in_transaction()
+                ? database_.transaction().exec_params(sql, texts.text())
+                : pqxx::nontransaction(database_.connection()).exec_params(sql, texts.text());
         return rows.at(0).at(0).as<std::string>();
     }
 
-    void transact(const std::function<void()>& work) override { database_.transact(work); }
+    [[nodiscard]] std::size_t largest_call() const override {
+        return 200'000'000; // a statement has at most 1 GB
+    }
+
+    void transact(const std::function<void()>& work) override {
+        database_.forget_errors();
+        database_.transact(work);
+    }
 
     std::vector<Verdict> receive(Stretches& stretches, std::span<const Arrival> arrivals) override {
         const std::vector<bool> moves = find_movers(stretches, arrivals);
@@ -142,17 +181,6 @@ public:
         return verdicts;
     }
 
-    void park(const Arrival& arrival, const Record& record, const std::string& reason) override {
-        const auto hex = [](const std::optional<std::string_view>& bytes) {
-            constexpr std::size_t largest = 200'000'000; // a statement has at most 1 GB
-            return bytes && bytes->size() <= largest ? wire::to_hex(*bytes) : "-";
-        };
-        database_.transaction().exec_params(
-            sql_park, options_.consumer, arrival.partition.first, arrival.partition.second,
-            arrival.offset, arrival.time_ms, wire::to_hex(arrival.id), hex(record.key),
-            hex(record.payload), wire::to_hex(reason));
-    }
-
     std::expected<void, HandlerError> handle(const Record& record) override {
         database_.forget_errors();
         auto done = handler_(database_.transaction(), record);
@@ -165,6 +193,10 @@ public:
     [[nodiscard]] bool is_to_blame() const noexcept override { return database_.is_to_blame(); }
 
 private:
+    bool holds(const char* sql) {
+        return pqxx::nontransaction(database_.connection()).exec(sql).at(0).at(0).as<bool>();
+    }
+
     // Why the consumer cannot use the SQL functions, or an empty text.
     std::string find_lack() {
         if (const std::string missing = ledger_.examine(database_.connection()); !missing.empty()) {
@@ -172,8 +204,6 @@ private:
                                "position as well: {} (migration 000010)",
                                missing);
         }
-        pqxx::nontransaction work(database_.connection());
-        const auto holds = [&](const char* sql) { return work.exec(sql).at(0).at(0).as<bool>(); };
         const std::string effect = "the inbox knows an id only within its day: ";
         if (holds("SELECT to_regproc('concordat_receive') IS NULL")) {
             return effect + "run `concordat schema apply --database URL` for migration 000027";
@@ -185,7 +215,7 @@ private:
 
     pqxx::result call_receive(const Stretches& stretches, std::span<const Arrival> arrivals,
                               const std::vector<bool>& moves) {
-        const auto hex = [&](std::string_view Arrival::* bytes) {
+        const auto hex = [&](auto bytes) {
             return column_of(arrivals,
                              [&](const Arrival& one) { return wire::to_hex(one.*bytes); });
         };
@@ -215,6 +245,7 @@ private:
     Database database_;
     Ledger ledger_;
     std::string lack_;
+    bool has_state_ = false;
 };
 
 } // namespace

@@ -4,6 +4,7 @@
 //                [--fail-times N] [--no-retry] [--dead-letter TOPIC] [--attempts N] [--batch N]
 //                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--strict] [--swallow]
 //                [--takes-no-events] [--instance ID] [--group NAME] [--property NAME=VALUE]...
+//                [--id-is-key] [--metrics-port PORT]
 //
 // A record whose value is V fails N times (with an exception, after it has written its effect) and
 // succeeds then; with N below 0 it fails for ever. With --catch the handler makes an error of its
@@ -130,6 +131,13 @@ void add_plan(CLI::App& app, Plan& plan) {
     app.add_flag("--swallow", plan.swallows);
 }
 
+std::string key_of(const concordat::inbox::Record& record) {
+    if (!record.key) {
+        throw std::runtime_error("the record has no key");
+    }
+    return std::string(*record.key);
+}
+
 auto create(const concordat::inbox::Options& options, const Effect& effect) {
     const std::string& url = options.conninfo;
     return url.starts_with("mysql:") || url.starts_with("mariadb:")
@@ -157,6 +165,8 @@ int main(int argc, char** argv) {
                           [&] { options.on_failure = concordat::inbox::OnFailure::park; });
     app.add_option("--password-file", options.password_file);
     app.add_flag_callback("--takes-no-events", [&] { options.on_event = nullptr; });
+    app.add_flag_callback("--id-is-key", [&] { options.id_of = key_of; });
+    app.add_option("--metrics-port", options.metrics_port);
     std::string instance;
     app.add_option("--instance", instance);
     app.add_option("--group", options.group);

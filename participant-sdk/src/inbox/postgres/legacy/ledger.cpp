@@ -130,7 +130,7 @@ Ledger::Entered Ledger::enter(pqxx::work& work, std::span<const Message> batch,
     std::vector<Entry> entries;
     std::set<std::size_t> wanted;
     for (std::size_t i = 0; i < batch.size(); ++i) {
-        entries.push_back({.day = day_of(*batch[i]),
+        entries.push_back({.day = day_of(records[i]),
                            .message_id = records[i].message_id,
                            .identity = has_positions_ ? identity_of(*batch[i], records[i]) : ""});
         if (!is_done[i]) {
@@ -191,7 +191,7 @@ std::vector<bool> Ledger::find_done(pqxx::work& work, std::span<const Message> b
             continue;
         }
         is_done[i] = true;
-        days.insert(day_of(*batch[i]));
+        days.insert(day_of(to_record(*batch[i])));
     }
     if (days.empty()) {
         return is_done;
@@ -206,7 +206,7 @@ std::vector<bool> Ledger::find_done(pqxx::work& work, std::span<const Message> b
         forgotten.insert(row[0].as<std::int32_t>());
     }
     for (std::size_t i = 0; i < batch.size(); ++i) {
-        is_done[i] = is_done[i] && forgotten.contains(day_of(*batch[i]));
+        is_done[i] = is_done[i] && forgotten.contains(day_of(to_record(*batch[i])));
     }
     return is_done;
 }

@@ -28,8 +28,8 @@ public:
         }
     }
 
-    std::vector<Verdict> enter(std::span<const Message> batch,
-                               const std::vector<Record>& records) override {
+    std::vector<Verdict> enter(std::span<const Message> batch, const std::vector<Record>& records,
+                               std::span<const Arrival> /*arrivals*/) override {
         auto entered = ledger_.enter(database_.transaction(), batch, records);
         before_ = std::move(entered.before);
         watch_.require_no_loss(batch, before_);
@@ -42,7 +42,7 @@ public:
     }
 
     void enter_dead_letter(const Message& message) override {
-        enter({&message, 1}, {to_record(*message)});
+        enter({&message, 1}, {to_record(*message)}, {});
     }
 
     void park(const Message& /*message*/, const std::string& /*reason*/) override {

@@ -2,10 +2,45 @@
 
 #include "participant-sdk/src/inbox/warnings.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <stdexcept>
 
 namespace concordat::inbox {
+namespace {
+
+void warn_of_skip(const Options& options, const Partition& partition, std::int64_t from,
+                  std::int64_t to) {
+    warn(options, partition,
+         fmt::format("skipping offsets {0} to {1}, because another program or version set the "
+                     "group's offset. To process them, stop the group and reset its offset to {0}",
+                     from, to - 1));
+}
+
+// Reports a seek, and returns its target: `to`, or Kafka's first offset if that is higher. Returns
+// nothing if Kafka does not answer. `from` is negative if the group has no offset.
+std::optional<std::int64_t> find_start(const Options& options, KafkaSource& source,
+                                       const Partition& partition, std::string_view cause,
+                                       std::int64_t from, std::int64_t to) {
+    const auto range = source.range(partition);
+    if (!range) {
+        warn(options, partition, fmt::format("{}; waiting for Kafka: {}", cause, range.error()));
+        return std::nullopt;
+    }
+    const std::int64_t start = std::max(to, range->first);
+    std::string text = from < 0
+                           ? fmt::format("{}: continuing at offset {}", cause, start)
+                           : fmt::format("{}: going back from offset {} to {}", cause, from, start);
+    if (start > to) {
+        text += fmt::format(". Kafka has deleted offsets {} to {}: repair their effects by hand",
+                            to, start - 1);
+    }
+    warn(options, partition, text);
+    return start;
+}
+
+} // namespace
 
 void LossWatch::assign(const Partition& partition) {
     unloaded_.insert(partition);
