@@ -1,8 +1,11 @@
 """A @KafkaListener without an error handler loses no record, and repeats none after a retry topic."""
 
+import re
+from contextlib import closing
+
 import matrix
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from kafka import KafkaBroker
 from language import Language
 from postgres import UNSYNCED, PostgresCluster
@@ -18,6 +21,7 @@ class Shop:
 
     def __init__(self, java, cluster, broker, log, is_strict):
         self.cluster, self.log, self.is_strict = cluster, log, is_strict
+        self.bootstrap = broker.bootstrap
         self.producer = Producer({"bootstrap.servers": broker.bootstrap})
         cluster.create_database("shop")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
@@ -25,6 +29,8 @@ class Shop:
         self.sql("ALTER TABLE effect ADD CONSTRAINT sound CHECK (value <> 'poison')")
         self.sql("ALTER TABLE effect ADD CONSTRAINT late CHECK (topic NOT IN ('payment', 'payment-retry-0'))")
         command = [
+            "env",
+            "UNREADABLE=odd",
             *java.command("consumer")[:-1],
             "listeners.Listeners",
             f"--concordat.strict={is_strict}",
@@ -45,6 +51,22 @@ class Shop:
 
     def printed(self, line):
         return self.log.read_text().count(line)
+
+    def parked(self, value):
+        rows = self.sql(f"SELECT consumer FROM concordat_inbox_parked WHERE payload = '{value}' ORDER BY 1")
+        return tuple(consumer for (consumer,) in rows)
+
+    def rewind(self, group, offset):
+        """Does what kafka-consumer-groups.sh --reset-offsets does."""
+
+        def is_accepted():
+            try:
+                return client.commit(offsets=[TopicPartition("order", 0, offset)], asynchronous=False)
+            except KafkaException:  # the group still has a member
+                return False
+
+        with closing(Consumer({"bootstrap.servers": self.bootstrap, "group.id": group})) as client:
+            self.wait(is_accepted, "Kafka takes the offset")
 
     def applied(self, value):
         return len(self.sql(f"SELECT 1 FROM effect WHERE value = '{value}'"))
@@ -68,7 +90,7 @@ def shop(request, tmp_path_factory):
             made.producer = None
 
 
-def test_a_listener_waits_for_the_database_and_drops_poison_only_without_strict(shop):
+def test_a_listener_waits_for_the_database_and_parks_poison_only_without_strict(shop):
     def have_tried(count):
         return all(shop.printed(f"attempt of {name}") >= count for name in LISTENERS)
 
@@ -85,7 +107,7 @@ def test_a_listener_waits_for_the_database_and_drops_poison_only_without_strict(
         shop.sql("ALTER TABLE effect DROP CONSTRAINT sound")
         shop.wait(lambda: shop.applied("poison") == len(LISTENERS), "all listeners apply it after the repair")
     else:
-        shop.wait(lambda: shop.printed("Spring drops offset 1") == len(LISTENERS) - 1, "the error handlers drop it")
+        shop.wait(lambda: shop.parked("poison") == LISTENERS, "the error handlers park it")
     shop.send("order", "second")
     shop.wait(lambda: shop.applied("second") == len(LISTENERS), "all listeners go on")
 
@@ -98,3 +120,24 @@ def test_a_record_from_the_second_retry_topic_is_not_applied_again(shop):
     shop.send("rewind", "now")
     shop.wait(lambda: shop.printed("read again") >= 2, "the payments are read again")
     assert shop.applied("paid") == len(shop.sql("SELECT 1 FROM effect WHERE topic = 'payment-retry-1'")) == 2
+
+
+def test_a_record_that_fails_outside_once_is_parked_and_applied_after_a_rewind(shop):
+    shop.send("order", "odd")
+    shop.wait(lambda: shop.parked("odd") == LISTENERS, "all listeners park the order")
+    shop.send("order", "later")
+    shop.wait(lambda: shop.applied("later") == len(LISTENERS), "all listeners go on")
+    shop.program.terminate(PATIENCE)
+
+    advice = dict(re.findall(r"--group (\w+) --topic order:0 --reset-offsets --to-offset (\d+)", shop.log.read_text()))
+    for group in LISTENERS:
+        shop.rewind(group, int(advice[group]))
+    shop.sql("UPDATE concordat_inbox_id SET day = day - 30 WHERE topic = 'order'")
+    shop.sql("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")
+    shop.program.command.remove("UNREADABLE=odd")
+    shop.program.start()
+    shop.send("order", "last")
+    shop.wait(lambda: shop.applied("last") == len(LISTENERS), "all listeners reach the end")
+    assert (shop.applied("odd"), shop.applied("later"), shop.parked("odd")) == (len(LISTENERS), len(LISTENERS), ())
+    old_ids = "SELECT 1 FROM concordat_inbox_id WHERE day < current_date - 20"
+    shop.wait(lambda: not shop.sql(old_ids), "once() expires the old ids")

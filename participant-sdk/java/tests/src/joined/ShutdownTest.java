@@ -8,6 +8,7 @@ import concordat.Client;
 import concordat.Joining;
 import concordat.JoiningRehearsal;
 import concordat.NotBegun;
+import concordat.OutgoingCall;
 import concordat.Participants;
 import concordat.Submission;
 import concordat.internal.events.Outages;
@@ -31,9 +32,11 @@ import store.NeedsNode;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 
 import javax.sql.DataSource;
@@ -153,6 +156,23 @@ class ShutdownTest {
         assertThatThrownBy(() -> Cluster.NODE.client().submit("rejected-order", order))
                 .isInstanceOf(NotBegun.class)
                 .matches(thrown -> !Outages.isOutage(thrown));
+    }
+
+    @Test
+    void aRecordWaitsOnlyForACalleeThatAnswers503() {
+        Joining caller = Cluster.NODE.client().joining("shop");
+        for (int status : new int[] {503, 500}) {
+            Joining.Work<Object, IOException> work =
+                    none -> {
+                        OutgoingCall.begin("POST", URI.create("/take"))
+                                .orElseThrow()
+                                .answered(status, Map.of());
+                        throw new IOException("the HTTP client reports " + status);
+                    };
+            assertThatThrownBy(() -> caller.transaction("buy", work))
+                    .isInstanceOf(IOException.class)
+                    .matches(thrown -> Outages.isOutage(thrown) == (status == 503));
+        }
     }
 
     @Test

@@ -7,15 +7,16 @@ import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.Event;
 import concordat.Events;
+import concordat.InboxConsumer;
 import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Payload;
 import concordat.Rehearsal;
 import concordat.UnknownRecord;
-import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Inbox;
+import concordat.internal.inbox.RecentIds;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialects;
@@ -35,17 +36,20 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.Function;
 
 import javax.sql.DataSource;
 
 /** Tests of the outbox and the inbox that run on each database. */
 interface EventCases {
     HexFormat HEX = HexFormat.of();
+    InboxConsumer.Handler FAILING = (connection, record) -> writeAndFail(connection);
 
     /** Returns a database with Concordat's schema and the table `note`. */
     DataSource database();
@@ -280,26 +284,116 @@ interface EventCases {
         }
     }
 
-    @Test
-    default void aCursorCountsOnlyFailuresOfTheRecord() throws Exception {
+    private Inbox inbox(Metrics metrics) {
         Database store = new Database(database());
         Dialects dialects =
                 new Dialects(
                         null,
                         new Postgres(store, null, 0),
                         new Mysql(store, null, false, List.of(), System::nanoTime));
+        return new Inbox(dialects, store, metrics, new Doubts(false, kind -> {}));
+    }
+
+    private static Cursor started(
+            Inbox inbox, String name, Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf)
+            throws Exception {
         Cursor cursor =
-                new Cursor(
-                        new Inbox(dialects, store, new Metrics(), new Doubts(false, kind -> {})),
-                        "parking",
-                        "order",
-                        0,
-                        2);
-        InboxRecord record = new InboxRecord("order", 0, 4, 1, Map.of());
-        byte[] payload = {-1};
-        cursor.resume(null);
-        assertThat(cursor.position()).isNull();
-        cursor.resume(new Cursor.Position(4, "\0"));
+                new Cursor(new Cursor.Owner(inbox, name, 1, idOf, new RecentIds()), "order", 0);
+        cursor.locateIn(0, 9, null);
+        return cursor;
+    }
+
+    private static ConsumerRecord<byte[], byte[]> consumed(long offset, int value) {
+        var headers =
+                new RecordHeaders()
+                        .add("id", null)
+                        .add("empty", new byte[0])
+                        .add("id", new byte[] {-1, 0});
+        return new ConsumerRecord<>(
+                "order",
+                0,
+                offset,
+                System.currentTimeMillis(),
+                TimestampType.LOG_APPEND_TIME,
+                -1,
+                1,
+                null,
+                new byte[] {(byte) value},
+                headers,
+                Optional.empty());
+    }
+
+    private void retry(Cursor cursor, InboxConsumer.Handler handler) throws Exception {
+        sql().update("UPDATE concordat_inbox_retry SET is_requested = true WHERE consumer = 'row'");
+        cursor.locate(cursor.position(), null);
+        while (cursor.hasRetries()) {
+            cursor.retryNext(handler);
+        }
+    }
+
+    @Test
+    default void aParkedRecordComesBackFromItsRow() throws Exception {
+        Metrics metrics = new Metrics();
+        Inbox inbox = inbox(metrics);
+        Cursor cursor = started(inbox, "row", null);
+        var record = consumed(0, 7);
+        cursor.process(record, FAILING);
+        retry(cursor, FAILING);
+        inbox.upkeep().measure("row");
+        assertThat(metrics.text()).contains("parked_records{consumer=\"row\"} 1");
+
+        List<Object> retried = new ArrayList<>();
+        retry(cursor, (connection, one) -> retried.add(one));
+        assertThat(retried).singleElement().usingRecursiveComparison().isEqualTo(record);
+        cursor.skipTo(3);
+        cursor.locateIn(7, 9, null);
+        inbox.upkeep().measure("row");
+        assertThat(metrics.text())
+                .contains(
+                        "parked_records{consumer=\"row\"} 0",
+                        "lost_offsets{consumer=\"row\"} 4",
+                        "blocked_seconds{consumer=\"row\"} 0");
+    }
+
+    private static List<Integer> applied(Cursor cursor) throws Exception {
+        List<Integer> values = new ArrayList<>();
+        for (int value : List.of(1, 1, 2)) {
+            cursor.process(
+                    consumed(cursor.position().offset(), value),
+                    (connection, one) -> values.add(value));
+        }
+        return values;
+    }
+
+    @Test
+    default void differentRecordsWithOneIdAreCountedAndIdOfTellsThemApart() throws Exception {
+        Metrics metrics = new Metrics();
+        Inbox inbox = inbox(metrics);
+        assertThat(applied(started(inbox, "value", ConsumerRecord::value))).containsExactly(1, 2);
+        assertThat(applied(started(inbox, "place", one -> new byte[0]))).containsExactly(1, 1, 2);
+        assertThat(applied(started(inbox, "broken", one -> one.key().clone()))).isEmpty();
+        assertThat(metrics.text()).contains("result=\"parked\"} 3").doesNotContain("id_conflicts");
+        assertThat(applied(started(inbox, "header", null))).containsExactly(1);
+        assertThat(metrics.text()).contains("id_conflicts_total{consumer=\"header\"} 1");
+    }
+
+    @Test
+    default void onceTakesARecordThatAListenerHasParked() {
+        var record = consumed(3, 7);
+        String parked = "SELECT 1 FROM concordat_inbox_parked WHERE consumer = 'listener'";
+        events(true).park("listener", record, new IllegalStateException("no credit"));
+        assertThat(sql().queryForList(parked)).hasSize(1);
+        assertThat(events(true).once("listener", record, none -> {})).isTrue();
+        assertThat(sql().queryForList(parked)).isEmpty();
+    }
+
+    @Test
+    default void aCursorCountsOnlyFailuresOfTheRecord() throws Exception {
+        Database store = new Database(database());
+        var owner = new Cursor.Owner(inbox(new Metrics()), "parking", 2, null, new RecentIds());
+        Cursor cursor = new Cursor(owner, "order", 0);
+        var record = consumed(4, -1);
+        cursor.locate(new Cursor.Position(4, "\0"), null);
         String end =
                 store.use(Database::isMysql)
                         ? "KILL CONNECTION_ID()"
@@ -308,23 +402,23 @@ interface EventCases {
                         () ->
                                 cursor.process(
                                         record,
-                                        null,
-                                        payload,
-                                        connection -> Databases.execute(connection, end)))
+                                        (connection, one) -> Databases.execute(connection, end)))
                 .isInstanceOf(SQLException.class);
         if (store.use(Database::isMysql)) {
             for (int number : List.of(3, 1020, 1206, 3100, 3101, 3572)) {
                 String signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = " + number;
-                Events.Effect effect = connection -> Databases.execute(connection, signal);
-                assertThatThrownBy(() -> cursor.process(record, null, payload, effect))
-                        .matches(Outages::isOutage);
+                InboxConsumer.Handler effect =
+                        (connection, one) -> Databases.execute(connection, signal);
+                assertThatThrownBy(() -> cursor.process(record, effect)).matches(Outages::isOutage);
             }
         }
-        assertThatThrownBy(() -> cursor.process(record, null, payload, EventCases::writeAndFail))
-                .hasMessage("no credit");
-        cursor.process(record, null, payload, EventCases::writeAndFail);
+        assertThatThrownBy(() -> cursor.process(record, FAILING)).hasMessage("no credit");
+        cursor.process(record, FAILING);
         assertThat(cursor.position().offset()).isEqualTo(5);
-        assertThat(sql().queryForObject("SELECT payload FROM concordat_inbox_parked", byte[].class))
-                .isEqualTo(payload);
+        assertThat(
+                        sql().queryForObject(
+                                        "SELECT payload FROM concordat_inbox_parked WHERE consumer = 'parking'",
+                                        byte[].class))
+                .isEqualTo(record.value());
     }
 }

@@ -65,6 +65,9 @@ public class Listeners {
 
     private void apply(String consumer, ConsumerRecord<String, String> record) {
         System.out.println("attempt of " + consumer);
+        if (record.value().equals(System.getenv("UNREADABLE"))) {
+            throw new IllegalArgumentException("the order is unreadable");
+        }
         String insert = "INSERT INTO effect VALUES (?, ?, ?) RETURNING 1";
         events.once(
                 consumer,

@@ -1,10 +1,12 @@
 package concordat;
 
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.LastConsumer;
 import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
+import concordat.internal.inbox.Parking;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Doubts;
@@ -103,21 +105,38 @@ public final class Events {
      *     again
      */
     public boolean once(String consumer, Object record, Effect effect) {
+        LastConsumer.set(consumer);
         Inbox.Scope scope =
                 body -> {
-                    if (!join(inbox.nested(body))) {
+                    boolean hasJoined = join(inbox.nested(body));
+                    if (!hasJoined) {
                         inbox.transact(body);
                     }
+                    inbox.trimIfDue(hasJoined);
                 };
         try {
             return unchecked(
                     () -> inbox.once(scope, consumer, InboxRecord.of(record), isStrict, effect));
         } catch (RuntimeException e) {
-            if (isStrict) { // a listener cannot park the record, and Spring would drop it
+            if (isStrict) { // the listener repeats the record, which keeps the partition in order
                 Outages.mark(e);
             }
             throw e;
         }
+    }
+
+    /**
+     * Keeps a failed record for an operator, in a new transaction. Call it in a listener's error
+     * handler. The row goes when {@link #once} gets the record again under the same name.
+     *
+     * @param record a ConsumerRecord of kafka-clients, or a {@link KafkaRecord}
+     */
+    public void park(String consumer, Object record, Throwable failure) {
+        unchecked(
+                () -> {
+                    Parking.parkDecoded(inbox, consumer, record, failure);
+                    return null;
+                });
     }
 
     Inbox inbox() {

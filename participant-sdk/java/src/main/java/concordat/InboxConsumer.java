@@ -2,6 +2,7 @@ package concordat;
 
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Inbox;
+import concordat.internal.inbox.RecentIds;
 import concordat.internal.kafka.PollLoop;
 
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -11,6 +12,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Function;
 
 /**
  * Reads Kafka topics on one thread, and applies each record once. It waits while the database is
@@ -32,6 +34,7 @@ public final class InboxConsumer implements AutoCloseable {
     private final Handler handler;
     private String name;
     private int maxAttempts = 10;
+    private Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf; // null takes the id header
     private PollLoop loop; // null unless it runs
     private Thread thread;
 
@@ -68,17 +71,21 @@ public final class InboxConsumer implements AutoCloseable {
         return this;
     }
 
+    /**
+     * Sets the function that returns a record's id, in place of its id header, before the start. A
+     * record whose id is null or empty is identified by its position.
+     */
+    public synchronized InboxConsumer idOf(
+            Function<ConsumerRecord<byte[], byte[]>, byte[]> function) {
+        idOf = Objects.requireNonNull(function, "function");
+        return this;
+    }
+
     /** Starts the thread, unless it runs. It waits for neither Kafka nor the database. */
     public synchronized InboxConsumer start() {
         if (loop == null) {
-            loop =
-                    new PollLoop(
-                            settings,
-                            topics,
-                            one ->
-                                    new Cursor(
-                                            inbox, name, one.topic(), one.partition(), maxAttempts),
-                            handler);
+            Cursor.Owner owner = new Cursor.Owner(inbox, name, maxAttempts, idOf, new RecentIds());
+            loop = new PollLoop(settings, topics, owner, handler);
             thread = new Thread(loop, "concordat-consumer-" + name);
             thread.setDaemon(false);
             thread.start();

@@ -188,10 +188,10 @@ public final class Joining {
         try {
             runCaller(part, options, connection -> value.set(work.run(connection)));
             return value.get();
-        } catch (PartFailure failure) {
-            throw aborted(part.xid(), failure);
         } catch (Exception thrown) {
-            throw Failure.<E>rethrow(thrown);
+            Exception shown =
+                    thrown instanceof PartFailure failure ? aborted(part.xid(), failure) : thrown;
+            throw Failure.<E>rethrow(part.hasUnavailableCallee() ? Outages.mark(shown) : shown);
         } finally {
             open.decrementAndGet();
         }

@@ -102,6 +102,9 @@ public final class OutgoingCall {
                 tickets.orElse(List.of()).stream().anyMatch(one -> names.contains(one.id()));
         boolean findsNothing =
                 isRead && status == 404 && (hasContinued || names.equals(List.of("-")));
+        if (status == 503) {
+            part.noteUnavailableCallee();
+        }
         if (status >= 400 && !findsNothing) {
             finish("has answered " + status);
         } else if (names.isEmpty() && status / 100 == 3) {

@@ -1,6 +1,9 @@
 package concordat.spring;
 
+import concordat.Events;
+import concordat.Participants;
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.LastConsumer;
 import concordat.internal.events.Outages;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Reflection;
@@ -12,7 +15,6 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
 import org.springframework.beans.factory.ListableBeanFactory;
-import org.springframework.core.env.Environment;
 import org.springframework.kafka.KafkaException;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
@@ -22,6 +24,7 @@ import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.listener.ListenerUtils;
 import org.springframework.kafka.listener.MessageListenerContainer;
+import org.springframework.kafka.support.KafkaUtils;
 
 import java.util.HashMap;
 import java.util.List;
@@ -29,46 +32,50 @@ import java.util.Map;
 import java.util.Objects;
 
 /**
- * Spring Kafka's default handling of errors, except that no record is dropped in an outage, or
- * after a strict once() has failed.
+ * Spring Kafka's default handling of errors, except that a record waits in an outage, or after a
+ * strict once() has failed, and is parked where Spring would drop it.
  */
 final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final long PAUSE_MS = 1000;
+    private static final String REWIND =
+            ". To apply it, stop the service and run kafka-consumer-groups.sh --bootstrap-server BROKER"
+                    + " --group %s --topic %s:%d --reset-offsets --to-offset %d --execute."
+                    + " Code outside once() then runs again for later records";
 
     /** The library's usual logger needs java.util.logging, which closes when a shutdown begins. */
     private static final Log LOG = LogFactory.getLog("concordat");
 
-    private ListenerErrorHandler(boolean isStrict) {
-        super((record, thrown) -> drop(record, thrown, isStrict));
+    private ListenerErrorHandler(Events events) {
+        super((record, thrown) -> park(events, record, thrown));
     }
 
     /** Changes the listeners that have no error handler. They must not have started. */
     static void install(ListableBeanFactory beans) {
-        boolean isStrict = JoiningProperties.isStrict(beans.getBean(Environment.class));
+        // With several databases, the primary or the first one keeps the parked records.
+        var services = beans.getBeanProvider(Participants.class);
+        Events events = services.getIfUnique(() -> services.iterator().next()).events();
         boolean hasProcessor = beans.getBeanNamesForType(AfterRollbackProcessor.class).length > 0;
         for (var registry : beans.getBeansOfType(KafkaListenerEndpointRegistry.class).values()) {
             for (MessageListenerContainer one : registry.getListenerContainers()) {
                 if (one instanceof AbstractMessageListenerContainer<?, ?> container
                         && container.getCommonErrorHandler() == null) {
-                    install(container, hasProcessor, isStrict);
+                    install(container, hasProcessor, events);
                 }
             }
         }
     }
 
     private static <K, V> void install(
-            AbstractMessageListenerContainer<K, V> container,
-            boolean hasProcessor,
-            boolean isStrict) {
+            AbstractMessageListenerContainer<K, V> container, boolean hasProcessor, Events events) {
         ContainerProperties settings = container.getContainerProperties();
         if (Reflection.get(settings, "getKafkaAwareTransactionManager").isEmpty()
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
-            container.setCommonErrorHandler(new ListenerErrorHandler(isStrict));
+            container.setCommonErrorHandler(new ListenerErrorHandler(events));
         } else if (!hasProcessor
                 && container.getAfterRollbackProcessor().getClass()
                         == DefaultAfterRollbackProcessor.class) {
             container.setAfterRollbackProcessor(
-                    new AfterRollback<>(container.getAfterRollbackProcessor()));
+                    new AfterRollback<>(container.getAfterRollbackProcessor(), events));
         }
     }
 
@@ -97,18 +104,30 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         super.handleBatch(thrown, records, consumer, container, listener);
     }
 
-    private static void drop(ConsumerRecord<?, ?> record, Exception thrown, boolean isStrict) {
+    /** Throws if the record must wait. */
+    private static void park(Events events, ConsumerRecord<?, ?> record, Exception thrown) {
         if (Outages.isOutage(thrown)) { // it has begun during the retries of a batch
             throw notHandled(thrown);
         }
-        LOG.error(
-                "the listener has failed, and Spring drops "
-                        + InboxRecord.of(record)
-                        + ". Rewind the group to process it, and "
-                        + (isStrict
-                                ? "move the code that fails into once()"
-                                : "set concordat.strict"),
-                thrown);
+        String group = KafkaUtils.getConsumerGroupId();
+        String fate = "the inbox has parked ";
+        try {
+            events.park(LastConsumer.orElse(group), record, causeOf(thrown));
+        } catch (RuntimeException e) {
+            if (Outages.isOutage(e)) {
+                throw notHandled(e);
+            }
+            // A service that does not use the inbox may lack its tables.
+            fate = "the inbox cannot park (" + Failure.of(e).reason() + "), so Spring drops ";
+        }
+        String advice =
+                REWIND.formatted(group, record.topic(), record.partition(), record.offset());
+        LOG.error("the listener has failed, and " + fate + InboxRecord.of(record) + advice, thrown);
+    }
+
+    /** Spring wraps the listener's exception. */
+    private static Throwable causeOf(Exception thrown) {
+        return Objects.requireNonNullElse(thrown.getCause(), thrown);
     }
 
     /** The container commits the offsets unless its handler throws. */
@@ -130,7 +149,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                     new TopicPartition(record.topic(), record.partition()), record.offset());
         }
         first.forEach(consumer::seek);
-        String reason = Failure.of(Objects.requireNonNullElse(thrown.getCause(), thrown)).reason();
+        String reason = Failure.of(causeOf(thrown)).reason();
         LOG.warn(container.getGroupId() + " repeats the records from " + first + ": " + reason);
         try {
             ListenerUtils.stoppableSleep(container, PAUSE_MS);
@@ -141,7 +160,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     }
 
     /** A container with transactions has this in place of an error handler. */
-    private record AfterRollback<K, V>(AfterRollbackProcessor<K, V> usual)
+    private record AfterRollback<K, V>(AfterRollbackProcessor<K, V> usual, Events events)
             implements AfterRollbackProcessor<K, V> {
         @Override
         public void process(
@@ -153,6 +172,27 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 ContainerProperties.EOSMode mode) {
             if (!rewindInOutage(thrown, records, consumer, container)) {
                 usual.process(records, consumer, container, thrown, isRecoverable, mode);
+                parkSkipped(records, consumer, thrown);
+            }
+        }
+
+        /** The usual processor seeks back to each record that it has not given up. */
+        private void parkSkipped(
+                List<ConsumerRecord<K, V>> records, Consumer<K, V> consumer, Exception thrown) {
+            for (ConsumerRecord<K, V> record : records) {
+                TopicPartition partition = new TopicPartition(record.topic(), record.partition());
+                try {
+                    if (consumer.position(partition) > record.offset()) {
+                        park(events, record, thrown);
+                    }
+                } catch (RuntimeException e) {
+                    LOG.warn(
+                            "the listener repeats "
+                                    + InboxRecord.of(record)
+                                    + ", which is not parked",
+                            e);
+                    consumer.seek(partition, record.offset());
+                }
             }
         }
 
@@ -168,6 +208,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
             if (!rewindInOutage(thrown, batch, consumer, container)) {
                 usual.processBatch(
                         batch, records, consumer, container, thrown, isRecoverable, mode);
+                parkSkipped(records, consumer, thrown);
             }
         }
 

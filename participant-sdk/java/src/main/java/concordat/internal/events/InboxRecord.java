@@ -58,7 +58,14 @@ public record InboxRecord(
         return headers.getOrDefault("id", headers.get("ce_id"));
     }
 
-    private byte[] source() {
+    /** Replaces the id header. Without an id, the record's position identifies it. */
+    public InboxRecord withId(byte[] id) {
+        Map<String, byte[]> changed = new HashMap<>(headers);
+        changed.put("id", id);
+        return new InboxRecord(topic, partition, offset, timestamp, changed);
+    }
+
+    public byte[] source() {
         return headers.get("ce_source");
     }
 

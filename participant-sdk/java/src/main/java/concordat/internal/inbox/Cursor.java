@@ -1,115 +1,251 @@
 package concordat.internal.inbox;
 
+import com.fasterxml.jackson.databind.JsonNode;
+
 import concordat.Events;
+import concordat.InboxConsumer;
 import concordat.Transactions;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
-import concordat.internal.participant.Database;
-import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+
 import java.lang.System.Logger.Level;
-import java.nio.charset.StandardCharsets;
-import java.sql.Connection;
-import java.sql.SQLException;
-import java.util.Arrays;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 
 /** How far a consumer has come in one partition. One thread uses it. */
 public final class Cursor {
     /** The next offset, and the text by which the database notices that it has lost commits. */
     public record Position(long offset, String checkpoint) {}
 
-    private static final int STATEMENT_BYTES = 16_384; // without id, key and payload
+    /**
+     * What the cursors of a consumer share. `maxAttempts` 0 never parks, and `idOf` may be null.
+     */
+    public record Owner(
+            Inbox inbox,
+            String name,
+            int maxAttempts,
+            Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf,
+            RecentIds recentIds) {}
 
+    private record Task(InboxRecord identity, Events.Effect effect) {}
+
+    private final Owner owner;
     private final Inbox inbox;
     private final String consumer;
     private final String topic;
     private final int partition;
-    private final int maxAttempts; // 0 never parks
     private Position position;
+    private boolean hasRetries;
     private long failedOffset = -1;
     private int attempts;
 
-    public Cursor(Inbox inbox, String consumer, String topic, int partition, int maxAttempts) {
-        this.inbox = inbox;
-        this.consumer = consumer;
+    public Cursor(Owner owner, String topic, int partition) {
+        this.owner = owner;
+        this.inbox = owner.inbox;
+        this.consumer = owner.name;
         this.topic = topic;
         this.partition = partition;
-        this.maxAttempts = maxAttempts;
     }
 
-    /** Returns null until {@link #resume} has found a position. */
+    /** Returns null until the database has named a position. */
     public Position position() {
         return position;
     }
 
-    /** Asks the database where to read. `from` is null if the group has no offset. */
-    public void resume(Position from) throws Exception {
-        Long offset = from == null ? null : from.offset;
+    /** Returns true if an operator has asked for the retry of parked records. */
+    public boolean hasRetries() {
+        return hasRetries;
+    }
+
+    /**
+     * Asks the database where to read.
+     *
+     * @param latestPartitions the number of the topic's partitions for a start at `latest`, or null
+     */
+    public void locate(Position from, Integer latestPartitions) throws Exception {
         // Other programs may have committed any metadata, also text that the database rejects.
-        String checkpoint =
-                from != null && from.checkpoint.matches("[!-~]+") ? from.checkpoint : null;
-        AtomicReference<String> answer = new AtomicReference<>();
-        inbox.transact(
-                (connection, flush) ->
-                        answer.set(
-                                inbox.call(
-                                        connection,
-                                        "inbox_resume",
-                                        consumer,
-                                        topic,
-                                        partition,
-                                        offset,
-                                        checkpoint)));
-        if (answer.get() == null) {
+        String checkpoint = from.checkpoint.matches("[!-~]+") ? from.checkpoint : null;
+        ask(from.offset, checkpoint, null, null, latestPartitions);
+    }
+
+    /** Does the same if the group has no offset, or Kafka has rejected it. */
+    public void locateIn(long first, long end, Integer latestPartitions) throws Exception {
+        ask(null, null, first, end, latestPartitions);
+    }
+
+    private void ask(Long offset, String checkpoint, Long first, Long end, Integer latest)
+            throws Exception {
+        Optional<String> answer =
+                inbox.upkeep()
+                        .askIfInstalled(
+                                "inbox_locate",
+                                consumer,
+                                topic,
+                                partition,
+                                offset,
+                                checkpoint,
+                                first,
+                                end,
+                                latest);
+        if (answer.isEmpty()) {
+            resumeOnOldSchema(offset == null && latest == null ? first : offset, checkpoint, end);
             return;
         }
-        String[] words = answer.get().split(" ", 3);
-        position = new Position(Long.parseLong(words[1]), words[2]);
-        String reads = this + " reads from offset " + position.offset + ": ";
-        switch (words[0]) {
-            case "lost" -> {
-                inbox.metrics.countRewind(consumer);
-                Log.LOG.log(Level.WARNING, reads + "the database has lost commits");
-            }
-            case "skipped" ->
-                    Log.LOG.log(Level.WARNING, reads + "the group's offset skips records");
-            case "retry" -> Log.LOG.log(Level.INFO, reads + "it retries parked records");
-            default -> {}
+        JsonNode found = Json.parse(answer.get());
+        position = new Position(found.get("offset").asLong(), found.get("checkpoint").asText());
+        hasRetries = found.get("has_retries").asBoolean();
+        report(found.get("reason").asText(), found.get("message").textValue());
+    }
+
+    private void resumeOnOldSchema(Long offset, String checkpoint, Long end) throws Exception {
+        String answer = inbox.ask("inbox_resume", consumer, topic, partition, offset, checkpoint);
+        if (answer == null) {
+            answer = inbox.ask("inbox_resume", consumer, topic, partition, end, null);
+        }
+        String[] words = answer.split(" ", 3);
+        long next = Long.parseLong(words[1]);
+        if (position != null && position.offset < next) {
+            report(
+                    "deleted",
+                    "cannot read offsets %d to %d: Kafka has deleted them"
+                            .formatted(position.offset, next - 1));
+        } else if (!words[0].equals("same")) {
+            report(words[0], "reads from offset " + next + ", for the reason '" + words[0] + "'");
+        }
+        position = new Position(next, words[2]);
+    }
+
+    private void report(String reason, String message) {
+        if (reason.equals("lost")) {
+            inbox.metrics.countRewind(consumer);
+        }
+        Level level =
+                switch (reason) {
+                    case "deleted" -> Level.ERROR;
+                    case "retry" -> Level.INFO;
+                    default -> Level.WARNING;
+                };
+        if (message != null) {
+            Log.LOG.log(level, this + " " + message);
         }
     }
 
-    /** Handles or parks the next record. After an exception, resume and read from the position. */
-    public void process(InboxRecord record, byte[] key, byte[] payload, Events.Effect effect)
+    /** Handles or parks the next record. After an exception, locate and read from the position. */
+    public void process(ConsumerRecord<byte[], byte[]> record, InboxConsumer.Handler handler)
             throws Exception {
+        Task task = taskOf(record, handler);
+        long offset = record.offset();
         try {
-            inbox.once(body -> advance(record.offset(), body), consumer, record, true, effect);
+            boolean isNew =
+                    inbox.once(
+                            body -> advance(offset, offset, body),
+                            consumer,
+                            task.identity,
+                            true,
+                            task.effect);
+            if (owner.recentIds.isConflict(
+                    consumer, task.identity, isNew, record.key(), record.value())) {
+                inbox.metrics.countIdConflict(consumer);
+            }
         } catch (Throwable thrown) {
-            if (Outages.isOutage(thrown) || maxAttempts == 0) {
+            if (Outages.isOutage(thrown) || owner.maxAttempts == 0) {
                 throw thrown;
             }
-            attempts = failedOffset == record.offset() ? attempts + 1 : 1;
-            failedOffset = record.offset();
-            if (attempts < maxAttempts) {
+            attempts = failedOffset == offset ? attempts + 1 : 1;
+            failedOffset = offset;
+            if (attempts < owner.maxAttempts) {
                 throw thrown;
             }
+            Parking row = ParkedRecords.toRow(task.identity, record);
             advance(
-                    record.offset(),
-                    (connection, flush) -> park(connection, record, key, payload, thrown));
+                    offset,
+                    offset,
+                    (connection, flush) -> row.write(inbox, connection, consumer, thrown));
             inbox.metrics.countRecord(consumer, "parked");
             Log.LOG.log(
                     Level.ERROR,
                     consumer
                             + " has parked "
-                            + record
+                            + task.identity
                             + ": see concordat inbox parked --database URL",
                     thrown);
         }
         attempts = 0;
     }
 
-    private void advance(long offset, Transactions.Body body) throws Exception {
+    /** If `idOf` throws, the record has no id, and fails as if its handler had thrown. */
+    private Task taskOf(ConsumerRecord<byte[], byte[]> record, InboxConsumer.Handler handler) {
+        InboxRecord identity = InboxRecord.of(record);
+        try {
+            return new Task(
+                    owner.idOf == null ? identity : identity.withId(owner.idOf.apply(record)),
+                    connection -> handler.handle(connection, record));
+        } catch (RuntimeException e) {
+            return new Task(
+                    identity.withId(null),
+                    connection -> {
+                        throw e;
+                    });
+        }
+    }
+
+    /** Applies one parked record from its row. It stays parked if the handler fails. */
+    public void retryNext(InboxConsumer.Handler handler) throws Exception {
+        AtomicReference<ConsumerRecord<byte[], byte[]>> found = new AtomicReference<>();
+        hasRetries = false;
+        try {
+            inbox.transact(
+                    (connection, flush) -> {
+                        String row =
+                                inbox.call(
+                                        connection, "inbox_next_retry", consumer, topic, partition);
+                        if (row != null) {
+                            found.set(ParkedRecords.fromRow(topic, partition, row));
+                            Task task = taskOf(found.get(), handler);
+                            inbox.once(
+                                    body -> body.run(connection, flush),
+                                    consumer,
+                                    task.identity,
+                                    true,
+                                    task.effect);
+                        }
+                    });
+            hasRetries = found.get() != null;
+        } catch (Throwable thrown) {
+            if (found.get() == null) {
+                throw thrown;
+            }
+            Log.LOG.log(
+                    Level.ERROR,
+                    this + " has retried offset " + found.get().offset() + ", which stays parked",
+                    thrown);
+            hasRetries = fail(thrown, found.get());
+        }
+    }
+
+    /** Stores the error for operators, and returns whether that succeeded. `record` may be null. */
+    public boolean fail(Throwable thrown, ConsumerRecord<?, ?> record) {
+        Long offset = record == null ? null : record.offset();
+        Long time = record == null ? null : record.timestamp();
+        byte[] reason = Parking.reasonOf(thrown);
+        return inbox.upkeep()
+                .askIfPossible("inbox_fail", consumer, topic, partition, offset, time, reason)
+                .isPresent();
+    }
+
+    /** Passes offsets that hold no record for the handler. */
+    public void skipTo(long next) throws Exception {
+        if (next > position.offset) {
+            advance(position.offset, next - 1, (connection, flush) -> {});
+        }
+    }
+
+    private void advance(long from, long to, Transactions.Body body) throws Exception {
         AtomicReference<String> next = new AtomicReference<>();
         inbox.transact(
                 (connection, flush) -> {
@@ -120,48 +256,16 @@ public final class Cursor {
                                     consumer,
                                     topic,
                                     partition,
-                                    offset,
-                                    offset,
+                                    from,
+                                    to,
                                     position.checkpoint));
                     body.run(connection, flush);
                 });
-        position = new Position(offset + 1, next.get());
-    }
-
-    private void park(
-            Connection connection, InboxRecord record, byte[] key, byte[] payload, Throwable thrown)
-            throws SQLException {
-        long limit =
-                Database.isMysql(connection)
-                        ? ((Number) Database.query(connection, "SELECT @@max_allowed_packet"))
-                                .longValue()
-                        : 1 << 30;
-        long room = (limit - STATEMENT_BYTES) / 2; // a driver may send bytes as hexadecimal digits
-        byte[][] parts = {record.id(), key, payload};
-        for (int i = 0; i < parts.length; i++) {
-            if (parts[i] != null && parts[i].length <= room) {
-                room -= parts[i].length;
-            } else {
-                parts[i] = null;
-            }
-        }
-        byte[] reason = Failure.of(thrown).reason().getBytes(StandardCharsets.UTF_8);
-        inbox.call(
-                connection,
-                "inbox_park",
-                consumer,
-                topic,
-                partition,
-                record.offset(),
-                record.timestamp(),
-                parts[0],
-                parts[1],
-                parts[2],
-                Arrays.copyOf(reason, Math.min(reason.length, 2000)));
+        position = new Position(to + 1, next.get());
     }
 
     @Override
     public String toString() {
-        return "consumer " + consumer + " of " + topic + "[" + partition + "]";
+        return "consumer " + consumer + " on " + topic + "[" + partition + "]";
     }
 }

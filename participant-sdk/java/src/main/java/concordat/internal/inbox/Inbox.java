@@ -24,6 +24,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 
 /** Runs the effect of a record in one transaction with its entry in the inbox. Thread-safe. */
 public final class Inbox {
@@ -41,7 +42,8 @@ public final class Inbox {
     private final Transactions store;
     final Metrics metrics;
     private final Doubts doubts;
-    private final Set<Object> warnings = ConcurrentHashMap.newKeySet();
+    private final Upkeep upkeep = new Upkeep(this);
+    private final Set<String> warnings = ConcurrentHashMap.newKeySet();
     private volatile long recheckAt = System.nanoTime();
 
     public Inbox(Dialects dialects, Transactions store, Metrics metrics, Doubts doubts) {
@@ -49,6 +51,24 @@ public final class Inbox {
         this.store = store;
         this.metrics = metrics;
         this.doubts = doubts;
+    }
+
+    public Upkeep upkeep() {
+        return upkeep;
+    }
+
+    /** Expires ids if that is due. Another thread does it if this one is in a transaction. */
+    public void trimIfDue(boolean isInTransaction) {
+        if (!upkeep.claimTrim() || System.nanoTime() - recheckAt < 0) {
+            return;
+        }
+        if (isInTransaction) {
+            Thread thread = new Thread(upkeep::trim, "concordat-inbox-trim");
+            thread.setDaemon(true);
+            thread.start();
+        } else {
+            upkeep.trim();
+        }
     }
 
     /** Returns true if the effect has run. {@link Outages} can judge what it throws. */
@@ -147,8 +167,15 @@ public final class Inbox {
         return dialects.of(connection).callInbox(connection, function, values);
     }
 
-    private void warnOnce(Object subject, String text) {
-        if (warnings.add(subject)) {
+    /** Calls a function in a new transaction. */
+    String ask(String function, Object... values) throws Exception {
+        AtomicReference<String> answer = new AtomicReference<>();
+        transact((connection, flush) -> answer.set(call(connection, function, values)));
+        return answer.get();
+    }
+
+    void warnOnce(String text) {
+        if (warnings.add(text)) {
             Log.LOG.log(Level.WARNING, text);
         }
     }
@@ -198,7 +225,7 @@ public final class Inbox {
                     throw new IllegalStateException(OUTDATED);
                 }
                 recheckAt = System.nanoTime() + RECHECK_NANOS;
-                warnOnce(OUTDATED, OUTDATED);
+                warnOnce(OUTDATED);
             }
             return !dialect.seen(connection, consumer, record);
         }

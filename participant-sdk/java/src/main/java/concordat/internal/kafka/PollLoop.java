@@ -1,7 +1,6 @@
 package concordat.internal.kafka;
 
 import concordat.InboxConsumer;
-import concordat.internal.events.InboxRecord;
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Cursor.Position;
 import concordat.internal.shared.Failure;
@@ -15,6 +14,7 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.OffsetOutOfRangeException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 import java.lang.System.Logger.Level;
@@ -30,7 +30,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 
 /** Reads each assigned partition from its cursor, and commits the cursors to Kafka. */
 public final class PollLoop implements Runnable, ConsumerRebalanceListener {
@@ -43,12 +42,17 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
             " starts again at the earliest offset: the group's offset has vanished, as it does"
                     + " when a topic is recreated";
 
+    private interface Step {
+        void run() throws Exception;
+    }
+
     /** A partition that is not being read is paused, and seeks before it goes on. */
     private static final class Partition {
         final TopicPartition name;
         final Cursor cursor;
         Position committed;
         boolean isReading;
+        boolean isOutOfRange;
         long resumeAt = now();
         long backOffMs;
 
@@ -60,7 +64,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
 
     private final Consumer<byte[], byte[]> kafka;
     private final boolean startsAtEnd;
-    private final Function<TopicPartition, Cursor> cursors;
+    private final Cursor.Owner owner;
     private final InboxConsumer.Handler handler;
     private final Map<TopicPartition, Partition> partitions = new HashMap<>();
     // Partitions in which the group has had an offset. The set outlasts assignments.
@@ -68,11 +72,12 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private final CountDownLatch running = new CountDownLatch(1);
     private long commitAt = now();
     private long checkAt = now();
+    private long measureAt = now();
 
     public PollLoop(
             Map<String, Object> settings,
             List<String> topics,
-            Function<TopicPartition, Cursor> cursors,
+            Cursor.Owner owner,
             InboxConsumer.Handler handler) {
         Map<String, Object> all = new HashMap<>(settings);
         String policy = Objects.toString(all.put("auto.offset.reset", "none"), "earliest");
@@ -82,7 +87,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         all.put("enable.auto.commit", false);
         all.put("isolation.level", "read_committed");
         this.startsAtEnd = policy.equals("latest");
-        this.cursors = cursors;
+        this.owner = owner;
         this.handler = handler;
         kafka = new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
         kafka.subscribe(topics, this);
@@ -103,11 +108,20 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
                     Log.LOG.log(Level.WARNING, "Kafka has failed, and the consumer tries again", e);
                     partitions.values().forEach(partition -> partition.isReading = false);
                     kafka.pause(kafka.assignment());
+                    storeForAll(e);
                     running.await(1, TimeUnit.SECONDS);
                 }
             }
         } catch (InterruptedException e) {
             Log.LOG.log(Level.ERROR, "the consumer was interrupted, and has stopped", e);
+        }
+    }
+
+    private void storeForAll(RuntimeException failure) {
+        for (Partition partition : partitions.values()) {
+            if (!partition.cursor.fail(failure, null)) {
+                return; // the database is away too, and each further call would wait for it
+            }
         }
     }
 
@@ -117,14 +131,27 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         waiting.sort(Comparator.comparingLong(partition -> partition.resumeAt));
         for (Partition partition : waiting) {
             if (partition.resumeAt <= begun && hasTime(begun)) {
-                resume(partition);
+                attempt(partition, null, () -> resume(partition));
+            }
+            if (partition.isReading && partition.cursor.hasRetries() && hasTime(begun)) {
+                attempt(partition, null, () -> partition.cursor.retryNext(handler));
             }
         }
+        boolean hasRetries =
+                waiting.stream().anyMatch(one -> one.isReading && one.cursor.hasRetries());
         try {
-            process(kafka.poll(POLL));
+            process(kafka.poll(hasRetries ? Duration.ZERO : POLL));
         } catch (OffsetOutOfRangeException e) {
-            e.offsetOutOfRangePartitions().forEach(this::seekToEarliest);
+            for (TopicPartition name : e.partitions()) {
+                partitions.get(name).isOutOfRange = true;
+                pause(partitions.get(name), 0);
+            }
         }
+        if (measureAt <= now() && running.getCount() > 0) {
+            owner.inbox().upkeep().measure(owner.name());
+            measureAt = now() + RESUME_MS;
+        }
+        owner.inbox().trimIfDue(false);
         if (commitAt <= now() && (checkAt <= now() || !moved().isEmpty())) {
             commit();
         }
@@ -134,19 +161,17 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         return running.getCount() > 0 && now() - begun < TURN_MS;
     }
 
-    private void resume(Partition partition) {
+    private void resume(Partition partition) throws Exception {
         Cursor cursor = partition.cursor;
         Position before = cursor.position();
-        try {
-            if (before == null) {
-                start(partition.name, cursor);
-            } else {
-                cursor.resume(before);
-            }
-        } catch (Exception e) {
-            backOff(partition, e);
-            return;
+        if (before == null) {
+            start(partition.name, cursor);
+        } else if (partition.isOutOfRange) {
+            locateInRange(partition.name, cursor, null);
+        } else {
+            cursor.locate(before, null);
         }
+        partition.isOutOfRange = false;
         if (!partition.isReading || before.offset() != cursor.position().offset()) {
             kafka.seek(partition.name, cursor.position().offset());
             kafka.resume(Set.of(partition.name));
@@ -157,34 +182,22 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
 
     private void start(TopicPartition name, Cursor cursor) throws Exception {
         OffsetAndMetadata committed = kafka.committed(Set.of(name), REQUEST).get(name);
+        Integer latest = startsAtEnd ? kafka.partitionsFor(name.topic(), REQUEST).size() : null;
         if (committed != null) {
             hadOffset.add(name);
-            cursor.resume(new Position(committed.offset(), committed.metadata()));
+            cursor.locate(new Position(committed.offset(), committed.metadata()), latest);
             return;
         }
-        boolean isAtEnd = startsAtEnd && !hadOffset.contains(name);
-        cursor.resume(isAtEnd ? null : new Position(earliestOf(name), ""));
-        if (cursor.position() == null) {
-            cursor.resume(new Position(kafka.endOffsets(Set.of(name), REQUEST).get(name), ""));
-        }
+        locateInRange(name, cursor, hadOffset.contains(name) ? null : latest);
         if (hadOffset.remove(name)) {
             Log.LOG.log(Level.WARNING, cursor + STARTS_AGAIN);
         }
     }
 
-    private long earliestOf(TopicPartition name) {
-        return kafka.beginningOffsets(Set.of(name), REQUEST).get(name);
-    }
-
-    private void seekToEarliest(TopicPartition name, long missing) {
-        long earliest = earliestOf(name);
-        String problem =
-                missing < earliest
-                        ? "%s cannot read offsets %d to %d: Kafka has deleted them"
-                        : "%s reads from the start, because the partition ends before offset %d";
-        Log.LOG.log(
-                Level.ERROR, problem.formatted(partitions.get(name).cursor, missing, earliest - 1));
-        kafka.seek(name, earliest);
+    private void locateInRange(TopicPartition name, Cursor cursor, Integer latest)
+            throws Exception {
+        long first = kafka.beginningOffsets(Set.of(name), REQUEST).get(name);
+        cursor.locateIn(first, kafka.endOffsets(Set.of(name), REQUEST).get(name), latest);
     }
 
     private void process(ConsumerRecords<byte[], byte[]> records) {
@@ -196,28 +209,52 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
                     kafka.seek(name, record.offset());
                     break;
                 }
-                try {
-                    partition.cursor.process(
-                            InboxRecord.of(record),
-                            record.key(),
-                            record.value(),
-                            connection -> handler.handle(connection, record));
+                if (attempt(partition, record, () -> partition.cursor.process(record, handler))) {
                     partition.backOffMs = 0;
-                } catch (Throwable thrown) {
-                    backOff(partition, thrown);
                 }
-                Thread.interrupted(); // a handler's interrupt must not end the loop
+            }
+        }
+        for (Partition partition : partitions.values()) {
+            if (partition.isReading
+                    && records.records(partition.name).isEmpty()
+                    && hasTime(begun)) {
+                attempt(partition, null, () -> partition.cursor.skipTo(positionOf(partition)));
             }
         }
     }
 
-    private void backOff(Partition partition, Throwable thrown) {
-        partition.isReading = false;
-        partition.backOffMs = Math.min(RESUME_MS, Math.max(100, 2 * partition.backOffMs));
-        partition.resumeAt = now() + partition.backOffMs;
-        kafka.pause(Set.of(partition.name));
+    /** The client has passed commit markers and aborted records, which would count as lag. */
+    private long positionOf(Partition partition) {
+        try {
+            return kafka.position(partition.name, Duration.ZERO);
+        } catch (TimeoutException e) { // it is validating the position with a new leader
+            return partition.cursor.position().offset();
+        }
+    }
+
+    /** Returns false after a failure, which pauses the partition. `record` may be null. */
+    private boolean attempt(Partition partition, ConsumerRecord<?, ?> record, Step step) {
+        Throwable failure;
+        try {
+            step.run();
+            return true;
+        } catch (Throwable thrown) {
+            failure = thrown;
+        } finally {
+            Thread.interrupted(); // a handler's interrupt must not end the loop
+        }
         Log.LOG.log(
-                Level.WARNING, partition.cursor + " tries again: " + Failure.of(thrown).reason());
+                Level.WARNING, partition.cursor + " tries again: " + Failure.of(failure).reason());
+        partition.cursor.fail(failure, record);
+        partition.backOffMs = Math.min(RESUME_MS, Math.max(100, 2 * partition.backOffMs));
+        pause(partition, partition.backOffMs);
+        return false;
+    }
+
+    private void pause(Partition partition, long milliseconds) {
+        partition.isReading = false;
+        partition.resumeAt = now() + milliseconds;
+        kafka.pause(Set.of(partition.name));
     }
 
     private Map<TopicPartition, OffsetAndMetadata> moved() {
@@ -265,7 +302,8 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         kafka.pause(names);
         for (TopicPartition name : names) {
             kafka.seek(name, 0); // poll() fails while a partition has no position
-            partitions.put(name, new Partition(name, cursors.apply(name)));
+            partitions.put(
+                    name, new Partition(name, new Cursor(owner, name.topic(), name.partition())));
         }
     }
 

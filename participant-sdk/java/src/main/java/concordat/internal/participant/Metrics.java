@@ -22,6 +22,8 @@ public final class Metrics {
     private final List<Consumer<Metric>> listeners = new ArrayList<>();
     private final Map<List<String>, LongAdder> records = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> rewinds = new ConcurrentHashMap<>();
+    private final Map<String, LongAdder> idConflicts = new ConcurrentHashMap<>();
+    private final Map<String, JsonNode> inboxHealth = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> doubts = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> votes =
             counters(
@@ -179,6 +181,48 @@ public final class Metrics {
                                         "Rewinds after the database has lost commits.",
                                         Map.of("consumer", consumer)))
                 .increment();
+    }
+
+    public void countIdConflict(String consumer) {
+        idConflicts
+                .computeIfAbsent(
+                        consumer,
+                        key ->
+                                counter(
+                                        "concordat_inbox_id_conflicts_total",
+                                        "Skipped records that differ from an earlier one with their id.",
+                                        Map.of("consumer", consumer)))
+                .increment();
+    }
+
+    /** Takes the answer of concordat_inbox_health(). */
+    public void setInboxHealth(String consumer, JsonNode health) {
+        if (inboxHealth.put(consumer, health) == null) {
+            addInboxGauge(
+                    "concordat_inbox_parked_records",
+                    "Parked records that wait for an operator.",
+                    consumer,
+                    "parked");
+            addInboxGauge(
+                    "concordat_inbox_blocked_seconds",
+                    "For how long a partition has been failing.",
+                    consumer,
+                    "blocked_seconds");
+            addInboxGauge(
+                    "concordat_inbox_lost_offsets",
+                    "Offsets that Kafka deleted before they were read.",
+                    consumer,
+                    "lost_offsets");
+        }
+    }
+
+    private void addInboxGauge(String name, String help, String consumer, String member) {
+        add(
+                new Metric(
+                        name,
+                        help,
+                        Map.of("consumer", consumer),
+                        () -> inboxHealth.get(consumer).path(member).asDouble()));
     }
 
     public void setInDoubt(List<JsonNode> branches) {

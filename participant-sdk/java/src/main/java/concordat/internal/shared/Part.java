@@ -80,6 +80,7 @@ public final class Part implements Scopes.Scope {
     private volatile boolean isFurther;
     private volatile boolean hasContinued;
     private volatile boolean findsNothing;
+    private volatile boolean hasUnavailableCallee;
     private volatile boolean redirects;
     private volatile boolean hasEffect;
     private List<String> idsOfRequest = List.of(); // those of its tickets
@@ -350,6 +351,15 @@ public final class Part implements Scopes.Scope {
         if (!hasEnded && guardedFailure == null) {
             guardedFailure = problem;
         }
+    }
+
+    /** Records that a callee has answered 503, so the same work may succeed later. */
+    public void noteUnavailableCallee() {
+        hasUnavailableCallee = true;
+    }
+
+    public boolean hasUnavailableCallee() {
+        return hasUnavailableCallee;
     }
 
     private void doubtCall(String problem, String calls) {
