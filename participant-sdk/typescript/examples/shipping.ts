@@ -1,17 +1,20 @@
-// A consumer that ships each order once: KafkaJS and pg.
-import { Consumer } from "concordat-sdk/kafkajs";
+// A consumer that ships each order once: @platformatic/kafka and pg.
+import { Consumer } from "concordat-sdk/kafka";
 import { PgStore } from "concordat-sdk/pg";
-import { Kafka } from "kafkajs";
 import { Pool } from "pg";
 
 const pool = new Pool({ connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000 });
-const kafka = new Kafka({ brokers: process.env.KAFKA_BROKERS!.split(",") });
-const groupId = process.env.CONSUMER ?? "shipping";
-const consumer = new Consumer(new PgStore(pool), kafka, { groupId, sessionTimeout: 10_000 });
+const consumer = new Consumer(new PgStore(pool), {
+  bootstrapBrokers: process.env.KAFKA_BROKERS!.split(","),
+  clientId: "shipping",
+  groupId: process.env.CONSUMER ?? "shipping",
+  fromBeginning: process.env.START !== "latest",
+  sessionTimeout: 10_000,
+});
 
 process.once("SIGTERM", () => consumer.stop());
-await consumer.run(["outbox.event.order"], async (client, { message }) => {
-  const { order } = JSON.parse(String(message.value));
+await consumer.run(["outbox.event.order"], async (client, record) => {
+  const { order } = JSON.parse(String(record.value));
   if (typeof order !== "string") throw new TypeError("the order is no text");
   await client.query("INSERT INTO shipment (order_id) VALUES ($1)", [order]);
 });

@@ -2,9 +2,13 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import {
+  Client,
+  NotBegun,
   Participants,
   Payload,
   UnknownRecord,
@@ -15,18 +19,39 @@ import {
   withTransaction,
   type EventOptions,
 } from "concordat-sdk";
+import type { ConsumedRecord } from "concordat-sdk/kafka";
 import { Rehearsal } from "concordat-sdk/testing";
 import { recorder } from "./database.js";
 import type { Application } from "./scene_stores.js";
 
 const load = createRequire(createRequire(import.meta.url).resolve("concordat-sdk"));
 const { Cursor } = load("./events/cursor.cjs");
+const { inboxOf } = load("./events/inbox.cjs");
+const { RecentIds } = load("./events/recent_ids.cjs");
+const { metricsOf, prometheusText } = load("./shared/metrics.cjs");
 const VECTORS = JSON.parse(readFileSync(new URL("../event-vectors.json", import.meta.url), "utf8"));
 
 const bytes = (hex: string, times = 1) => Buffer.from(hex.repeat(times), "hex");
 const recordAt = (offset: number) => ({ topic: "order", partition: 0, offset, timestamp: 1766476800000 });
 const insert = (id: string) => `INSERT INTO effect VALUES ('${id}')`;
 const nothing = () => {};
+
+function consumed(offset: number, value: string): ConsumedRecord {
+  const headerEntries: ConsumedRecord["headerEntries"] = [
+    ["id", null],
+    ["empty", bytes("")],
+    ["id", bytes("ff00")],
+  ];
+  const place = { topic: "order", partition: 0, offset: BigInt(offset), timestamp: BigInt(Date.now()) };
+  return {
+    ...place,
+    isAppendTime: true,
+    key: null,
+    value: Buffer.from(value),
+    headers: new Map(headerEntries),
+    headerEntries,
+  };
+}
 
 /** `cells` runs a statement outside the store, and returns the cells of all rows. */
 export const testEvents = (
@@ -173,5 +198,85 @@ export const testEvents = (
       }
       const parked = `SELECT payload FROM concordat_inbox_parked WHERE consumer = '${consumer}' ORDER BY record_offset`;
       assert.deepEqual([cursor.offset, await cells(parked)], ["3", [bytes("ff"), null]]);
+    });
+
+    const startCursor = async (options = {}) => {
+      const [name, log] = [randomUUID(), recorder()];
+      const cursor = new Cursor(
+        store,
+        { name, maxAttempts: 1, log, recentIds: new RecentIds(store, log), ...options },
+        "order",
+        0,
+      );
+      await cursor.locate({ first: "0", end: "9" });
+      const metric = async (metric: string) => {
+        await inboxOf(store).upkeep.measure(name, log);
+        const text: string = prometheusText(metricsOf(store).collect());
+        return Number(new RegExp(`concordat_inbox_${metric}{consumer="${name}"} (.*)`).exec(text)?.[1]);
+      };
+      return { cursor, name, log, metric };
+    };
+
+    await t.test("a parked record comes back from its row, and the gauges follow", async () => {
+      const [{ cursor, name, metric }, record] = [await startCursor(), consumed(0, "a")];
+      const retry = async (handler: (tx: unknown, record: ConsumedRecord) => unknown) => {
+        await cells(`UPDATE concordat_inbox_retry SET is_requested = true WHERE consumer = '${name}'`);
+        await cursor.locate(cursor);
+        while (cursor.hasRetries) await cursor.retryNext(handler);
+        return metric("parked_records");
+      };
+      await assert.rejects(cursor.take(record, () => assert.fail()));
+      await cursor.take(record, nothing);
+      assert.equal(await retry(() => assert.fail()), 1);
+      const retried: ConsumedRecord[] = [];
+      assert.deepEqual([await retry((_, one) => retried.push(one)), retried, cursor.offset], [0, [record], "1"]);
+      await cursor.skipTo(3n);
+      await cursor.locate({ first: "7", end: "9" });
+      assert.deepEqual([await metric("lost_offsets"), await metric("blocked_seconds")], [4, 0]);
+    });
+
+    await t.test("different records with one id are counted, and idOf tells them apart", async () => {
+      const applied = async (idOf?: (record: ConsumedRecord) => unknown) => {
+        const [{ cursor, log, metric }, values] = [await startCursor({ idOf }), [] as string[]];
+        for (const [offset, value] of [..."aabc"].entries())
+          await cursor.take(consumed(offset, value), () => values.push(value));
+        return [values.join(""), (await metric("id_conflicts_total")) || 0, log.lines.length];
+      };
+      assert.deepEqual(await applied(), ["a", 2, 1]);
+      assert.deepEqual(await applied(({ value }) => value), ["abc", 0, 0]);
+      assert.deepEqual(await applied(() => ""), ["aabc", 0, 0]);
+      const { cursor, metric } = await startCursor({ idOf: () => assert.fail("no id") });
+      await assert.rejects(cursor.take(consumed(0, "a"), nothing), /no id/);
+      await cursor.take(consumed(0, "a"), nothing);
+      assert.equal(await metric("parked_records"), 1);
+    });
+
+    await t.test("a record waits for the coordinators, but not for a valid xid", async (t) => {
+      const busy = createServer((_, response) => response.writeHead(503).end('{"effect": "none", "retryable": false}'));
+      await new Promise<void>((resolve) => busy.listen(0, "127.0.0.1", resolve));
+      t.after(() => busy.close());
+      const client = new Client([`http://127.0.0.1:${(busy.address() as AddressInfo).port}`]);
+      const { cursor, metric } = await startCursor();
+      for (const xid of ["valid", "valid", "not valid"])
+        await assert.rejects(
+          cursor.take(consumed(0, "a"), () => client.submit(xid, { protocol: "saga", steps: [] })),
+          NotBegun,
+        );
+      await cursor.take(consumed(0, "a"), nothing);
+      assert.equal(await metric("parked_records"), 1);
+    });
+
+    await t.test("once expires old ids, but not in the caller's transaction", async (t) => {
+      const [consumer, fresh] = [randomUUID(), make(url)];
+      t.after(() => Promise.all([fresh.close(), cells("DELETE FROM concordat_inbox_retention")]));
+      await fresh.connect?.();
+      await once(store, consumer, recordAt(0), nothing);
+      await cells(`UPDATE concordat_inbox_id SET day = '2020-01-01' WHERE consumer = '${consumer}'`);
+      await cells("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 1000)");
+      const ids = async () => (await cells(`SELECT 1 FROM concordat_inbox_id WHERE consumer = '${consumer}'`)).length;
+      await withTransaction(fresh.store, () => once(fresh.store, consumer, recordAt(1), nothing));
+      assert.equal(await ids(), 2);
+      await once(fresh.store, consumer, recordAt(1), nothing);
+      assert.equal(await ids(), 1);
     });
   });

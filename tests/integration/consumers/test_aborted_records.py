@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicPartition
 from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
 
 
@@ -13,8 +13,19 @@ def write(producer, order, key=None):
     producer.flush(PATIENCE)
 
 
+def put_out_of_range(shop, partition):
+    producer = Producer({"bootstrap.servers": shop.bootstrap})
+    producer.produce(TOPIC, "deleted", partition=partition)
+    producer.flush(PATIENCE)
+    shop.wait(lambda: shop.rewind([partition]), "Kafka takes the offset 0")
+    [deletion] = shop.admin.delete_records([TopicPartition(TOPIC, partition, 1)]).values()
+    deletion.result(PATIENCE)
+
+
 @pytest.mark.parametrize("shipping", ["typescript"], indirect=True)
-def test_aborted_records_have_no_effect(shipping):  # noqa: F811
+@pytest.mark.parametrize("source", ["shipping.ts", "shipping_kafkajs.ts"])
+def test_aborted_records_have_no_effect(shipping, source):  # noqa: F811
+    shipping.replicas[0].command[-1] = source
     first, second = shipping.producer, Producer({"bootstrap.servers": shipping.bootstrap, "transactional.id": "two"})
     second.init_transactions(PATIENCE)
     write(first, "outer")
@@ -27,6 +38,7 @@ def test_aborted_records_have_no_effect(shipping):  # noqa: F811
     first.abort_transaction(PATIENCE)
     write(first, "last")
     first.commit_transaction(PATIENCE)
+    put_out_of_range(shipping, 1)  # the first fetch fails, but its answer has the records of partition 0
     shipping.replicas[0].start()
     shipping.wait(lambda: shipping.sql("SELECT 1 FROM shipment WHERE order_id = 'last'"), "the last order ships")
     assert shipping.sql("SELECT array_agg(order_id ORDER BY order_id) FROM shipment") == (["between", "last"],)

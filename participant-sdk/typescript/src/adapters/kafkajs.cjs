@@ -12,14 +12,17 @@ const { Partition, SHORTEST_PAUSE } = require("./kafkajs_partition.cjs");
 
 const LONGEST_FETCH = 500; // a seek takes effect only with the next fetch
 const HEARTBEAT_CHECK = 500;
+const TOPIC_RESOURCE = 2;
 
 class Consumer {
   /** @type {Map<string, Partition>} */
   #partitions = new Map();
-  /** Revoked partitions that may still be in a transaction. */
+  /** Revoked partitions that may still be in a transaction, and running checks of topics. */
   #leaving = new Pending();
   #ended = deferred();
   #isStopped = false;
+  /** @type {Set<string>} */
+  #checkedTopics = new Set();
   /** @type {Promise<void> | undefined} */
   #running;
   #member;
@@ -107,6 +110,19 @@ class Consumer {
     }
   }
 
+  /** Rejects if the client may not read the topic's configuration. @param {string} name */
+  async #warnIfCompacted(name) {
+    if (this.#checkedTopics.has(name)) return;
+    this.#checkedTopics.add(name);
+    const resources = [{ type: TOPIC_RESOURCE, name, configNames: ["cleanup.policy"] }];
+    const answer = await this.#member.admin.describeConfigs({ resources, includeSynonyms: false });
+    if (answer.resources[0]?.configEntries[0]?.configValue.includes("compact"))
+      this.#member.log.warn(
+        `concordat: the topic ${name} is compacted, and KafkaJS can stall at a batch that compaction has emptied: ` +
+          "use the Consumer of concordat-sdk/kafka",
+      );
+  }
+
   /** @param {Record<string, number[]>} assignment */
   #assign(assignment) {
     for (const partition of this.#partitions.values()) {
@@ -115,6 +131,7 @@ class Consumer {
     }
     this.#partitions = new Map();
     for (const [topic, numbers] of this.#isStopped ? [] : Object.entries(assignment)) {
+      this.#leaving.add(this.#warnIfCompacted(topic));
       // A fetch before the first seek could be out of range, and KafkaJS would then overwrite the group's offset.
       this.#member.client.pause([{ topic, partitions: numbers }]);
       for (const number of numbers)

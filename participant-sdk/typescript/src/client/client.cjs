@@ -6,7 +6,15 @@ const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
-const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, hasConflictMark } = require("../shared/outcomes.cjs");
+const {
+  Aborted,
+  NotBegun,
+  OutcomeUnknown,
+  XID,
+  checkXid,
+  hasConflictMark,
+  notBegunAfter,
+} = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
 const { BLOCKER, checkNewXid, isReasonForgotten, nextXid, xidOfRun } = require("./runs.cjs");
@@ -206,12 +214,12 @@ class Client {
   async #run(xid, { members, waitFor, isBegun }, end) {
     const body = withWaitFor(members, waitFor ?? "completion");
     const put = { method: "PUT", path: `/v1/transactions/${xid}`, body };
-    let [mayBeBegun, why] = [isBegun, "there was no time"];
+    let [mayBeBegun, why, lastStatus] = [isBegun, "there was no time", 0];
     /** @type {Status | undefined} */
     let decided;
     for await (const response of this.#exchange.attempts(put, end)) {
       mayBeBegun ||= response.isSent && response.body.effect !== "none";
-      why = reasonOf(response);
+      [why, lastStatus] = [reasonOf(response), response.status];
       if (!isAccepted(response)) continue;
       const status = this.#statusOf(xid, response);
       if (status.completed || waitFor === "begun") return status;
@@ -221,7 +229,7 @@ class Client {
       decided = status;
     }
     if (decided) return decided;
-    throw new (mayBeBegun ? OutcomeUnknown : NotBegun)(xid, why);
+    throw mayBeBegun ? new OutcomeUnknown(xid, why) : notBegunAfter(lastStatus, xid, why);
   }
 
   /** Gives the participants one more second to commit. @param {Request} put @param {Status} decided */

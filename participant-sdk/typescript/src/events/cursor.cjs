@@ -1,14 +1,29 @@
 // A consumer's transactions on one partition. docs/internals/inbox.md explains the checkpoints.
 const { explain, isStalePlan, showsLoss, summarize } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
+const { showsNoCoordinator } = require("../shared/outcomes.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
+const { ignore } = require("../shared/waiting.cjs");
 const { inboxOf } = require("./inbox.cjs");
 const { Delivery } = require("./records.cjs");
 
+/** @import { ConsumedRecord, ConsumerOptions, Handler } from "../adapters/kafka.cjs" */
 /** @import { Explanation, KafkaMessage, Log, OnceOptions, Store } from "../index.cjs" */
+/** @import { RecentIds } from "./recent_ids.cjs" */
 
-/** @typedef {OnceOptions & { name: string, maxAttempts: number, log: Log }} Settings */
-/** @typedef {KafkaMessage & { key: Buffer | null, value: Buffer | null }} Message */
+/** @typedef {Pick<ConsumerOptions, "idOf"> & { recentIds?: RecentIds }} Ids */
+/** @typedef {OnceOptions & Ids & { name: string, maxAttempts: number, log: Log }} Settings */
+/** @typedef {KafkaMessage & { key: Buffer | null, value: Buffer | null }} KafkaJsMessage */
+/** @typedef {ConsumedRecord | KafkaJsMessage} Message */
+
+/**
+ * @typedef {object} Origin either an offset with its checkpoint, or the range of the partition
+ * @property {string | null} [offset]
+ * @property {string | null} [checkpoint]
+ * @property {string | null} [first]
+ * @property {string | null} [end]
+ * @property {number | null} [latestPartitions] the number of the topic's partitions, for a start at their end
+ */
 
 const LONGEST_STATEMENT = 2 ** 24; // that all drivers send
 const OUTAGE_STATES = /^(25006|28|3D|40|53|55P03|57|58|IN410)/;
@@ -28,12 +43,39 @@ const isOutage = (known) =>
   OUTAGE_STATES.test(known.sqlstate) ||
   [...MYSQL_CONFLICTS, ...MYSQL_SHORTAGES].includes(known.errno ?? 0);
 
-/** Takes one call at a time. After any error the caller must resume(), and read from `offset` again. */
+/** @param {string} reason */
+const reasonBytes = (reason) => Buffer.from(reason).subarray(0, 2000);
+/** @param {Buffer | string | null} part */
+const toHex = (part) => (part === null ? null : Buffer.from(part).toString("hex"));
+/** @param {string | null} hex */
+const fromHex = (hex) => (hex === null ? null : Buffer.from(hex, "hex"));
+/** Keeps offsets and times as text, because they have 64 bits. @param {unknown} json */
+const parseAnswer = (json) => JSON.parse(String(json).replace(/("(?:offset|time_ms)" *: *)(-?\d+)/g, '$1"$2"'));
+
+/** @param {string} topic @param {number} partition @param {any} row @returns {ConsumedRecord} */
+function parkedRecord(topic, partition, row) {
+  const headerEntries = row.headers.map((/** @type {[string, string | null]} */ [name, value]) => [
+    String(fromHex(name)),
+    fromHex(value),
+  ]);
+  const [offset, timestamp, isAppendTime] = [BigInt(row.offset), BigInt(row.time_ms), Boolean(row.is_append_time)];
+  const content = {
+    key: fromHex(row.key),
+    value: fromHex(row.payload),
+    headers: new Map(headerEntries),
+    headerEntries,
+  };
+  return { topic, partition, offset, timestamp, isAppendTime, ...content };
+}
+
+/** Takes one call at a time. After any error the caller must locate(), and read from `offset` again. */
 class Cursor {
   /** @type {string | null} */
   offset = null;
   /** @type {string | null} */
   checkpoint = null;
+  /** An operator has asked for the retry of parked records. */
+  hasRetries = false;
   #failed = { offset: "", attempts: 0, reason: "" };
   #store;
   #inbox;
@@ -49,11 +91,29 @@ class Cursor {
     this.#place = /** @type {const} */ ([settings.name, topic, partition]);
   }
 
-  /** Asks the database where to read. Changes nothing if neither the caller nor the database has an offset. */
+  /** Asks the database where to read. @param {Origin} origin */
+  async locate({ offset = null, checkpoint = null, first = null, end = null, latestPartitions = null }) {
+    const { log, name } = this.#settings;
+    const values = [...this.#place, offset, checkpoint, first, end, latestPartitions];
+    const answer = await this.#inbox.upkeep.askIfInstalled("inbox_locate", values, log);
+    if (answer === undefined) {
+      if (first && this.offset && BigInt(this.offset) < BigInt(first))
+        log.error(`${this.name} cannot read offsets ${this.offset} to ${BigInt(first) - 1n}: Kafka has deleted them`);
+      await this.resume(offset ?? (latestPartitions === null ? first : null), checkpoint);
+      return this.offset === null ? this.resume(end, null) : undefined;
+    }
+    const { reason, message, ...found } = parseAnswer(answer);
+    [this.offset, this.checkpoint, this.hasRetries] = [found.offset, found.checkpoint, Boolean(found.has_retries)];
+    if (message) log[reason === "deleted" ? "error" : "warn"](`${this.name} ${message}`);
+    if (reason === "lost") metricsOf(this.#store).count("rewinds", name);
+  }
+
+  /**
+   * Does the work of locate() for KafkaJS, and on the schema of 0.6.0. Changes nothing if neither the caller nor the
+   * database has an offset.
+   */
   async resume(offset = this.offset, checkpoint = this.checkpoint) {
-    const answer = await this.#transaction((tx) =>
-      this.#inbox.call(tx, "inbox_resume", [...this.#place, offset, checkpoint]),
-    );
+    const answer = await this.#inbox.ask("inbox_resume", [...this.#place, offset, checkpoint]);
     if (answer === null) return;
     const [reason = "", start = null, next = null] = String(answer).split(" ");
     [this.offset, this.checkpoint] = [start, next];
@@ -63,15 +123,15 @@ class Cursor {
 
   /** Processes a record, or parks it after the last attempt. @param {Message} message @param {(tx: any) => unknown} effect */
   async take(message, effect) {
-    const [[name, topic, partition], offset] = [this.#place, String(message.offset)];
-    const delivery = new Delivery(name, { topic, partition, message }, this.#settings);
+    const [{ name }, offset] = [this.#settings, String(message.offset)];
+    const { delivery, failInstead } = this.#identify(message);
     if (this.#failed.offset !== offset) this.#failed = { offset, attempts: 0, reason: "" };
     const parks = this.#failed.attempts >= this.#settings.maxAttempts;
     let [checkpoint, hasRun] = ["", false];
     /** @param {unknown} tx */
     const noted = (tx) => {
       hasRun = true;
-      return effect(tx);
+      return (failInstead ?? effect)(tx);
     };
     /** @param {unknown} tx */
     const work = async (tx) => {
@@ -83,13 +143,13 @@ class Cursor {
     /** @type {unknown} */
     let handle;
     try {
-      await this.#inbox.counted(
-        name,
-        this.#transaction((tx) => work((handle = tx))),
-      );
+      const transaction = this.#inbox.onPrimary((tx) => work((handle = tx)));
+      const result = await this.#inbox.counted(name, transaction);
+      this.#settings.recentIds?.note(delivery, message, result);
     } catch (error) {
       const known = explain(this.#store, error);
-      if (hasRun && !(known && isOutage(known)) && !traitsOf(this.#store).isBroken?.(handle))
+      const mustWait = (known && isOutage(known)) || showsNoCoordinator(error);
+      if (hasRun && !mustWait && !traitsOf(this.#store).isBroken?.(handle))
         this.#failed = { offset, attempts: this.#failed.attempts + 1, reason: summarize(this.#store, error) };
       throw error;
     }
@@ -100,31 +160,82 @@ class Cursor {
       );
   }
 
+  /** Passes offsets that hold no record for the handler. @param {bigint} next */
+  async skipTo(next) {
+    if (next <= BigInt(this.offset ?? next)) return;
+    const values = [...this.#place, this.offset, String(next - 1n), this.checkpoint];
+    [this.checkpoint, this.offset] = [String(await this.#inbox.ask("inbox_advance", values)), String(next)];
+  }
+
+  /** Stores the error for operators, and tells whether that succeeded. @param {string} reason @param {ConsumedRecord} [record] */
+  async fail(reason, record) {
+    const blamed = record ? [String(record.offset), String(record.timestamp)] : [null, null];
+    const values = [...this.#place, ...blamed, reasonBytes(reason)];
+    return Boolean(await this.#inbox.upkeep.askIfInstalled("inbox_fail", values, this.#settings.log).catch(ignore));
+  }
+
+  /** Applies one parked record from its row, if an operator has asked for that. @param {Handler<any>} handler */
+  async retryNext(handler) {
+    if (!this.hasRetries) return;
+    const [[name, topic, partition], { log }] = [this.#place, this.#settings];
+    /** @type {ConsumedRecord | undefined} */
+    let record;
+    this.hasRetries = false;
+    try {
+      const result = await this.#inbox.onPrimary(async (tx) => {
+        const row = await this.#inbox.call(tx, "inbox_next_retry", [...this.#place]);
+        if (row === null) return undefined;
+        const parked = (record = parkedRecord(topic, partition, parseAnswer(row)));
+        const { delivery, failInstead } = this.#identify(parked);
+        return this.#inbox.process(tx, delivery, failInstead ?? ((tx) => handler(tx, parked)), { strict: true, log });
+      });
+      if (result) metricsOf(this.#store).count("records", name, result);
+      this.hasRetries = result !== undefined;
+    } catch (error) {
+      if (!record) throw error;
+      const reason = summarize(this.#store, error);
+      metricsOf(this.#store).count("records", name, "failed");
+      log.error(`${this.name} has retried offset ${record.offset}, which stays parked: ${reason}`);
+      this.hasRetries = await this.fail(reason, record);
+    }
+  }
+
+  /**
+   * If idOf() throws, the record is identified by its position, and fails as if its handler had thrown.
+   * @param {Message} message
+   * @returns {{ delivery: Delivery, failInstead?: () => Promise<never> }}
+   */
+  #identify(message) {
+    const [[name, topic, partition], settings] = [this.#place, this.#settings];
+    if (!("headerEntries" in message)) return { delivery: new Delivery(name, { topic, partition, message }, settings) };
+    const record = { ...message, headers: [message.headerEntries] };
+    const options = { ...settings, logAppendTime: message.isAppendTime };
+    try {
+      const id = settings.idOf && Buffer.from(settings.idOf(message) ?? "");
+      return { delivery: new Delivery(name, record, options, id) };
+    } catch (error) {
+      return {
+        delivery: new Delivery(name, record, options, Buffer.alloc(0)),
+        failInstead: () => Promise.reject(error),
+      };
+    }
+  }
+
   /** @param {unknown} tx @param {Delivery} delivery @param {Message} message */
-  async #park(tx, delivery, { key, value }) {
+  async #park(tx, delivery, message) {
+    const { key, value } = message;
     const packet = this.#store.dialect === "mysql" && (await this.#store.query("SELECT @@max_allowed_packet", [], tx));
     // A byte takes two digits, and the other arguments take less than 8192.
     let room = (Math.min(Number(packet || Infinity), LONGEST_STATEMENT) - 8192) / 2;
     const parts = [delivery.id, key, value].map((part) => ((room -= part?.length ?? 0) >= 0 ? part : null));
-    await this.#inbox.call(tx, "inbox_park", [
-      ...delivery.place,
-      ...parts,
-      Buffer.from(this.#failed.reason).subarray(0, 2000),
-    ]);
+    const values = [...delivery.place, ...parts, reasonBytes(this.#failed.reason)];
+    if ("headerEntries" in message && !this.#inbox.upkeep.hasOldSchema) {
+      // A row without headers is incomplete, so its retry reads the record from Kafka.
+      const headers = JSON.stringify(message.headerEntries.map((pair) => pair.map(toHex)));
+      const rest = [Number(message.isAppendTime), headers.length <= room ? headers : null];
+      await this.#inbox.call(tx, "inbox_park_record", [...values, ...rest]);
+    } else await this.#inbox.call(tx, "inbox_park", values);
     return "parked";
-  }
-
-  /** @template T @param {(tx: unknown) => Promise<T>} task */
-  #transaction(task) {
-    return this.#inbox.transaction(async (tx) => {
-      try {
-        return await task(tx);
-      } catch (error) {
-        // The server is read-only, and a new connection may reach the new primary.
-        if (explain(this.#store, error)?.sqlstate === "25006") traitsOf(this.#store).discard?.(tx);
-        throw error;
-      }
-    });
   }
 }
 

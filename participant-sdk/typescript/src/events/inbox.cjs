@@ -1,6 +1,7 @@
 // Stores the id of a record in the transaction of its effect.
 const { revisionsOf } = require("../mysql/revisions.cjs");
 const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE } = require("../postgres/statements.cjs");
+const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
@@ -11,6 +12,7 @@ const { awaitQueries } = require("../shared/waiting.cjs");
 const { warnOnce } = require("../shared/warnings.cjs");
 const { Delivery } = require("./records.cjs");
 const { inSavepoint } = require("./savepoints.cjs");
+const { Upkeep } = require("./upkeep.cjs");
 
 /** @import { OnceOptions, Store, Value } from "../index.cjs" */
 
@@ -43,6 +45,7 @@ class Inbox {
     this.#store = store;
     this.#revisions = store.dialect === "mysql" ? revisionsOf(store) : undefined;
     this.#hasTransactions = store.dialect === "mysql"; // only the package's stores have that dialect
+    this.upkeep = new Upkeep(store, (name, values) => this.ask(name, values));
   }
 
   /** Calls a function or a procedure. @param {unknown} tx @param {string} name @param {(Value | Buffer)[]} values */
@@ -50,6 +53,8 @@ class Inbox {
     if (this.#revisions) return this.#store.query(this.#revisions.call(name, values), [], tx);
     const marks = values.map((one, at) => (Buffer.isBuffer(one) ? `decode($${at + 1}, 'hex')` : `$${at + 1}`));
     const texts = values.map((one) => (Buffer.isBuffer(one) ? one.toString("hex") : one));
+    // Without values, some stores return nothing.
+    if (values.length === 0) return this.#store.query(`SELECT concordat_${name}() WHERE $1::text = ''`, [""], tx);
     return this.#store.query(`SELECT concordat_${name}(${marks.join(", ")})`, texts, tx);
   }
 
@@ -57,6 +62,34 @@ class Inbox {
   async transaction(task) {
     await this.#readRevisions();
     return withTransaction(this.#store, (tx) => this.#refuseAutocommit(tx).then(() => task(tx)));
+  }
+
+  /** Runs a transaction of a consumer. @template T @param {(tx: unknown) => Promise<T>} task */
+  onPrimary(task) {
+    return this.transaction(async (tx) => {
+      try {
+        return await task(tx);
+      } catch (error) {
+        // The server is read-only, and a new connection may reach the new primary.
+        if (explain(this.#store, error)?.sqlstate === "25006") traitsOf(this.#store).discard?.(tx);
+        throw error;
+      }
+    });
+  }
+
+  /** Calls a function in a new transaction. @param {string} name @param {(Value | Buffer)[]} values */
+  ask(name, values) {
+    return this.onPrimary(async (tx) => this.call(tx, name, values));
+  }
+
+  /** Expiry never runs in a transaction of the caller, whose locks it would prolong. */
+  get mayTrim() {
+    return (
+      this.upkeep.isTrimDue &&
+      !currentContext()?.store &&
+      !currentPart() &&
+      performance.now() - this.#oldSince >= RECHECK_AFTER
+    );
   }
 
   /** Returns the label of the result. @param {Delivery} delivery @param {Effect} effect @param {OnceOptions} options */
@@ -177,7 +210,9 @@ function inboxOf(store) {
 async function once(store, consumer, record, effect, options = {}) {
   warnOfMisspellings("once", options, options.log);
   const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
-  return (await inbox.counted(consumer, inbox.once(delivery, effect, options))) === "handled";
+  const result = await inbox.counted(consumer, inbox.once(delivery, effect, options));
+  if (inbox.mayTrim) await inbox.upkeep.trim(options.log ?? console);
+  return result === "handled";
 }
 
 exports.UnknownRecord = UnknownRecord;

@@ -26,8 +26,13 @@ class Delivery {
   #identity;
   #times;
 
-  /** @param {string} consumer @param {KafkaRecord} record @param {OnceOptions} options */
-  constructor(consumer, record, { logAppendTime = false, keepDays = 8 }) {
+  /**
+   * @param {string} consumer
+   * @param {KafkaRecord} record
+   * @param {OnceOptions} options
+   * @param {Buffer} [chosenId] replaces the id header
+   */
+  constructor(consumer, record, { logAppendTime = false, keepDays = 8 }, chosenId) {
     const { topic, partition } = record;
     const { offset, timestamp, headers } = "message" in record ? record.message : record;
     if ([topic, partition, offset, timestamp].some((member) => member === undefined || member === null))
@@ -35,12 +40,16 @@ class Delivery {
     const found = headerValues(headers);
     const last = (/** @type {string} */ name) => found.get(name)?.at(-1);
     const created = String(last("outbox-created-at"));
-    const id = [last("id"), last("ce_id")].find((value) => value?.toString());
+    const id = (chosenId ? [chosenId] : [last("id"), last("ce_id")]).find((value) => value?.toString());
     this.place = [consumer, topic, partition, String(offset), String(timestamp)];
     this.id = toBytes(id);
     this.#headers = found;
     this.#identity = [id, last("ce_source")];
     this.#times = [/^\d{1,15}$/.test(created) ? created : logAppendTime ? "0" : null, keepDays];
+  }
+
+  get source() {
+    return toBytes(this.#identity[1]);
   }
 
   /** What 0.5.0 made of the id and the source. @returns {(string | null)[]} */

@@ -5,7 +5,19 @@ const { literal } = require("./mysql_statements.cjs");
 
 const LONGEST_AGE = 30_000;
 /** @type {Record<string, number>} */
-const FIRST_REVISIONS = { receive: 19, inbox_resume: 19, inbox_advance: 19, inbox_park: 19, open_part: 20 };
+const FIRST_REVISIONS = {
+  receive: 19,
+  inbox_resume: 19,
+  inbox_advance: 19,
+  inbox_park: 19,
+  open_part: 20,
+  inbox_locate: 23,
+  inbox_fail: 23,
+  inbox_park_record: 23,
+  inbox_next_retry: 23,
+  inbox_health: 23,
+  inbox_trim: 23,
+};
 const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'`;

@@ -26,6 +26,15 @@ const DEFINITIONS = /** @type {const} */ ({
   oldestInDoubt: ["branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.", [], []],
   records: ["inbox_records_total", "Kafka records.", ["consumer", "result"], []],
   rewinds: ["inbox_rewinds_total", "Partitions that were read again after lost commits.", ["consumer"], []],
+  idConflicts: [
+    "inbox_id_conflicts_total",
+    "Skipped records that differ from an earlier one with their id.",
+    ["consumer"],
+    [],
+  ],
+  parked: ["inbox_parked_records", "Parked records that wait for an operator.", ["consumer"], []],
+  blocked: ["inbox_blocked_seconds", "For how long a partition has been failing.", ["consumer"], []],
+  lost: ["inbox_lost_offsets", "Offsets that Kafka deleted before they were read.", ["consumer"], []],
   batches: ["inbox_batches_total", "Transactions that the inbox has committed.", ["consumer"], []],
 });
 
@@ -48,9 +57,9 @@ class Metrics {
     values?.set(series, (values.get(series) ?? 0) + 1);
   }
 
-  /** @param {Key} key @param {number} value */
-  set(key, value) {
-    this.#values.get(key)?.set("[]", value);
+  /** @param {Key} key @param {number} value @param {string[]} labels */
+  set(key, value, ...labels) {
+    this.#values.get(key)?.set(JSON.stringify(labels), value);
   }
 
   /** @returns {Metric[]} */

@@ -19,7 +19,7 @@ const NAMES = {
   transaction: ["isolation", "timeout", "metadata", "name"],
   event: ["id", "key", "type", "headers", "strict", "maxPayloadBytes", "json", "log"],
   once: ONCE,
-  consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently"],
+  consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently", "idOf"],
 };
 
 /** Removes case, separators, and endings that other libraries give to such options. @param {string} name */

@@ -36,6 +36,25 @@ class AlreadyCommitted extends SagaStopped {}
 
 class NotBegun extends TransactionError {}
 
+/** @type {WeakSet<object>} */
+const outages = new WeakSet();
+
+/**
+ * Returns NotBegun. It counts as an outage unless a node has found fault with the request, and would do so again.
+ * @param {number} status of the last answer, or 0
+ * @param {string} xid
+ * @param {string} reason
+ */
+function notBegunAfter(status, xid, reason) {
+  const error = new NotBegun(xid, reason);
+  if (!status || status >= 500 || [408, 425, 429].includes(status)) outages.add(error);
+  return error;
+}
+
+/** Also looks at the causes, because a handler may wrap the error. @param {any} error @returns {boolean} */
+const showsNoCoordinator = (error, depth = 10) =>
+  depth > 0 && (outages.has(error) || showsNoCoordinator(error?.cause, depth - 1));
+
 /** @param {string} xid */
 function checkXid(xid) {
   // The pattern alone would accept undefined, as a text.
@@ -52,3 +71,5 @@ exports.TransactionError = TransactionError;
 exports.XID = XID;
 exports.checkXid = checkXid;
 exports.hasConflictMark = hasConflictMark;
+exports.notBegunAfter = notBegunAfter;
+exports.showsNoCoordinator = showsNoCoordinator;
