@@ -61,6 +61,85 @@ BEGIN
         'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_receive(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea DEFAULT NULL, source bytea DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8, origin_topic text DEFAULT NULL, origin_partition integer DEFAULT NULL, origin_offset bigint DEFAULT NULL, origin_ms bigint DEFAULT NULL, legacy_id bytea DEFAULT NULL, legacy_source bytea DEFAULT NULL, moves boolean DEFAULT true) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    today    date := (now() AT TIME ZONE 'UTC')::date;
+    keep     integer := coalesce(keep_days, 8);
+    entry    concordat_inbox_id;
+    old_row  concordat_inbox := concordat_inbox_legacy_row($1, $2, $3, $4, $5, coalesce(legacy_id, id), coalesce(legacy_source, source), created_ms);
+    is_lossy boolean := false;
+    -- Of parallel handlers, one moves the position. The others do not wait for it.
+    is_mover boolean := moves AND pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
+    legacy   concordat_inbox_legacy;
+    state    record;
+    is_parked boolean := true; -- perhaps
+    verdict  text;
+    is_seen  boolean;
+BEGIN
+    IF is_mover THEN -- usually no older consumer has moved the position
+        SELECT l, c.parked_below INTO state FROM concordat_inbox_position p
+          JOIN concordat_inbox_cursor c ON (c.consumer, c.topic, c.partition, c.moved_at) = ($1, $2, $3, p.updated_at)
+          JOIN concordat_inbox_legacy l ON (l.consumer, l.topic, l.partition) = ($1, $2, $3)
+         WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3) FOR UPDATE OF p;
+    END IF;
+    IF FOUND THEN
+        legacy := state.l;
+        is_parked := $4 < state.parked_below;
+    ELSE
+        legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
+    END IF;
+    IF origin_topic <> $2 AND NOT concordat_inbox_is_retry($2, origin_topic) THEN
+        origin_topic := NULL;
+    END IF;
+    IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
+        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic, hashtext(encode(id, 'hex')));
+    ELSE
+        entry := ROW(old_row.identity, $4, $5, $3, NULL, 0, $1, $2, hashtext(encode(id, 'hex')));
+    END IF;
+    IF num_nonnulls(origin_topic, legacy_id, legacy_source) > 0 THEN
+        entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
+                                                   entry.partition, entry.record_offset, entry.time_ms, id, source);
+        -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+        is_lossy := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
+    END IF;
+    entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
+                      ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
+    -- No id expires within a day of its time stamp.
+    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR entry.identity <> old_row.identity THEN
+        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep, coalesce(legacy_id, id), coalesce(legacy_source, source));
+    END IF;
+    IF verdict = 'unknown' THEN
+        RETURN 2;
+    END IF;
+    IF is_parked THEN
+        DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)
+        RETURNING p.is_discarded INTO is_seen;
+    END IF;
+    is_seen := is_seen IS TRUE OR verdict IS NOT NULL;
+    IF verdict IS DISTINCT FROM 'expired' THEN
+        IF NOT concordat_inbox_enter(entry) THEN
+            is_seen := true;
+        END IF;
+        IF NOT concordat_inbox_enter_legacy(old_row) THEN
+            -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
+            is_seen := is_seen OR NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR $4 < legacy.next_offset);
+        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy AND coalesce(origin_topic, $2) = $2 THEN
+            is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
+        END IF;
+    END IF;
+    IF is_mover THEN
+        WITH mark AS (UPDATE concordat_inbox_cursor c SET moved_at = now()
+                       WHERE (c.consumer, c.topic, c.partition) = ($1, $2, $3) AND c.moved_at IS DISTINCT FROM now())
+        UPDATE concordat_inbox_position p
+           SET next_offset = CASE WHEN $5 > concordat_inbox_until_ms(p.newest_ms, p.updated_at) THEN $4 + 1 -- a recreated topic
+                                  ELSE greatest(p.next_offset, $4 + 1) END,
+               newest_ms = greatest(p.newest_ms, $5), skipped = p.skipped + is_seen::integer, updated_at = now()
+         WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
+    END IF;
+    RETURN is_seen::integer;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_seen(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL, source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE

@@ -2855,7 +2855,8 @@ BEGIN
         INSERT INTO concordat_inbox_state SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
         UPDATE concordat_inbox_state SET failing_since = COALESCE(IF(error_offset = the_offset, failing_since, NULL), UTC_TIMESTAMP(6)),
                error = the_reason, error_at = UTC_TIMESTAMP(6), error_offset = the_offset, error_ms = the_ms
-         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND (the_ms IS NULL AND error_ms IS NOT NULL AND failing_since IS NOT NULL AND error_offset >= the_offset) IS NOT TRUE;
     END IF;
     SELECT 1 AS answer;
 END;
@@ -2893,10 +2894,10 @@ CREATE PROCEDURE IF NOT EXISTS concordat_inbox_review_failure_23(the_consumer va
 SQL SECURITY INVOKER
 BEGIN
     DECLARE failed_offset, is_parked bigint;
-    DECLARE failed_at datetime(6);
-    SELECT MAX(error_offset), MAX(error_at) INTO failed_offset, failed_at FROM concordat_inbox_state
+    DECLARE ends_at datetime(6);
+    SELECT MAX(error_offset), MAX(error_at + INTERVAL IF(error_ms IS NULL, 1, 15) MINUTE) INTO failed_offset, ends_at FROM concordat_inbox_state
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND failing_since IS NOT NULL;
-    IF failed_offset < the_start OR failed_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE THEN
+    IF failed_offset < the_start OR ends_at < UTC_TIMESTAMP(6) THEN
         UPDATE concordat_inbox_state SET failing_since = NULL WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
     SELECT COUNT(*) INTO is_parked FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND record_offset = failed_offset;
@@ -3026,6 +3027,99 @@ BEGIN
 END;
 -- statement-breakpoint
 
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_receive_any_23(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                   the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
+                                   origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
+                                   legacy_id mediumblob, legacy_source mediumblob) SQL SECURITY INVOKER
+receive: BEGIN
+    DECLARE written date DEFAULT DATE '1970-01-01' + INTERVAL LEAST(GREATEST(COALESCE(created_ms, the_ms), 0) DIV 86400000, 2932896) DAY;
+    DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY;
+    DECLARE moment datetime(6) DEFAULT UTC_TIMESTAMP(6);
+    DECLARE the_identity, old_identity binary(16);
+    DECLARE legacy_next, legacy_ms, position_next, position_ms, settled_from, below bigint;
+    DECLARE legacy_day, position_kept date;
+    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row, is_doubtful, is_retry, was_discarded boolean DEFAULT FALSE;
+    DECLARE the_bit int DEFAULT 0;
+    CALL concordat_inbox_identity_19(the_topic, the_part, the_offset, the_ms, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source), old_identity);
+    SET the_identity = old_identity;
+    IF origin_topic <> the_topic THEN
+        CALL concordat_inbox_is_retry_19(the_topic, origin_topic, is_retry);
+        SET origin_topic = IF(is_retry, origin_topic, NULL);
+    END IF;
+    IF COALESCE(origin_topic, legacy_id, legacy_source) IS NOT NULL AND LENGTH(the_id) > 0 THEN
+        CALL concordat_inbox_identity_19(COALESCE(origin_topic, the_topic), 0, 0, 0, the_id, the_source, the_identity);
+        -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+        SET is_lossy = LOCATE(x'efbfbd', CONCAT(COALESCE(legacy_id, x''), COALESCE(legacy_source, x''))) > 0;
+    ELSEIF legacy_id IS NOT NULL THEN -- a dead letter, whose id only concordat_inbox keeps
+        CALL concordat_inbox_identity_19(the_topic, the_part, the_offset, the_ms, NULL, NULL, the_identity);
+    END IF;
+    IF origin_topic IS NULL OR origin_part IS NULL OR origin_offset IS NULL OR origin_ms IS NULL THEN
+        SET origin_topic = the_topic, origin_part = the_part, origin_offset = the_offset, origin_ms = the_ms;
+    ELSEIF COALESCE(LENGTH(the_id), 0) = 0 THEN
+        CALL concordat_inbox_identity_19(origin_topic, origin_part, origin_offset, origin_ms, NULL, NULL, the_identity);
+    END IF;
+    CALL concordat_inbox_read_legacy_19(the_consumer, the_topic, the_part, the_offset, the_ms,
+                                     legacy_next, legacy_ms, legacy_day, settled_from, position_next, position_ms, position_kept, below);
+    IF the_offset < below THEN
+        SELECT COUNT(*) INTO was_discarded FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND record_offset = the_offset AND time_ms = the_ms AND is_discarded FOR UPDATE;
+    END IF;
+    -- No id expires within a day of its time stamp.
+    SET is_old = origin_ms < UNIX_TIMESTAMP() * 1000 - 3600000, is_legacy = the_offset < legacy_next AND the_ms <= legacy_ms;
+    IF is_old THEN
+        CALL concordat_inbox_read_bit_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
+    END IF;
+    -- If another record had this offset and this one is older than the position, the topic can be a copy with other offsets.
+    IF the_bit = 2 OR the_bit < 3 AND is_legacy OR the_bit = 1 AND COALESCE(the_offset < position_next AND the_ms <= position_ms, TRUE) THEN
+        CALL concordat_inbox_had_19(the_consumer, old_identity, written, written, NULL, has_old_row);
+        SET is_doubtful = IF(has_old_row, is_lossy, the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept));
+        IF is_legacy AND NOT has_old_row AND is_doubtful IS NOT TRUE THEN
+            CALL concordat_inbox_may_have_retried_19(the_consumer, the_topic, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source),
+                                                  GREATEST(written, first_kept), is_doubtful);
+        END IF;
+        IF is_doubtful AND NOT was_discarded THEN
+            IF settled_from IS NOT NULL THEN
+                SET the_bit = IF(the_offset >= settled_from, 3, 0);
+                IF the_offset < below THEN -- a settlement does not cover a parked record
+                    SELECT IF(COUNT(*), 0, the_bit) INTO the_bit FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic
+                       AND part = the_part AND record_offset = the_offset AND time_ms = the_ms AND NOT is_discarded FOR UPDATE;
+                END IF;
+            ELSEIF NOT EXISTS (SELECT 1 FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer LOCK IN SHARE MODE) THEN
+                SELECT 2 AS verdict;
+                LEAVE receive;
+            END IF;
+        END IF;
+    END IF;
+    IF the_offset < below THEN
+        DELETE FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND record_offset = the_offset AND time_ms = the_ms;
+    END IF;
+    SET is_lossy = is_lossy OR is_retry AND NOT is_legacy; -- several topics can share one for retries
+    IF the_bit < 3 THEN
+        CALL concordat_inbox_enter_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_identity, CRC32(the_id), is_seen);
+        IF is_old AND NOT is_seen THEN -- maintenance may have replaced the id since the first look
+            CALL concordat_inbox_read_bit_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
+        END IF;
+        BEGIN
+            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = is_seen OR NOT is_lossy; -- INSERT IGNORE would hide other errors too
+            INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity,
+                message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200),
+                                COALESCE(LEFT(legacy_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset)));
+        END;
+        IF legacy_day >= first_kept AND NOT is_seen AND NOT is_lossy THEN
+            CALL concordat_inbox_had_19(the_consumer, old_identity, first_kept, legacy_day, written, is_seen);
+        END IF;
+    END IF;
+    SET is_seen = is_seen OR the_bit = 3 OR was_discarded;
+    IF position_next IS NOT NULL THEN -- a newer record at an old offset belongs to a recreated topic
+        UPDATE concordat_inbox_position SET next_offset = IF(the_ms > position_ms, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
+               newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen, updated_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+        UPDATE concordat_inbox_cursor SET moved_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+    END IF;
+    SELECT is_seen + 0 AS verdict;
+END;
+-- statement-breakpoint
+
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_resume_23(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint,
                                         the_checkpoint blob) SQL SECURITY INVOKER
 BEGIN
@@ -3059,7 +3153,7 @@ BEGIN
           INTO the_start FROM concordat_inbox_state WHERE consumer = the_consumer AND topic = the_topic;
     END IF;
     CALL concordat_inbox_compare_23(the_consumer, the_topic, the_part, the_start, the_checkpoint, why, the_start);
-    SET unread = IF(the_offset IS NULL, cursor_at, the_start), unread = COALESCE(GREATEST(unread, processed), unread, processed);
+    SET unread = NULLIF(GREATEST(IF(the_offset IS NULL, -1, the_start), COALESCE(cursor_at, -1), COALESCE(processed, -1)), -1);
     IF the_start < log_start THEN
         SET the_checkpoint = NULL;
         CALL concordat_inbox_compare_23(the_consumer, the_topic, the_part, log_start, the_checkpoint, unused, the_start);
@@ -3155,4 +3249,48 @@ SQL SECURITY INVOKER this: BEGIN
         'prepared', JSON_OBJECT('count', NULL, 'old', JSON_EXTRACT(branches, '$'), 'other_formats', other_formats),
         'alarms', JSON_EXTRACT(alarms, '$'), 'outbox', JSON_EXTRACT(outbox, '$'), 'inbox', JSON_EXTRACT(inbox, '$'));
     SELECT answer;
+END;
+-- statement-breakpoint
+
+CREATE PROCEDURE IF NOT EXISTS concordat_receive_23(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                   the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
+                                   origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
+                                   legacy_id mediumblob, legacy_source mediumblob) SQL SECURITY INVOKER
+BEGIN
+    DECLARE the_identity binary(16);
+    DECLARE is_seen boolean DEFAULT FALSE;
+    -- The usual record is young, has an id, and is the next of a partition that no older consumer reads.
+    IF the_ms BETWEEN UNIX_TIMESTAMP() * 1000 - 3600000 AND UNIX_TIMESTAMP() * 1000 + 3600000 AND LENGTH(the_id) > 0
+       AND COALESCE(created_ms, origin_topic, legacy_id, legacy_source) IS NULL THEN
+        BEGIN -- a search for a missing row would lock a gap, so an insert asks whether the partition is known
+            DECLARE EXIT HANDLER FOR NOT FOUND BEGIN END;
+            BEGIN
+                DECLARE EXIT HANDLER FOR 1062
+                    SELECT UNHEX(LEFT(SHA2(CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic,
+                                                  COALESCE(the_source, ''), the_id), 256), 32)) INTO the_identity
+                      FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
+                     WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part AND moved_at = updated_at
+                       AND the_offset >= GREATEST(p.next_offset, parked_below)
+                       AND (SELECT noticed FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+                              LOCK IN SHARE MODE) < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY FOR UPDATE SKIP LOCKED;
+                INSERT INTO concordat_inbox_legacy SET consumer = the_consumer, topic = the_topic, part = the_part;
+            END;
+        END;
+    END IF;
+    IF the_identity IS NULL THEN
+        CALL concordat_inbox_receive_any_23(the_consumer, the_topic, the_part, the_offset, the_ms, the_id, the_source, created_ms, keep_days,
+                                         origin_topic, origin_part, origin_offset, origin_ms, legacy_id, legacy_source);
+    ELSE
+        BEGIN
+            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE;
+            CALL concordat_inbox_enter_19(the_consumer, the_topic, the_part, the_offset, the_ms, the_identity, CRC32(the_id), is_seen);
+            INSERT INTO concordat_inbox SET day = DATE '1970-01-01' + INTERVAL the_ms DIV 86400000 DAY, consumer = the_consumer,
+                identity = the_identity, message_id = LEFT(the_id, 200);
+        END;
+        UPDATE concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
+           SET p.next_offset = the_offset + 1, newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen,
+               updated_at = UTC_TIMESTAMP(6), moved_at = UTC_TIMESTAMP(6)
+         WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part;
+        SELECT is_seen + 0 AS verdict;
+    END IF;
 END;

@@ -409,7 +409,7 @@ private:
                   "List them with concordat inbox parked --database URL. Then use inbox retry or "
                   "inbox discard");
         }
-        if (inbox.blocked >= std::chrono::minutes(1)) {
+        if (inbox.blocked >= std::chrono::minutes(2)) {
             fails(Guarantee::events_arrive, Condition::blocked_consumer,
                   "a consumer has been blocked at one offset for " + rough(inbox.blocked),
                   "concordat inbox status --database URL shows the partition and the error");

@@ -86,6 +86,10 @@ receive: BEGIN
     END IF;
     CALL concordat_inbox_read_legacy(the_consumer, the_topic, the_part, the_offset, the_ms,
                                      legacy_next, legacy_ms, legacy_day, settled_from, position_next, position_ms, position_kept, below);
+    IF the_offset < below THEN
+        SELECT COUNT(*) INTO was_discarded FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND record_offset = the_offset AND time_ms = the_ms AND is_discarded FOR UPDATE;
+    END IF;
     -- No id expires within a day of its time stamp.
     SET is_old = origin_ms < UNIX_TIMESTAMP() * 1000 - 3600000, is_legacy = the_offset < legacy_next AND the_ms <= legacy_ms;
     IF is_old THEN
@@ -99,7 +103,7 @@ receive: BEGIN
             CALL concordat_inbox_may_have_retried(the_consumer, the_topic, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source),
                                                   GREATEST(written, first_kept), is_doubtful);
         END IF;
-        IF is_doubtful THEN
+        IF is_doubtful AND NOT was_discarded THEN
             IF settled_from IS NOT NULL THEN
                 SET the_bit = IF(the_offset >= settled_from, 3, 0);
                 IF the_offset < below THEN -- a settlement does not cover a parked record
@@ -113,8 +117,6 @@ receive: BEGIN
         END IF;
     END IF;
     IF the_offset < below THEN
-        SELECT COUNT(*) INTO was_discarded FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
-           AND record_offset = the_offset AND time_ms = the_ms AND is_discarded FOR UPDATE;
         DELETE FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
            AND record_offset = the_offset AND time_ms = the_ms;
     END IF;

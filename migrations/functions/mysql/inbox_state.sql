@@ -27,7 +27,7 @@ BEGIN
           INTO the_start FROM concordat_inbox_state WHERE consumer = the_consumer AND topic = the_topic;
     END IF;
     CALL concordat_inbox_compare(the_consumer, the_topic, the_part, the_start, the_checkpoint, why, the_start);
-    SET unread = IF(the_offset IS NULL, cursor_at, the_start), unread = COALESCE(GREATEST(unread, processed), unread, processed);
+    SET unread = NULLIF(GREATEST(IF(the_offset IS NULL, -1, the_start), COALESCE(cursor_at, -1), COALESCE(processed, -1)), -1);
     IF the_start < log_start THEN
         SET the_checkpoint = NULL;
         CALL concordat_inbox_compare(the_consumer, the_topic, the_part, log_start, the_checkpoint, unused, the_start);
@@ -49,15 +49,16 @@ BEGIN
 END;
 
 -- Ends the failure of a partition that has gone on, and makes concordat_receive() look for a blocking record that an
--- operator has discarded. A consumer stores a failure before each new attempt, so an old one is over too.
+-- operator has discarded. A consumer stores a failure before each new attempt, so an old one is over too. That of a
+-- record lasts longer, because slow handlers of other partitions may run between two of its attempts.
 CREATE PROCEDURE concordat_inbox_review_failure(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_start bigint)
 SQL SECURITY INVOKER
 BEGIN
     DECLARE failed_offset, is_parked bigint;
-    DECLARE failed_at datetime(6);
-    SELECT MAX(error_offset), MAX(error_at) INTO failed_offset, failed_at FROM concordat_inbox_state
+    DECLARE ends_at datetime(6);
+    SELECT MAX(error_offset), MAX(error_at + INTERVAL IF(error_ms IS NULL, 1, 15) MINUTE) INTO failed_offset, ends_at FROM concordat_inbox_state
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND failing_since IS NOT NULL;
-    IF failed_offset < the_start OR failed_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE THEN
+    IF failed_offset < the_start OR ends_at < UTC_TIMESTAMP(6) THEN
         UPDATE concordat_inbox_state SET failing_since = NULL WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
     SELECT COUNT(*) INTO is_parked FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND record_offset = failed_offset;
@@ -69,6 +70,7 @@ BEGIN
 END;
 
 -- Stores why a partition does not go on, or why a parked record has failed again. Returns 1.
+-- An error without a record does not hide the record that blocks the partition.
 CREATE PROCEDURE concordat_inbox_fail(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                       the_reason longblob) SQL SECURITY INVOKER
 BEGIN
@@ -86,7 +88,8 @@ BEGIN
         INSERT INTO concordat_inbox_state SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
         UPDATE concordat_inbox_state SET failing_since = COALESCE(IF(error_offset = the_offset, failing_since, NULL), UTC_TIMESTAMP(6)),
                error = the_reason, error_at = UTC_TIMESTAMP(6), error_offset = the_offset, error_ms = the_ms
-         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND (the_ms IS NULL AND error_ms IS NOT NULL AND failing_since IS NOT NULL AND error_offset >= the_offset) IS NOT TRUE;
     END IF;
     SELECT 1 AS answer;
 END;

@@ -63,7 +63,10 @@ BEGIN
         verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep, coalesce(legacy_id, id), coalesce(legacy_source, source));
     END IF;
     IF verdict = 'unknown' THEN
-        RETURN 2;
+        IF NOT EXISTS (SELECT FROM concordat_inbox_parked p WHERE p.is_discarded
+                          AND (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)) THEN
+            RETURN 2;
+        END IF;
     END IF;
     IF is_parked THEN
         DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)

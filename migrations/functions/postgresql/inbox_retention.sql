@@ -2,8 +2,10 @@
 -- concordat_inbox_maintain().
 
 -- One short step of expiry, with a service's privileges. Returns 0 if nothing is left to do, or another caller is at it.
+-- Without the planner's settings, each step could read the whole inbox.
 CREATE OR REPLACE FUNCTION concordat_inbox_trim() RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '1s' AS $$
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '1s'
+    SET enable_hashjoin = off SET enable_mergejoin = off SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     step       integer := 2048;
     keep_days  integer := (SELECT days FROM concordat_inbox_retention);

@@ -31,7 +31,7 @@ BEGIN
     answer := string_to_array(concordat_inbox_resume($1, $2, $3, start, checkpoint), ' ');
     reason := answer[1];
     start := answer[2];
-    unread := greatest(CASE WHEN the_offset IS NULL THEN cursor_at ELSE start END, processed);
+    unread := greatest(CASE WHEN the_offset IS NOT NULL THEN start END, cursor_at, processed);
     IF start < log_start THEN
         start := log_start;
         answer := string_to_array(concordat_inbox_resume($1, $2, $3, start, NULL), ' ');
@@ -56,15 +56,16 @@ BEGIN
 END $$;
 
 -- Ends the failure of a partition that has gone on, and makes concordat_receive() look for a blocking record that an
--- operator has discarded. A consumer stores a failure before each new attempt, so an old one is over too.
+-- operator has discarded. A consumer stores a failure before each new attempt, so an old one is over too. That of a
+-- record lasts longer, because slow handlers of other partitions may run between two of its attempts.
 CREATE OR REPLACE FUNCTION concordat_inbox_review_failure(the_consumer text, the_topic text, the_partition integer, start bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     failure record;
 BEGIN
-    SELECT error_offset, error_at INTO failure FROM concordat_inbox_state
+    SELECT error_offset, error_at + CASE WHEN error_ms IS NULL THEN 1 ELSE 15 END * interval '1 minute' AS ends_at INTO failure FROM concordat_inbox_state
      WHERE (consumer, topic, partition) = ($1, $2, $3) AND failing_since IS NOT NULL;
-    IF failure.error_offset < start OR failure.error_at < now() - interval '1 minute' THEN
+    IF failure.error_offset < start OR failure.ends_at < now() THEN
         UPDATE concordat_inbox_state SET failing_since = NULL WHERE (consumer, topic, partition) = ($1, $2, $3);
     END IF;
     IF EXISTS (SELECT FROM concordat_inbox_parked WHERE (consumer, topic, partition, record_offset) = ($1, $2, $3, failure.error_offset)) THEN
@@ -75,6 +76,7 @@ BEGIN
 END $$;
 
 -- Stores why a partition does not go on, or why a parked record has failed again. Returns 1.
+-- An error without a record does not hide the record that blocks the partition.
 CREATE OR REPLACE FUNCTION concordat_inbox_fail(
     the_consumer text, the_topic text, the_partition integer, the_offset bigint, the_ms bigint, the_reason bytea) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' AS $$
@@ -91,7 +93,8 @@ BEGIN
     VALUES ($1, $2, $3, the_reason, now(), the_offset, the_ms, now())
     ON CONFLICT (consumer, topic, partition) DO UPDATE
        SET failing_since = CASE WHEN s.error_offset = the_offset THEN coalesce(s.failing_since, now()) ELSE now() END,
-           error = the_reason, error_at = now(), error_offset = the_offset, error_ms = the_ms;
+           error = the_reason, error_at = now(), error_offset = the_offset, error_ms = the_ms
+     WHERE (the_ms IS NULL AND s.error_ms IS NOT NULL AND s.failing_since IS NOT NULL AND s.error_offset >= the_offset) IS NOT TRUE;
     RETURN 1;
 END $$;
 

@@ -37,8 +37,8 @@ def test_latest_skips_only_what_precedes_the_first_start(inbox):
 def test_only_unread_offsets_count_as_lost(inbox):
     inbox.receive(Record(9, inbox.now))
     assert [locate(inbox, 0, log=(10, 50))[field] for field in ("offset", "message")] == [10, None]
-    for _ in range(2):  # the consumer has died before Kafka had its new offset
-        assert locate(inbox, 10, log=(15, 50))["message"] == "cannot read offsets 10 to 14: Kafka has deleted them"
+    assert locate(inbox, 10, log=(15, 50))["message"] == "cannot read offsets 10 to 14: Kafka has deleted them"
+    assert locate(inbox, 10, log=(15, 50))["message"] is None  # the consumer has died before Kafka had its new offset
     assert [locate(inbox, log=(18, 50))["reason"] for _ in range(2)] == ["deleted", "same"]
     assert inbox.run("SELECT lost_from, lost_to FROM concordat_inbox_state") == [(10, 17)]
     assert [health(inbox, name)["lost_offsets"] for name in ("shipping", None, "other")] == [8, 8, 0]
@@ -48,8 +48,11 @@ def test_a_partition_is_blocked_until_it_goes_on(inbox):
     for _ in range(2):
         inbox.set_clock(inbox.now // 1000 * 1000 + 90_000)
         inbox.call("inbox_fail", *PARTITION, 4, 1, b"timed out")
-        locate(inbox, 4)
-    assert health(inbox)["blocked_seconds"] == 90
+        inbox.call("inbox_fail", *PARTITION, None, None, b"the broker is away")
+    inbox.set_clock(inbox.now + 90_000)  # the handler of another partition is slow
+    locate(inbox, 4)
+    assert health(inbox)["blocked_seconds"] == 180
+    assert inbox.run("SELECT error FROM concordat_inbox_state") == [(b"timed out",)]
     locate(inbox, 5)
     assert health(inbox)["blocked_seconds"] == 0
 
@@ -109,3 +112,8 @@ def test_a_short_retention_does_not_repeat_the_work_of_a_released_consumer(relea
     inbox.run("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 1)")
     inbox.set_clock(inbox.now + 3 * DAY)
     assert (trim(inbox), inbox.receive(record)) == ([0, 0], UNKNOWN)
+
+    inbox.call("inbox_advance", *PARTITION, 3, 3, None)
+    inbox.call("inbox_park", "shipping", *record.place, None, None, None, b"unknown")
+    inbox.run("UPDATE concordat_inbox_parked SET is_discarded = TRUE")
+    assert [inbox.receive(record) for _ in range(2)] == [REPEAT, REPEAT]
