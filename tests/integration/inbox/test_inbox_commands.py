@@ -5,6 +5,7 @@ import subprocess
 
 from inbox_databases import DAY, NEW, REPEAT, UNKNOWN
 from inbox_model import Record
+from manual import blocks
 from stack import program
 from test_inbox_state import PARTITION, health, locate, park
 
@@ -89,3 +90,12 @@ def test_a_blocking_record_is_shown_and_discarded_while_its_handler_runs(inbox):
     assert json.loads(concordat(inbox, "status").stdout)["problems"][0]["lost_to"] == 3
     assert json.loads(concordat(inbox, "acknowledge", "--consumer=shipping").stdout) == {"count": 1}
     assert json.loads(concordat(inbox, "status").stdout)["problems"] == []
+
+
+def test_the_commands_of_the_guide_run(inbox):
+    for offset in (40, 41):
+        inbox.call("inbox_park_record", "shipping", "outbox.event.order", 0, offset, 1, None, None, b"", b"", 0, "[]")
+    script = "".join(blocks("docs/guides/events.md", "sh")).replace("postgresql://db-1/shipping", f"'{inbox.url}'")
+    subprocess.run(["bash", "-ec", 'concordat() { "$0" "$@"; }\n' + script, program("concordat")], check=True)
+    assert inbox.run("SELECT record_offset FROM concordat_inbox_retry WHERE is_requested") == [(40,)]
+    assert [health(inbox)[name] for name in ("parked", "retention_days")] == [1, 8]
