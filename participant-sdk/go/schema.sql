@@ -4277,6 +4277,7 @@ BEGIN
         -- An earlier row of this record may lack its payload.
         DELETE FROM concordat_inbox_parked WHERE (consumer, topic, partition, record_offset, time_ms) = ($1, $2, $3, $4, $5) AND NOT is_discarded;
     END IF;
+    UPDATE concordat_inbox_state SET failing_since = NULL WHERE (consumer, topic, partition) = ($1, $2, $3);
     RETURN concordat_inbox_park($1, $2, $3, $4, $5, $6, $7, $8, $9);
 END $$;
 

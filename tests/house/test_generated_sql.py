@@ -48,7 +48,7 @@ def test_line_ends_and_comments_between_definitions_change_nothing(sources):
         ("postgresql/locks.sql", "FUNCTION concordat_fenced", "FUNCTION concordat_fence", "a second time"),
         ("postgresql/locks.sql", "-- Fencing", "DROP TABLE a; -- Fencing", "outside any definition"),
         ("postgresql/branch.sql", "SELECT 'concordat'", "SELECT 'other'", "a setting of each database"),
-        ("postgresql/inbox.sql", "'100ms'", "'250ms'", "put its first version back"),
+        ("postgresql/inbox_retention.sql", "'100ms'", "'250ms'", "put its first version back"),
         ("mysql/locks.sql", "fenced(lock_name", "fenced(more int, lock_name", "keep its arguments"),
         ("mysql/locks.sql", "END;\n\n", "  END;\n\n", "does not end"),
         ("mysql/ballots.sql", "CALL concordat_turn(", "call concordat_turn_1(", "no file defines concordat_turn_1"),

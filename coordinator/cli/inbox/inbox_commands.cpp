@@ -7,7 +7,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
 #include <memory>
+#include <optional>
+#include <set>
 
 namespace concordat::cli {
 namespace {
@@ -25,6 +29,7 @@ struct InboxArguments {
     std::string topic;
     std::int32_t partition = -1;
     std::int64_t offset = -1;
+    std::optional<std::int64_t> time_ms;
     std::int64_t processed_from = 0;
     std::size_t limit = 100;
     std::int32_t days = 0;
@@ -57,6 +62,9 @@ struct InboxSelection {
         }
         if (arguments.offset >= 0) {
             where += fmt::format(" AND record_offset = {}", arguments.offset);
+        }
+        if (arguments.time_ms) {
+            where += fmt::format(" AND time_ms = {}", *arguments.time_ms);
         }
         return database.run(
             fmt::format(fmt::runtime(sql), fmt::arg("where", where), fmt::arg("part", part)),
@@ -155,14 +163,21 @@ ExitCode retry_parked(const InboxSelection& selection) {
         statements.emplace_back("UPDATE concordat_inbox_retry SET is_requested = TRUE {where}");
     }
     return selection.change("concordat_inbox_parked", statements,
-                            "Parked records that the consumer will read again");
+                            "Parked records that the consumer will retry");
 }
 
 ExitCode discard_record(const InboxSelection& selection) {
     std::vector<std::string> statements{
         "UPDATE concordat_inbox_parked SET is_discarded = TRUE, payload = NULL {where}"};
     std::string table = "concordat_inbox_parked";
+    std::set<Row> times;
+    const auto find_in = [&](const std::string& source) {
+        std::ranges::move(selection.run("SELECT time_ms FROM " + source + " {where}"),
+                          std::inserter(times, times.end()));
+    };
+    find_in(table);
     if (may_read(selection.database, "concordat_inbox_state")) {
+        find_in(sql_blocking);
         statements.emplace_back("DELETE FROM concordat_inbox_retry {where}");
         if (selection.count(table) == 0) {
             table = sql_blocking;
@@ -175,6 +190,14 @@ ExitCode discard_record(const InboxSelection& selection) {
                           selection.choose("ON CONFLICT DO NOTHING",
                                            "ON DUPLICATE KEY UPDATE payload = NULL")};
         }
+    }
+    if (times.size() > 1) {
+        fmt::print(stderr, "concordat: several records have had this offset, as in a recreated "
+                           "topic. Choose one by its time stamp:\n");
+        for (const Row& time : times) {
+            fmt::print(stderr, "  --time-ms {}\n", time.front());
+        }
+        return ExitCode::usage;
     }
     return selection.change(table, statements, "Discarded records");
 }
@@ -260,7 +283,8 @@ void add_inbox_commands(CommandLine& line) {
         "discard", "Give up one record that is parked, or blocks its partition", discard_record);
     auto* const acknowledge =
         add("acknowledge", "Clear a consumer's errors and lost offsets", acknowledge_problems);
-    add("retention", "Let the consumers of this database expire old ids", store_retention)
+    add("retention", "Let consumers expire old ids. Run it as the owner of the tables",
+        store_retention)
         ->add_option("--days", arguments->days, "How long ids are kept. 0 removes the retention")
         ->check(CLI::Range(0, longest_retention_days))
         ->required();
@@ -280,6 +304,8 @@ void add_inbox_commands(CommandLine& line) {
     parked->add_option("--limit", arguments->limit, "The most records to show")
         ->check(CLI::Range(1, 100'000))
         ->capture_default_str();
+    discard->add_option("--time-ms", arguments->time_ms,
+                        "Its time stamp, if several records have had the offset");
     discard->add_option("--offset", arguments->offset, "The record's offset")
         ->check(CLI::NonNegativeNumber)
         ->required();

@@ -172,7 +172,7 @@ func (c eventCases[Tx]) park(t *testing.T) {
 	cursor := newService(c.store, concordat.Options{}).Cursor("parking", "order", 0)
 	must(t, cursor.Resume(t.Context()))
 	equal(t, cursor.Offset, -1)
-	cursor.Offset, cursor.Checkpoint, cursor.MaxAttempts = 4, "\x00", 2
+	cursor.Offset, cursor.Checkpoint, cursor.MaxAttempts = 4, "\x00", 3
 	must(t, cursor.Resume(t.Context()))
 	process := func(handle func(context.Context, Tx) error) error {
 		return cursor.Process(t.Context(), concordat.Record{Topic: "order", Offset: 4}, nil, []byte{0xff}, handle)
@@ -191,6 +191,8 @@ func (c eventCases[Tx]) park(t *testing.T) {
 		contains(t, process(func(context.Context, Tx) error { return outage }), outage.Error())
 	}
 	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
+	_, invalid := concordat.NewClient("", concordat.ClientOptions{}).Submit(t.Context(), "no valid xid", concordat.Submission{})
+	contains(t, process(func(context.Context, Tx) error { return invalid }), "1 to 64 letters")
 	must(t, process(func(context.Context, Tx) error { panic("a bug") }))
 	equal(t, cursor.Offset, 5)
 	equal(t, column(t, c.db, "SELECT payload FROM concordat_inbox_parked"), []string{"\xff"})

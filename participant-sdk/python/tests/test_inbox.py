@@ -293,6 +293,7 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     parked = f"SELECT record_offset, payload FROM concordat_inbox_parked WHERE consumer = '{shop.consumer}' ORDER BY 1"
     assert shop.sql(parked) == [(1, b"\xff"), (2, None)]
     assert shop.sql(f"SELECT record_offset FROM concordat_inbox_retry WHERE consumer = '{shop.consumer}'") == [(1,)]
+    assert [take(mock.Mock(side_effect=NotBegun("no valid xid"))) for _ in range(2)] == [3, 4]
 
 
 def test_a_parked_record_is_applied_from_its_row(shop):

@@ -99,3 +99,12 @@ def test_the_commands_of_the_guide_run(inbox):
     subprocess.run(["bash", "-ec", 'concordat() { "$0" "$@"; }\n' + script, program("concordat")], check=True)
     assert inbox.run("SELECT record_offset FROM concordat_inbox_retry WHERE is_requested") == [(40,)]
     assert [health(inbox)[name] for name in ("parked", "retention_days")] == [1, 8]
+
+
+def test_only_one_of_the_records_that_have_had_an_offset_is_discarded(inbox):
+    park(inbox, 2)
+    inbox.call("inbox_fail", *PARTITION, 2, 77, b"timed out")
+    discard = ("discard", "--consumer=shipping", "--topic=order", "--partition=0", "--offset=2")
+    assert "--time-ms 77" in concordat(inbox, *discard).stderr
+    assert concordat(inbox, *discard, "--time-ms=77").returncode == 0
+    assert inbox.run("SELECT time_ms FROM concordat_inbox_parked WHERE is_discarded") == [(77,)]

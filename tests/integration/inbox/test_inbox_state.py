@@ -66,7 +66,9 @@ def test_a_partition_is_blocked_until_it_goes_on(inbox):
 def test_a_parked_record_is_applied_once_from_its_row(inbox):
     inbox.call("inbox_park", *PARTITION, 4, inbox.now, b"7", None, None, b"too large")
     park(inbox, 4)
+    inbox.call("inbox_fail", *PARTITION, 5, inbox.now, b"a bug")
     park(inbox, 5, payload=None)
+    assert inbox.run("SELECT failing_since FROM concordat_inbox_state") == [(None,)]
     assert (locate(inbox, 6)["has_retries"], inbox.call("inbox_next_retry", *PARTITION)) == (False, None)
     inbox.run("UPDATE concordat_inbox_retry SET is_requested = TRUE")
     assert [locate(inbox, 6)[field] for field in ("offset", "has_retries")] == [6, True]
@@ -86,7 +88,8 @@ def test_a_parked_record_is_applied_once_from_its_row(inbox):
     assert inbox.call("inbox_next_retry", *PARTITION) is None
     assert inbox.run("SELECT reason FROM concordat_inbox_parked") == [(b"another bug",)]
     assert inbox.run("SELECT record_offset FROM concordat_inbox_retry") == [(5,)]
-    assert (health(inbox)["parked"], inbox.run("SELECT 1 FROM concordat_inbox_state")) == (1, [])
+    assert health(inbox)["parked"] == 1
+    assert inbox.run("SELECT failing_since FROM concordat_inbox_state") == [(None,)]
 
 
 def test_ids_expire_only_with_a_retention_and_their_records_stay_processed(inbox):

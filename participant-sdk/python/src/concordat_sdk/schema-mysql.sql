@@ -2876,6 +2876,7 @@ BEGIN
         time_ms = the_ms, id = the_id, record_key = the_key, payload = the_payload, reason = LEFT(COALESCE(the_reason, ''), 2000),
         parked_at = UTC_TIMESTAMP(6) -- an earlier row of this record may lack its payload
         ON DUPLICATE KEY UPDATE reason = LEFT(COALESCE(the_reason, ''), 2000), id = the_id, record_key = the_key, payload = the_payload;
+    INSERT INTO concordat_inbox_state SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE failing_since = NULL;
     UPDATE concordat_inbox_cursor SET parked_below = GREATEST(parked_below, the_offset + 1)
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     SELECT 1 AS answer;

@@ -62,7 +62,9 @@ class KafkaClient {
   /** @param {ConsumerOptions} options */
   constructor(options) {
     if (kafka.clientSoftwareVersion.localeCompare(OLDEST_VERSION, "en", { numeric: true }) < 0)
-      throw new Error(`the consumer needs @platformatic/kafka ${OLDEST_VERSION} or newer, and so Node.js 22.22`);
+      throw new Error(
+        `the consumer needs @platformatic/kafka ${OLDEST_VERSION}, but has ${kafka.clientSoftwareVersion}`,
+      );
     const isolationLevel = kafka.FetchIsolationLevels.READ_COMMITTED;
     const settings = { ...options, isolationLevel, groupProtocol: /** @type {const} */ ("classic") };
     this.#member = new kafka.Consumer(settings);
