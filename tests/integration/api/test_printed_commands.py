@@ -58,7 +58,7 @@ def test_the_usual_commands_have_examples_that_parse() -> None:
 
 
 def test_commands_in_messages_parse() -> None:
-    option = r"--for \w+|--grant \w+=ROLE|--[a-z-]+"
+    option = r"--for \w+|--days \d+|--grant \w+=ROLE|--[a-z-]+"
     command = re.compile(rf"(?<![\w/-])concordat ((?:{'|'.join(subcommands())})\b(?: (?:{option}|{PLACEHOLDER}))*)")
     found = {}
     for folder in ("coordinator", "participant-sdk"):
