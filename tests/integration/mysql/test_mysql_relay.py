@@ -249,6 +249,8 @@ def test_all_connections_stay_with_one_of_two_writable_servers_on_mysql(servers,
         return len(ids) == 5 and ids
 
     with outbox.relay(url) as relay:
+        # If its session ends while it takes the leases, the relay waits until they expire.
+        wait_until(lambda: relay.metric("buckets_owned") == 64, relay.log)
         ended = wait_until(five_sessions, relay.log)
         former.create_user(outbox.name, "ALL")
         outbox.server.end_sessions(ended)
