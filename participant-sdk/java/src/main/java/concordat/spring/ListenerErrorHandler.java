@@ -30,6 +30,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Supplier;
 
 /**
  * Spring Kafka's default handling of errors, except that a record waits in an outage, or after a
@@ -45,7 +46,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     /** The library's usual logger needs java.util.logging, which closes when a shutdown begins. */
     private static final Log LOG = LogFactory.getLog("concordat");
 
-    private ListenerErrorHandler(Events events) {
+    private ListenerErrorHandler(Supplier<Events> events) {
         super((record, thrown) -> park(events, record, thrown));
     }
 
@@ -53,7 +54,8 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     static void install(ListableBeanFactory beans) {
         // With several databases, the primary or the first one keeps the parked records.
         var services = beans.getBeanProvider(Participants.class);
-        Events events = services.getIfUnique(() -> services.iterator().next()).events();
+        Supplier<Events> events =
+                () -> services.getIfUnique(() -> services.iterator().next()).events();
         boolean hasProcessor = beans.getBeanNamesForType(AfterRollbackProcessor.class).length > 0;
         for (var registry : beans.getBeansOfType(KafkaListenerEndpointRegistry.class).values()) {
             for (MessageListenerContainer one : registry.getListenerContainers()) {
@@ -66,7 +68,9 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     }
 
     private static <K, V> void install(
-            AbstractMessageListenerContainer<K, V> container, boolean hasProcessor, Events events) {
+            AbstractMessageListenerContainer<K, V> container,
+            boolean hasProcessor,
+            Supplier<Events> events) {
         ContainerProperties settings = container.getContainerProperties();
         if (Reflection.get(settings, "getKafkaAwareTransactionManager").isEmpty()
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
@@ -105,14 +109,15 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     }
 
     /** Throws if the record must wait. */
-    private static void park(Events events, ConsumerRecord<?, ?> record, Exception thrown) {
+    private static void park(
+            Supplier<Events> events, ConsumerRecord<?, ?> record, Exception thrown) {
         if (Outages.isOutage(thrown)) { // it has begun during the retries of a batch
             throw notHandled(thrown);
         }
         String group = KafkaUtils.getConsumerGroupId();
         String fate = "the inbox has parked ";
         try {
-            events.park(LastConsumer.orElse(group), record, causeOf(thrown));
+            events.get().park(LastConsumer.orElse(group), record, causeOf(thrown));
         } catch (RuntimeException e) {
             if (Outages.isOutage(e)) {
                 throw notHandled(e);
@@ -160,7 +165,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     }
 
     /** A container with transactions has this in place of an error handler. */
-    private record AfterRollback<K, V>(AfterRollbackProcessor<K, V> usual, Events events)
+    private record AfterRollback<K, V>(AfterRollbackProcessor<K, V> usual, Supplier<Events> events)
             implements AfterRollbackProcessor<K, V> {
         @Override
         public void process(
