@@ -53,6 +53,17 @@ def test_a_joined_request_waits_for_the_decision(play, node):
             assert (store.items(xid), store.prepared()) == ([xid] * commits, [])
 
 
+def test_an_endpoint_that_requires_a_transaction_commits_nothing_by_itself(play, node):
+    @play
+    def _(store):
+        item = new_id()
+        assert rejection(request(store, None, ["insert", item], path="/required")) == (400, "transaction-required")
+        assert store.items(item) == []
+        xid = node.open()
+        node.commit(xid, receipts(request(store, xid, ["insert", item], path="/required")))
+        assert store.items(item) == [item]
+
+
 def test_without_the_header_an_endpoint_commits_by_itself(play, peer):
     @play
     def _(store):

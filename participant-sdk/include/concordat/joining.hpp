@@ -137,6 +137,8 @@ struct JoinedRoute {
     std::string pattern;
     Handler handler;
     Calls calls = Calls::once;
+    /// A request without a transaction gets status 400, instead of committing by itself.
+    bool required = false;
 };
 
 struct JoiningOptions {

@@ -202,6 +202,11 @@ public:
         if (auto refusal = options_.authenticate ? options_.authenticate(request) : std::nullopt) {
             return refusal;
         }
+        if (!header && route->required) {
+            return joining_problem(400, "transaction-required",
+                                   "this endpoint runs only in a distributed transaction: call it "
+                                   "inside one, through an HTTP client that has Concordat's hook");
+        }
         if (!header) {
             return serve_alone(*route, request);
         }

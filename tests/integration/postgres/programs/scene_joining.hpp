@@ -39,13 +39,15 @@ public:
             is_on_mysql_ ? JoinedRoute::Handler(on_mysql) : JoinedRoute::Handler(on_postgres);
         const bool stays_open = !settings.value("instance_url", "").empty();
         const auto calls = stays_open ? JoinedRoute::Calls::once : JoinedRoute::Calls::independent;
-        const JoiningOptions options{.routes = {{"POST /joined", handler},
-                                                {"GET /joined", handler},
-                                                {"POST /independent", handler, calls}},
-                                     .max_prepares = stays_open ? 4U : 8U,
-                                     .groups = groups_in(settings),
-                                     .instance_url = settings.value("instance_url", ""),
-                                     .secret_file = settings.value("secret_file", "")};
+        const JoiningOptions options{
+            .routes = {{"POST /joined", handler},
+                       {"GET /joined", handler},
+                       {.pattern = "POST /required", .handler = handler, .required = true},
+                       {"POST /independent", handler, calls}},
+            .max_prepares = stays_open ? 4U : 8U,
+            .groups = groups_in(settings),
+            .instance_url = settings.value("instance_url", ""),
+            .secret_file = settings.value("secret_file", "")};
         const ClientOptions client{.coordinators = coordinators_in(settings),
                                    .token_file = settings.value("token_file", "")};
         joining_ = Joining::open(settings.at("participant"), client, resource, options).value();
