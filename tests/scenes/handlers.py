@@ -46,6 +46,7 @@ DUPLICATE = ["write", "INSERT INTO account VALUES ('{k}', 0)"]
 SUM = ["read", "SELECT concat(sum(v)) FROM ledger WHERE k = '{k}'"]
 WITHDRAW = ["write", "INSERT INTO ledger SELECT '{k}', -100 FROM (SELECT 1 AS a) AS one WHERE $last >= 100"]
 ORPHAN = ["write", "INSERT INTO child VALUES ('{k}-parent')"]
+CACHED, EVICT = ["cached", "{k}", BALANCE], ["evict", "{k}"]
 FAIL = ["fail", "text", "no"]
 
 POSTGRES, MYSQL, MYSQL_READ_COMMITTED = "postgresql", "mysql", "mysql-read-committed"
@@ -64,6 +65,7 @@ ABORT_AFTER_AN_ERROR = (
 )
 CANNOT_UNDO_A_WRITE = (*ABORT_AFTER_AN_ERROR, "python/sqlalchemy")
 SPRING = ("java/jpa", "java/mybatis", "java/spring")
+SAVE_IN_A_TRANSACTION = ("go/gorm", "typescript/typeorm")
 # Without strict, all others go on at the weaker isolation level.
 REFUSE_A_STRONGER_LEVEL = ("python/", "typescript/sequelize", "typescript/typeorm")
 
@@ -84,6 +86,7 @@ class Handler:
 
     actions: Callable
     on: tuple[str, ...] = EVERYWHERE
+    stores: tuple[str, ...] = ("",)  # for an action that only a few stores have
     callers: int = 1
     route: str = "/handler"
     needs: str = ""  # an action that a store may lack
@@ -97,6 +100,9 @@ class Handler:
     has_conflicts: bool = False  # also alone, only some of the callers commit
     limit: str = ""  # one of the three limits of the promise
     is_function: bool = False  # it also runs as a participant's function
+
+    def applies_to(self, store) -> bool:
+        return store.name.startswith(self.stores) and store.has("block", self.needs)
 
     def verdict_at(self, store: str, variant: str, mode: str) -> str:
         fitting = (
@@ -446,6 +452,17 @@ def read_beside_the_part_then_write_outside(run):
     return ["bypass", BALANCE], *write_in_an_outside_block.actions(run)
 
 
+@handler(stores=SPRING, on=(POSTGRES, MYSQL_READ_COMMITTED))
+def debits_through_a_cache(run):
+    return CACHED, *[run.block(CACHED, DEBIT_LAST, EVICT)] * 3, CACHED
+
+
+@handler(stores=SAVE_IN_A_TRANSACTION, may_abort="a successful write is rolled back", on=(POSTGRES, MYSQL))
+def implicit_transaction_fails(run):
+    count = ["read", "SELECT concat(count(*)) FROM item WHERE id IN ('{k}', '{k}-bad')"]
+    return ["save", "{k}"], ["try", ["save", "{k}-bad"]], run.block(count, KEEP_LAST)
+
+
 # Chains of requests in one transaction. test_open_parts.py compares each with the same requests alone.
 CHAINS: dict[str, Handler] = {}
 
@@ -495,3 +512,8 @@ def snapshot_of_an_earlier_request(run):
 @chain(needs="bypass", doubt="bypass", is_refused=True)
 def requires_new_in_a_later_request(run):
     return [run.block(DEBIT)], [["bypass", NOTE[1]]]
+
+
+@chain(stores=SPRING)
+def warm_cache_in_later_requests(run):
+    return [CACHED], *[[run.block(CACHED, DEBIT_LAST, EVICT)]] * 3, [CACHED]

@@ -216,6 +216,9 @@ class Store:
     def services(self):
         return [self.service]
 
+    def has(self, *actions):
+        return not self.declared.get("lacks", {}).keys() & actions
+
     def post(self, path, **body):
         return call("POST", self.url + path, body, 120)
 

@@ -4,11 +4,28 @@ Without `strict` it has the verdict that handlers.py declares for the store.
 """
 
 import contextlib
+import itertools
 
 import pytest
 import stage
+import surroundings
 from comparison import UNTOUCHED, Comparison, Run, doubts
-from handlers import ABORTS, ESCAPES, FAIL, HANDLERS, MYSQL, MYSQL_READ_COMMITTED, NOTE, POSTGRES, READ, SAME
+from handlers import (
+    ABORTS,
+    CACHED,
+    DEBIT,
+    ESCAPES,
+    EVICT,
+    FAIL,
+    HANDLERS,
+    MYSQL,
+    MYSQL_READ_COMMITTED,
+    NOTE,
+    POSTGRES,
+    READ,
+    SAME,
+    SPRING,
+)
 from retries import succeeds
 from stack import call, free_ports
 from test_joining_callee import receipts, rejection, request
@@ -53,9 +70,11 @@ def compare(stores, node, peer, name, scene):
             scene(store, Comparison(store, node, peer, handler, variant), variant)
 
     def takes_part(store):
-        return store.joins and not {"block", handler.needs} & store.declared.get("lacks", {}).keys()
+        return store.joins and handler.applies_to(store)
 
-    stage.play(filter(takes_part, stores), name, play)
+    # CI draws a sample of the stores, which may include none of the few that have the handler's actions.
+    if any(store.joins and store.name.startswith(handler.stores) for store in stores):
+        stage.play(filter(takes_part, stores), name, play)
 
 
 def modes_of(name, store, comparison):
@@ -220,3 +239,43 @@ def test_a_request_after_an_independent_write_is_a_doubt(play_both, node):
             else:
                 assert receipts(answer) == []
             assert (doubts(service, "unseen-write") > before, node.commit(xid, steps)) == (True, "committed")
+
+
+def test_a_cache_follows_the_outcome(play_both, node, peer):
+    """An ordinary request fills the cache again while the transaction waits for its decision."""
+
+    @play_both
+    def _(store, twin):
+        if not store.name.startswith(SPRING):
+            return
+        for service, commits in itertools.product((store, twin), (True, False)):
+            xid, run = node.open(), Run(store, peer, store.kind)
+            debit, cached = run.with_key([run.block(DEBIT, EVICT, CACHED), CACHED])
+            steps = receipts(request(service, xid, debit, path="/handler"))
+            assert request(service, None, cached, path="/handler").member("value") == "100"
+            if commits:
+                assert node.commit(xid, steps) == "committed"
+            else:
+                node.abort(xid)
+            assert request(service, None, cached, path="/handler").member("value") == ("90" if commits else "100")
+
+
+def test_a_callback_runs_after_the_commit_and_outside_the_transaction(play_both, node, peer):
+    @play_both
+    def _(store, twin):
+        if store.has("block", "callback"):
+            for service in (store, twin):
+                surroundings.callback_of_callee(service, node, peer)
+
+
+def test_the_write_of_a_background_task_follows_the_outcome(play_both, node, peer):
+    @play_both
+    def _(store, twin):
+        if not store.has("block", "task"):
+            return
+        for service, is_late in itertools.product((store, twin), (False, True)):
+            case = f"strict={service is twin}, {is_late=}"
+            assert surroundings.task(service, node, peer, True, is_late) == surroundings.DEBITED_AND_NOTED, case
+            stays = service is store and store.name.startswith(surroundings.TASK_COMMITS_BY_ITSELF)
+            expected = sorted(UNTOUCHED + ["fact note"] * stays)
+            assert surroundings.task(service, node, peer, False, is_late) == expected, case

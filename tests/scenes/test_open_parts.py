@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import stage
+import surroundings
 from accounts import account, assert_rolled_back, books, debit, is_free, look
 from comparison import Run
 from handlers import CHAINS, POSTGRES
@@ -126,11 +127,14 @@ def test_a_chain_of_requests_does_what_it_does_alone(cast, node, peer, name):
         assert (chain.commit(), handler.is_refused) == ("committed", False)
         assert (values, joined.data()) == ([answer.member("value") for answer in expected], alone.data())
 
-    def takes_part(store):
-        lacks = store.declared.get("lacks", {}).keys()
-        return store.kind in handler.on and not {"block", handler.needs} & lacks
+    # CI draws a sample of the stores, which may include none of the few that have the handler's actions.
+    if any(store.name.startswith(handler.stores) for store in cast):
+        stage.play((one for one in cast if one.kind in handler.on and handler.applies_to(one)), name, scene)
 
-    stage.play(filter(takes_part, cast), name, scene)
+
+@pytest.mark.parametrize("scene", [surroundings.loader, surroundings.audit])
+def test_middleware_before_the_handler(play, node, peer, scene):
+    play(lambda store: store.has("block", "middleware") and scene(store, node, peer))
 
 
 # ------------------------------------------------------------------------------------------------------------ tickets
