@@ -457,7 +457,12 @@ def debits_through_a_cache(run):
     return CACHED, *[run.block(CACHED, DEBIT_LAST, EVICT)] * 3, CACHED
 
 
-@handler(stores=SAVE_IN_A_TRANSACTION, may_abort="a successful write is rolled back", on=(POSTGRES, MYSQL))
+@handler(
+    stores=SAVE_IN_A_TRANSACTION,
+    may_abort="a successful write is rolled back",
+    on=(POSTGRES, MYSQL_READ_COMMITTED),
+    exceptions=(At(ABORTS, ("typescript/typeorm",)),),
+)
 def implicit_transaction_fails(run):
     count = ["read", "SELECT concat(count(*)) FROM item WHERE id IN ('{k}', '{k}-bad')"]
     return ["save", "{k}"], ["try", ["save", "{k}-bad"]], run.block(count, KEEP_LAST)

@@ -269,6 +269,8 @@ export interface EndpointOptions {
    * `instanceUrl`.
    */
   independent?: boolean | undefined;
+  /** Answers a request without a transaction with 400, so that the endpoint never commits by itself. */
+  required?: boolean | undefined;
   /** What operators see after the method. Default: the route in Express, and else the path. */
   route?: string | undefined;
 }

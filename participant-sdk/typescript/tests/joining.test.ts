@@ -206,13 +206,12 @@ const HANDLERS: Record<string, [RequestHandler, RegExp, string]> = {
     /^200 sorry/,
     "",
   ],
-  "leaves its writes running": [
+  "leaves its writes running": [(_, to) => void (to.send("ok"), insert("a").then(() => insert("b"))), /^200 ok/, "ab"],
+  "leaves its transaction open": [
     (_, to) =>
       void (
         to.cookie("a", "b").send("ok"),
-        insert("a")
-          .then(() => insert("b"))
-          .catch(() => {})
+        withTransaction(store, () => insert("a").then(() => new Promise(() => {})))
       ),
     /^409 .*await it/,
     "",

@@ -1,7 +1,7 @@
 // The endpoints that join, in each framework, and the HTTP clients that call them.
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
-import { All, Controller, HttpException, Module, Post, Req, Res } from "@nestjs/common";
+import { All, Controller, HttpException, Module, Post, Req, Res, UseGuards } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import axios from "axios";
 import { Joining, Participants, wrapFetch, type ParticipantOptions, type Store } from "concordat-sdk";
@@ -10,6 +10,9 @@ import express, { type Request, type Response } from "express";
 
 /** `isBare`: the handler opens no transaction of its own. */
 type Handle = (request: IncomingMessage, response: ServerResponse, isBare?: boolean) => Promise<object>;
+/** The middleware of /handler. */
+type Load = (request: IncomingMessage) => Promise<void>;
+type Handlers = { handle: Handle; load: Load };
 type Settings = ParticipantOptions & { store: Store<any>; name: string };
 
 /** Reads the actions of a request to an endpoint. */
@@ -18,7 +21,7 @@ export async function actionsOf(request: IncomingMessage & { body?: any }) {
   return (request.body ?? (await json(request))).do;
 }
 
-function onNode(joining: Joining, handle: Handle, independent: boolean): RequestListener {
+function onNode(joining: Joining, { handle, load }: Handlers, independent: boolean): RequestListener {
   const handler = async (request: IncomingMessage, response: ServerResponse) =>
     void response.end(JSON.stringify(await handle(request, response)));
   const bare = async (request: IncomingMessage, response: ServerResponse) =>
@@ -27,17 +30,24 @@ function onNode(joining: Joining, handle: Handle, independent: boolean): Request
     ["/handler", joining.endpoint(bare)],
     ["/serializable", joining.endpoint(bare, { isolation: "serializable" })],
     ["/joined", joining.endpoint(handler)],
+    ["/required", joining.endpoint(handler, { required: true })],
     ["/independent", joining.endpoint(handler, { independent })],
   ]);
   return (request, response) => {
     const route = routes.get(request.url!.split("?")[0]!);
     const fail = (error: unknown) => response.writeHead(500).end(String(error));
-    if (route) route(request, response).catch(fail);
+    if (route && request.url === "/handler")
+      joining.forward(request, response, () =>
+        load(request)
+          .then(() => route(request, response))
+          .catch(fail),
+      );
+    else if (route) route(request, response).catch(fail);
     else joining.rejectOthers(request, response, () => handler(request, response).catch(fail));
   };
 }
 
-function onExpress(joining: Joining, handle: Handle, independent: boolean): RequestListener {
+function onExpress(joining: Joining, { handle, load }: Handlers, independent: boolean): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
   // Express answers with an error's stack, and the stacks of Sequelize lack the message.
   const withMessage = (cause: unknown) => {
@@ -49,6 +59,8 @@ function onExpress(joining: Joining, handle: Handle, independent: boolean): Requ
   return express()
     .use(joining.forward)
     .use(express.json({ limit: "1mb" }))
+    .post("/required", joining.endpoint(handler, { required: true }))
+    .use("/handler", (request, _, next) => void load(request).then(next, next))
     .post("/handler", joining.endpoint(bare))
     .post("/serializable", joining.endpoint(bare, { isolation: "serializable" }))
     .all("/joined", joining.endpoint(handler))
@@ -57,7 +69,7 @@ function onExpress(joining: Joining, handle: Handle, independent: boolean): Requ
     .post("/unlisted", handler);
 }
 
-async function onNest(settings: Settings, handle: Handle) {
+async function onNest(settings: Settings, { handle, load }: Handlers) {
   const bare = (request: Request, response: Response) =>
     handle(request, response.status(200), true).catch((cause) => {
       throw new HttpException(String(cause), 500);
@@ -76,7 +88,14 @@ async function onNest(settings: Settings, handle: Handle) {
       response.json(await handle(request, response.status(200)));
     }
 
+    @Post("required")
+    @Joins({ required: true })
+    required(@Req() request: Request, @Res({ passthrough: true }) response: Response) {
+      return handle(request, response.status(200));
+    }
+
     @Post("handler")
+    @UseGuards({ canActivate: (context) => load(context.switchToHttp().getRequest()).then(() => true) })
     @Joins()
     handler(@Req() request: Request, @Res({ passthrough: true }) response: Response) {
       return bare(request, response);
@@ -102,14 +121,14 @@ async function onNest(settings: Settings, handle: Handle) {
 }
 
 /** Sets the library up in the framework that goes with this store. */
-export async function serverOf(store: string, settings: Settings, handle: Handle) {
-  if (store === "typeorm" || store === "prisma") return onNest(settings, handle);
+export async function serverOf(store: string, settings: Settings, handlers: Handlers) {
+  if (store === "typeorm" || store === "prisma") return onNest(settings, handlers);
   const service = new Participants(settings.store, settings);
   const joining = service.joining(settings.name);
   return {
     service,
     joining,
-    endpoints: (store === "pg" || store === "postgres" ? onNode : onExpress)(joining, handle, !settings.instanceUrl),
+    endpoints: (store === "pg" || store === "postgres" ? onNode : onExpress)(joining, handlers, !settings.instanceUrl),
   };
 }
 

@@ -55,6 +55,7 @@ export interface Application<Tx = any> {
   rollback?(tx: Tx): unknown;
   hooks?(tx: Tx, afterCommit: Task, afterRollback: Task): void;
   beforeCommit?(tx: Tx, task: Task): void;
+  save?(id: string): Promise<unknown>;
   stale?(tx: Tx, id: string): Promise<unknown>;
   connect?(): Promise<unknown>;
   close(): Promise<unknown>;
@@ -221,6 +222,9 @@ function onTypeOrm(url: string) {
     async connect() {
       await source.initialize();
       source.subscribers.push({
+        afterInsert({ entity }) {
+          if (entity?.id?.endsWith("-bad")) throw new Error("the subscriber rejects the item");
+        },
         beforeTransactionCommit: subscriber("before"),
         afterTransactionCommit: subscriber("commit"),
         afterTransactionRollback: subscriber("rollback"),
@@ -231,6 +235,7 @@ function onTypeOrm(url: string) {
     insert: (manager, id) => manager.insert(Item, { id }),
     nested: (_, task) => source.transaction(task),
     ordinary: (task) => source.transaction(task),
+    save: (id) => source.manager.save(Item, { id, quantity: 0 }),
     manager: source.manager,
     block: (_, level, task) =>
       level ? source.transaction(level.toUpperCase() as "SERIALIZABLE", task) : source.transaction(task),

@@ -66,9 +66,18 @@ class Actor {
       return app;
     })(this.open()));
 
+  #loaded = new WeakMap<IncomingMessage, Memory>();
+
+  load = async (request: IncomingMessage) => {
+    const [{ "x-load": query, "x-audit": statement }, memory] = [request.headers, {}];
+    this.#loaded.set(request, memory);
+    if (query) await this.run(databaseOf(this.app), [["read", query]], memory);
+    if (statement) await this.app.pooled(String(statement));
+  };
+
   handle = async (request: IncomingMessage, response: ServerResponse, isBare = false) => {
     const actions: Action[] = await actionsOf(request);
-    if (isBare) return { value: (await this.run(databaseOf(this.app), actions)) ?? null };
+    if (isBare) return { value: (await this.run(databaseOf(this.app), actions, this.#loaded.get(request))) ?? null };
     const run = (tx: unknown) =>
       this.run(
         tx,
@@ -110,6 +119,19 @@ class Actor {
       rollback: () => (app.rollback ? app.rollback(tx) : app.sql(tx, "ROLLBACK")),
       try: (action) => this.run(tx, [action], memory).catch(() => {}),
       detach: (...actions) => this.detached.push(this.run(tx, actions).catch(() => {})),
+      task: (url, text) =>
+        this.detached.push(
+          fetch(url)
+            .then(() => app.pooled(text))
+            .catch(() => {}),
+        ),
+      callback: (text, url) => {
+        const callback = () => app.pooled(text).then(() => this.call("POST", url, []));
+        // Only TypeORM and Sequelize have hooks that wait for the outcome in the application's own transactions.
+        if (app.hooks && !app.root) app.hooks(tx, callback, async () => {});
+        else currentBranch().afterCommit(callback);
+      },
+      save: (id) => app.save!(id),
       keep: () => void (this.kept = tx),
       hooks(id) {
         currentBranch().afterCommit(note(`${id}:commit`));
@@ -206,7 +228,7 @@ async function serve(
     secretFile,
     tokenFile,
   };
-  const { service, joining, endpoints } = await serverOf(name, settings, actor.handle);
+  const { service, joining, endpoints } = await serverOf(name, settings, actor);
   const withoutDatabase = new Client(coordinators, { strict, tokenFile }).joining(participant);
   actor.joining = joining;
   addFunctions(service, actor, participant);

@@ -2,7 +2,7 @@
 const { corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
-const { outsideBranch } = require("../shared/context.cjs");
+const { outsideTransaction } = require("../shared/context.cjs");
 const { copyWith } = require("../shared/copies.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock, markBlocks } = require("../shared/lending/blocks.cjs");
@@ -82,7 +82,7 @@ function outcomeOf({ ormHooks }) {
   ormHooks.afterAbort.push(() => reject(new Error("the transaction was rolled back")));
   // Its callbacks are hooks, which run outside the branch.
   const then = promise.then.bind(promise);
-  promise.then = (fulfilled, rejected) => outsideBranch(() => then(fulfilled, rejected));
+  promise.then = (fulfilled, rejected) => outsideTransaction(() => then(fulfilled, rejected));
   return promise;
 }
 

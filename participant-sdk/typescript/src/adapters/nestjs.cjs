@@ -82,8 +82,8 @@ function joiningOf({ name, strict, client: options }, service, client, groups) {
  * @param {InstanceType<typeof ModulesContainer>} modules
  */
 function mountForwarding({ instanceUrl }, joining, host, modules) {
-  if (!instanceUrl || !(joining instanceof Joining)) return null;
-  refuseIndependent(modules);
+  if (!(joining instanceof Joining)) return null;
+  if (instanceUrl) refuseIndependent(modules);
   const mount = () => host.httpAdapter?.getType() === "express" && host.httpAdapter.use(joining.forwardToOwner);
   if (host.httpAdapter) mount();
   else host.init$?.subscribe(mount);

@@ -2,7 +2,7 @@
 const { HttpException, Inject, SetMetadata } = require("@nestjs/common");
 const { Observable, lastValueFrom } = require("rxjs");
 const { sendProblem } = require("../joining/held_response.cjs");
-const { Joining, NOT_INDEPENDENT, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
+const { Joining, NOT_INDEPENDENT, noTransaction, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
 const { Rejection } = require("../joining/part.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
@@ -106,6 +106,7 @@ const interceptorOf = (joining) => ({
     const [request, response] = context.getArgs();
     const options = Reflect.getMetadata(JOINS, context.getHandler());
     const isWrapped = !request.emit; // Fastify keeps the request of node:http in `raw`
+    if (xidOf(request) === undefined && options?.required) throw asException(noTransaction());
     if (xidOf(request) === undefined) return runUnjoined(isWrapped ? request.raw : request, () => next.handle());
     if (!options) throw asException(notListed());
     if (isWrapped) throw asException(new Rejection("endpoint-does-not-join", "routes of NestJS join only on Express"));

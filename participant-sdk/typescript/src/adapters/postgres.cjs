@@ -52,6 +52,10 @@ class PostgresControl {
     if (first) this.lender.follow(first.lender);
   }
 
+  get client() {
+    return this.#sql;
+  }
+
   /** Runs a further request. @param {(tx: any) => Promise<void>} work */
   async continue(work) {
     if (this.isBroken()) throw new Error("the connection is lost");
@@ -140,7 +144,7 @@ class PostgresStore {
     const query = sql.unsafe(""); // is never awaited, so it does not run
     if (!this[PRIVATE_HOOKS].inspect({ sql, query })) return;
     if (sql.batch) this[PRIVATE_HOOKS].inspect({ batch: sql.batch([sql`SELECT 1`]) });
-    watchClient(sql, query);
+    watchClient(sql, query, this);
   }
 
   /** @param {(tx: any) => Promise<void>} work */

@@ -2,6 +2,7 @@
 // savepoints on such a handle are the library's own.
 const { readFileSync } = require("../shared/builtins.cjs");
 const { currentContext, outsideBranch, within } = require("../shared/context.cjs");
+const { isPlainRead } = require("../shared/lending/early_line.cjs");
 const { Loan } = require("../shared/lending/loan.cjs");
 const { readStatement } = require("../shared/lending/statement.cjs");
 const { WatchedLine, currentWatch } = require("../shared/lending/watch.cjs");
@@ -226,6 +227,12 @@ function reserveWatched(reserve, watch, database) {
   });
 }
 
+/** Runs a copy of a query, so that the query can still run elsewhere after an error. @param {any} query @param {any} sql */
+function copyOn(query, sql) {
+  const { strings, args, options, tagged, isRaw } = query;
+  return hidden(Object.assign(sql.unsafe(""), { strings, args, options, tagged, isRaw }));
+}
+
 /**
  * Lets a watch see a query of the original client. Its frame needs a transaction.
  * @param {any} query
@@ -236,7 +243,11 @@ function watchQuery(query, watch) {
   const client = clients.get(send);
   query.reject = (/** @type {unknown} */ error) => reject.call(query, watch.explain(error));
   const run = async () => {
-    const statement = readStatement(textOf(query), "postgresql");
+    const [text, { part }] = [textOf(query), watch];
+    const statement = readStatement(text, "postgresql");
+    const isWhole = !query.cursorRows && !query.streaming && !query.forEachFn && !query.parts && !query.onlyDescribe;
+    const read = part && isWhole && isPlainRead(statement, text) && (await part.read(() => copyOn(query, part.client)));
+    if (read) return query.resolve(read.result);
     const checked = watch.check(statement, client?.database);
     const verdict = checked instanceof Promise ? await checked : checked;
     if (verdict) judgeResult(query, verdict);
@@ -261,16 +272,18 @@ function watchQuery(query, watch) {
  * The original client is a function, so only the class of its queries can be hooked.
  * @param {any} sql
  * @param {any} sample a query
+ * @param {object} store
  */
-function watchClient(sql, sample) {
-  if (clients.has(sample.handler)) return;
+function watchClient(sql, sample, store) {
+  if (clients.get(sample.handler)?.stores.add(store)) return;
+  const stores = new WeakSet([store]);
   const [shared, { begin, file, reserve }, { database }] = [Object.getPrototypeOf(sample), sql, sql.options];
-  clients.set(sample.handler, { begin, database });
+  clients.set(sample.handler, { begin, database, stores });
   sql.file = (/** @type {string} */ path, /** @type {unknown[]} */ ...args) => {
     const query = file(path, ...args);
     try {
       // The driver's handler for files would read the text after the check.
-      return currentWatch()
+      return currentWatch(stores)
         ? Object.assign(query, { strings: [readFileSync(path, "utf8")], handler: sample.handler })
         : query;
     } catch {
@@ -278,11 +291,11 @@ function watchClient(sql, sample) {
     }
   };
   sql.reserve = () => {
-    const watch = currentWatch();
+    const watch = currentWatch(stores);
     return watch ? reserveWatched(reserve, watch, database) : reserve();
   };
   sql.begin = (/** @type {any[]} */ ...args) => {
-    const watch = currentWatch();
+    const watch = currentWatch(stores);
     if (!watch) return begin(...args);
     /** @type {Line} */
     const line = {
@@ -300,7 +313,8 @@ function watchClient(sql, sample) {
   hookedClasses.add(shared);
   const { handle } = shared;
   shared.handle = function () {
-    const watch = !this.executed && currentContext() && clients.has(this.handler) && currentWatch();
+    const client = !this.executed && currentContext() && clients.get(this.handler);
+    const watch = client && currentWatch(client.stores);
     if (watch) watchQuery(this, watch);
     return handle.call(this);
   };

@@ -21,8 +21,8 @@ function separateLoaders(handler) {
   /** @type {WeakMap<object, unknown>} */
   const loaders = new WeakMap();
   const get = () => {
-    const { block, work, lendsAll, lendsBatches, watch } = currentContext() ?? {};
-    const key = lendsAll?.root ?? block ?? work ?? lendsBatches ?? watch;
+    const { block, work, lendsAll, lendsBatches, watch, parts } = currentContext() ?? {};
+    const key = lendsAll?.root ?? block ?? work ?? lendsBatches ?? watch ?? parts;
     if (key && !loaders.has(key)) loaders.set(key, new shared.constructor(shared.options));
     return key ? loaders.get(key) : shared;
   };

@@ -143,7 +143,7 @@ function reportOutcome(dataSource, runner, broadcast, hooks) {
 /** The driver of PostgreSQL returns a connection together with its release. @param {any} dataSource */
 function hookPool(dataSource) {
   const { driver } = dataSource;
-  hookOf(driver, isMysql(dataSource) ? MYSQL : PG, (hook) => {
+  return hookOf(driver, isMysql(dataSource) ? MYSQL : PG, (hook) => {
     const obtain = driver.obtainMasterConnection.bind(driver);
     const take = async () => {
       const taken = await obtain();
@@ -261,7 +261,7 @@ class TypeOrmStore extends DriverStore {
     const kind = isMysql(dataSource) ? "mysqlDriver" : "postgresDriver";
     if (!hooks.inspect({ queryRunner, [kind]: driver })) return;
     hooks.probe(queryRunner);
-    hookPool(dataSource);
+    hookPool(dataSource).stores.set(this, false);
   }
 
   /** Also works before the data source is initialized. */

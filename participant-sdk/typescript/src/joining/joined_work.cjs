@@ -135,6 +135,7 @@ class JoinedWork {
     if (!this.owner) throw new Rejection("part-lost", "another replica has the part, and this one lacks instanceUrl");
     const { open, ticket, secret } = await this.owner.find(part.xid, part.ownTickets);
     const first = open.attempt;
+    part.outcome.resolve(() => open.part.hasCommitted());
     await open.serve(ticket.count, async () => {
       let writesBefore = 0;
       const attempt = await this.protocol.attempt(callOf(part), {
@@ -199,10 +200,16 @@ class JoinedWork {
     const [{ prepared }, { part }] = [this.protocol, step];
     const call = callOf(part);
     const attempt = await this.protocol.attempt(call, { ...plan, scope: { part } });
+    const { hooks } = attempt;
+    if (hooks.afterCommit.length + hooks.afterAbort.length > 0)
+      part.awaitHooks = () => part.outcome.promise.then(() => prepared.awaitHooks(hooks));
     // A prepare that fails may only have lost its answer. That branch can commit if the caller has its receipt.
     if (attempt.stage === "prepared" || step.isClosed)
-      prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed);
-    else if (attempt.stage !== "working") prepared.runHooks(call, attempt.hooks, "aborted");
+      prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed, part.outcome.resolve);
+    else {
+      if (attempt.stage !== "working") prepared.runHooks(call, hooks, "aborted");
+      part.outcome.resolve(!attempt.failure && (() => step.askOutcome()));
+    }
     if (attempt.failure) throw this.#rejection(attempt);
     return attempt;
   }

@@ -16,11 +16,11 @@ const { warnOfMisspellings } = require("../shared/options.cjs");
 const { Aborted, NotBegun, XID } = require("../shared/outcomes.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
-const { awaitQueries } = require("../shared/waiting.cjs");
+const { awaitQueries, settlesWithin } = require("../shared/waiting.cjs");
 const { HeldResponse, override, sendProblem, setReceipts } = require("./held_response.cjs");
 const { NAME, Part, Rejection } = require("./part.cjs");
 const { Tickets, readTickets } = require("./tickets.cjs");
-const { addEndpoint, taken, watchRoutes, xidOf } = require("./unwrapped_routes.cjs");
+const { addEndpoint, runMiddleware, taken, watchRoutes, xidOf } = require("./unwrapped_routes.cjs");
 
 /** @import { EndpointOptions, Isolation, Joining as Declared, Log, TransactionOptions } from "../index.cjs" */
 /** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
@@ -31,6 +31,7 @@ const { addEndpoint, taken, watchRoutes, xidOf } = require("./unwrapped_routes.c
 /** @typedef {(error?: any) => void} Next */
 
 const ABORT_WAIT = 3000;
+const HOOK_WAIT = 5000; // a hook may itself wait for the code that follows the transaction
 const NO_COORDINATORS = "joined transactions need the URL of a coordinator: set `coordinators`";
 const NOT_INDEPENDENT =
   "with instanceUrl, a further request could miss the writes of an independent endpoint: make it an ordinary one";
@@ -53,15 +54,26 @@ const routeOf = ({ baseUrl = "", route, url = "" }) => baseUrl + String(route?.p
 
 const notListed = () => new Rejection("endpoint-does-not-join", "this endpoint does not join transactions");
 
+const noTransaction = () =>
+  new Rejection(
+    "transaction-required",
+    "this endpoint runs only in a distributed transaction: call it inside one, through an HTTP client that has Concordat's hook",
+  );
+
+/** The scopes of requests without a transaction. @type {WeakMap<object, { opened: number }>} */
+const unjoined = new WeakMap();
+
 /**
- * Runs a handler whose request has no transaction.
+ * Runs middleware or a handler whose request has no transaction.
  * @template T
  * @param {IncomingMessage | undefined} request
  * @param {() => T} task
  */
 function runUnjoined(request, task) {
-  const scope = { opened: 0 };
-  if (!request?.emit) return runInScope(scope, task); // a unit test may pass a plain object
+  const known = request && unjoined.get(request);
+  const scope = known ?? { opened: 0 };
+  if (known || !request?.emit) return runInScope(scope, task); // a unit test may pass a plain object
+  unjoined.set(request, scope);
   const emit = request.emit.bind(request);
   // This costs less than bindEvents().
   request.emit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
@@ -163,14 +175,18 @@ class Joining {
     if (!group) throw new NotBegun(xid, NO_COORDINATORS);
     await group.open(xid, { timeout, metadata, joined: true });
     const part = this.#newPart(xid, { endpoint: name, isolation, headers: {}, tickets: new Tickets() });
+    const awaitHooks = () => part.awaitHooks && settlesWithin(part.awaitHooks(), HOOK_WAIT);
     const value = await this.#run(part, work).catch(async (error) => {
       // No commit was sent, so the outcome is certain without an answer.
       await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
+      await awaitHooks();
       throw error instanceof Rejection
         ? Object.assign(new Aborted(xid, error.message, false), { cause: error.cause })
         : error;
     });
-    checkCommitted(xid, await group.commit(xid, [...part.receipts], part.tickets?.counts));
+    const answer = await group.commit(xid, [...part.receipts], part.tickets?.counts);
+    if (answer.body.outcome || answer.body.code === "already-decided") await awaitHooks();
+    checkCommitted(xid, answer);
     return value;
   }
 
@@ -270,6 +286,7 @@ class Joining {
       /** @param {Next} fail @returns {Next} */
       const nextOr = (fail) => (error) => (error && error !== "route" && error !== "router" ? fail : next)?.(error);
       try {
+        if (xidOf(request) === undefined && options.required) throw noTransaction();
         if (xidOf(request) === undefined) await runUnjoined(request, () => handler(request, response, next));
         else await this.serve(request, response, (fail) => handler(request, response, nextOr(fail)), options);
       } catch (error) {
@@ -283,21 +300,26 @@ class Joining {
 
   /** @type {Declared["forward"]} */
   forward = (request, response, next) => {
-    if (xidOf(request) === undefined) return next();
+    if (xidOf(request) === undefined) return runUnjoined(request, next);
     this.forwardToOwner(request, response, () => watchRoutes(request, response, this.#doubtsOf, next));
   };
 
   /** `forward` for Nest, whose interceptor rejects the routes that do not join. @type {Declared["forward"]} */
   forwardToOwner = (request, response, next) => {
     const owner = this.local?.owner;
-    if (!owner || xidOf(request) === undefined) return next();
-    const forwards = async () => owner.forwards(this.name, transactionOf(request), request, response);
+    if (xidOf(request) === undefined) return runUnjoined(request, next);
+    if (!owner) return next();
+    const findParts = async () => {
+      const joined = transactionOf(request);
+      const isForwarded = await owner.forwards(this.name, joined, request, response);
+      return isForwarded ? undefined : owner.readersOf(joined.xid, joined.tickets);
+    };
     taken.add(request); // a forwarded response may end before the promise is fulfilled
-    forwards().then(
-      (isForwarded) => {
-        if (isForwarded) return;
+    findParts().then(
+      (parts) => {
+        if (!parts) return;
         taken.delete(request);
-        next();
+        runMiddleware(request, { parts }, next);
       },
       (rejection) => sendProblem(response, rejection),
     );
@@ -311,6 +333,7 @@ class Joining {
 exports.Joining = Joining;
 exports.NOT_INDEPENDENT = NOT_INDEPENDENT;
 exports.NO_COORDINATORS = NO_COORDINATORS;
+exports.noTransaction = noTransaction;
 exports.notListed = notListed;
 exports.runUnjoined = runUnjoined;
 exports.xidOf = xidOf;

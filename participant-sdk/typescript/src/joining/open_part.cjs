@@ -3,6 +3,8 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
 const { Rejection } = require("./part.cjs");
 
 /** @import { Attempt } from "../participant/attempt.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
+/** @import { PartReader } from "../shared/lending/watch.cjs" */
 /** @import { Step } from "./step.cjs" */
 
 /**
@@ -11,6 +13,9 @@ const { Rejection } = require("./part.cjs");
  */
 
 const LONGEST_TIMER = 2 ** 31 - 1;
+const UNSEEN =
+  "a read before the handler runs on a connection of its own, and misses the transaction's earlier writes: " +
+  "read without a transaction, or in the handler";
 
 class OpenPart {
   /** The requests that it has begun. */
@@ -20,6 +25,8 @@ class OpenPart {
   #how;
   /** @type {Promise<void> | undefined} */
   #running;
+  /** The reads of code before a handler, which run one at a time. @type {Promise<unknown>} */
+  #reads = Promise.resolve();
   #deadline;
   #step;
 
@@ -33,6 +40,7 @@ class OpenPart {
     this.#step = step;
     this.#deadline = performance.now() + remaining;
     this.xid = step.part.xid;
+    this.part = step.part;
     this.attempt = attempt;
     this.ended = ended;
   }
@@ -50,6 +58,8 @@ class OpenPart {
   /** The first ending counts. @param {Ending} how */
   #end(how) {
     this.#how ??= how;
+    // The running request may be waiting for a task of an earlier one, and the rollback waits for that request.
+    if (this.#how.rejection) this.part.outcome.resolve(false);
     this.#ending.resolve();
   }
 
@@ -81,8 +91,31 @@ class OpenPart {
     await this.#ending.promise;
     clearTimeout(timer);
     if (this.#how?.rejection) polling.abort();
+    await this.#reads;
     await this.#running?.catch(ignore);
     if (this.#how?.rejection) throw this.#how.rejection;
+  }
+
+  /**
+   * Lets a request read before its handler. Its reads stay current, because serve() refuses it if another comes first.
+   * @param {number} count of its ticket
+   * @returns {PartReader}
+   */
+  readerFor(count) {
+    const lender = /** @type {Lender} */ (this.part.lender);
+    const isActive = () => !this.#how && !this.#running && count === this.count;
+    return {
+      store: /** @type {object} */ (lender.store),
+      client: this.attempt.client,
+      isActive,
+      read: async (send) => {
+        if (!isActive() || this.attempt.hasLostConnection) return undefined;
+        const read = this.#reads.then(() => lender.latest.readBetweenRequests(send));
+        this.#reads = read.catch(ignore);
+        return read;
+      },
+      warn: () => this.part.doubts.report("unseen-write", UNSEEN),
+    };
   }
 
   /**
@@ -96,7 +129,7 @@ class OpenPart {
       throw new Rejection("out-of-turn", "another request is running or has used this ticket: call one at a time");
     this.count += 1;
     try {
-      await (this.#running = request());
+      await (this.#running = this.#reads.then(request));
     } catch (error) {
       this.fail("a request has failed");
       await this.ended;

@@ -2,6 +2,7 @@
 const { isClusterWorker } = require("../shared/builtins.cjs");
 const { describe } = require("../shared/errors.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
+const { ignore } = require("../shared/waiting.cjs");
 const { Forwarder, hasLostBody } = require("./forwarder.cjs");
 const { Rejection } = require("./part.cjs");
 const { OWNER, isSigned } = require("./tickets.cjs");
@@ -14,7 +15,9 @@ const { OWNER, isSigned } = require("./tickets.cjs");
 
 const PARSER_FIRST = "a request whose body is read cannot reach another replica: mount joining.forward before parsers";
 const ONE_PROCESS = "instanceUrl must lead to one process";
-const IN_CLUSTER = `${ONE_PROCESS}, but workers of node:cluster and PM2 share a port: give each a second one of its own`;
+const IN_CLUSTER =
+  `${ONE_PROCESS}, but workers of node:cluster and PM2 share a port: ` +
+  "let each also listen on a port of its own, with `exclusive: true`, and name that one in instanceUrl";
 const STOPPED = "the service has stopped";
 
 /** Services with the same `instanceUrl` are databases of one server. @type {Set<Owner>} */
@@ -99,6 +102,17 @@ class Owner {
     if (open?.xid !== xid)
       throw new Rejection("part-lost", `the part has ended, or another process has it: ${ONE_PROCESS}`);
     return { open, ticket, secret };
+  }
+
+  /** Returns the parts of this server that valid tickets name. @param {string} xid @param {Ticket[]} [tickets] */
+  async readersOf(xid, tickets = []) {
+    const readers = [];
+    for (const ticket of tickets.filter(({ owner }) => owner === this.url)) {
+      const service = [...owners].find((one) => one.#parts.has(ticket.id));
+      const found = await service?.find(xid, [ticket]).catch(ignore);
+      if (found) readers.push(found.open.readerFor(ticket.count));
+    }
+    return readers;
   }
 
   /**

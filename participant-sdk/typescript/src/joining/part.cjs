@@ -1,5 +1,6 @@
 // One service's share of a joined transaction: its calls, their receipts, and why it must not commit.
 // docs/internals/joining.md has the protocol.
+const { deferred } = require("../shared/waiting.cjs");
 const { readTickets } = require("./tickets.cjs");
 
 /** @import { Isolation } from "../index.cjs" */
@@ -17,6 +18,7 @@ const STATUSES = {
   "invalid-xid": 400,
   "invalid-ticket": 400,
   "endpoint-does-not-join": 400,
+  "transaction-required": 400,
   "already-joined": 409,
   "out-of-turn": 409,
   "part-lost": 409,
@@ -52,6 +54,15 @@ class Part {
   fenced = new Set();
   /** @type {Lender | undefined} */
   lender;
+  /**
+   * Whether the transaction has committed, or a function that finds that out.
+   * @type {ReturnType<typeof deferred<boolean | (() => Promise<boolean>)>>}
+   */
+  outcome = deferred();
+  /** Waits for its commit or abort hooks. None without hooks. @type {(() => Promise<void>) | undefined} */
+  awaitHooks;
+  /** @type {Promise<boolean> | undefined} */
+  #hasCommitted;
   /** Calls and nested transactions. @type {Set<{ what: string, isRead?: boolean }>} */
   #underWay = new Set();
   /** @type {string | undefined} */
@@ -108,6 +119,11 @@ class Part {
   /** @param {string} name in lower case @returns {string | undefined} */
   header(name) {
     return this.headers[name]?.toString();
+  }
+
+  /** Waits for the outcome. One that cannot be learned counts as an abort. */
+  hasCommitted() {
+    return (this.#hasCommitted ??= this.outcome.promise.then((is) => (typeof is === "function" ? is() : is)));
   }
 
   get ownTickets() {

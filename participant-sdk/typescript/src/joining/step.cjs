@@ -36,7 +36,7 @@ class Step {
     this.part = part;
   }
 
-  /** @param {(xid: string, body: string) => Promise<Answer>} request @param {string} [failure] */
+  /** @template T @param {(xid: string, body: string) => Promise<T>} request @param {string} [failure] */
   #send(request, failure) {
     const { name, part } = this;
     const { xid, participant, callers } = part;
@@ -80,6 +80,11 @@ class Step {
     const { phase } = stepIn(await this.#send((xid, body) => this.#group.awaitStep(xid, body, undefined, voted)));
     if (phase !== "prepared")
       throw new Rejection("transaction-closed", `the step of ${this.part.participant} is ${phase}`);
+  }
+
+  /** Tells whether the transaction commits. For a part that has added no step, and so gets no decision. */
+  askOutcome() {
+    return this.#send((xid) => this.#group.hasCommitted(xid));
   }
 
   /** Aborts the transaction, if a node hears it. @param {string} why must have no data of the application */

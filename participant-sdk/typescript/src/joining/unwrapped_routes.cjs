@@ -3,6 +3,7 @@ const { http, subscribeToRequests } = require("../shared/builtins.cjs");
 const { currentContext, within } = require("../shared/context.cjs");
 const { inUnwrappedRoute } = require("../shared/lending/watch.cjs");
 
+/** @import { Context } from "../shared/context.cjs" */
 /** @import { Doubts } from "../shared/doubts.cjs" */
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 
@@ -77,15 +78,25 @@ function watchRoutes(request, response, doubtsOf, next) {
     doubted.add(request);
     doubtsOf(request).raise("bypass", UNWRAPPED); // only now does the request know its route
   };
-  const watch = inUnwrappedRoute(isActive, raise, doubtsOf(request).isStrict);
+  runMiddleware(request, { watch: inUnwrappedRoute(isActive, raise, doubtsOf(request).isStrict) }, next);
+}
+
+/**
+ * Adds to the context of the code that runs until an endpoint takes the request.
+ * @param {IncomingMessage} request
+ * @param {Context} added
+ * @param {() => void} next
+ */
+function runMiddleware(request, added, next) {
   const emit = request.emit.bind(request);
   // An old body parser goes on in an event of the request, which lacks this context.
   request.emit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
-    taken.has(request) ? emit(event, ...args) : within({ ...currentContext(), watch }, () => emit(event, ...args));
-  within({ ...currentContext(), watch }, next);
+    taken.has(request) ? emit(event, ...args) : within({ ...currentContext(), ...added }, () => emit(event, ...args));
+  within({ ...currentContext(), ...added }, next);
 }
 
 exports.addEndpoint = addEndpoint;
+exports.runMiddleware = runMiddleware;
 exports.taken = taken;
 exports.watchRoutes = watchRoutes;
 exports.xidOf = xidOf;

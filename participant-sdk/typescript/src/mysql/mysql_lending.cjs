@@ -7,7 +7,7 @@ const { isHeader, leaseOf, send } = require("./mysql_connection.cjs");
 /** @import { Line } from "../shared/lending/loan.cjs" */
 /** @import { Driver } from "../shared/stores/driver_store.cjs" */
 
-/** @typedef {(sql: string, task: () => Promise<any[]>) => Promise<any[]>} Run */
+/** @typedef {(sql: string, task: (other?: any) => Promise<any[]>) => Promise<any[]>} Run */
 
 const ENDINGS = { beginTransaction: "START TRANSACTION", commit: "COMMIT", rollback: "ROLLBACK" };
 
@@ -26,23 +26,23 @@ function runAsCommand(client, run, method, args) {
     first instanceof EventEmitter ? first : client.constructor.createQuery(first, values, undefined, client.config);
   const { onResult } = command;
   let isSent = false;
-  const task = () =>
+  const task = (target = client) =>
     new Promise((resolve, reject) => {
       isSent = true;
       if (onResult) {
         command.onResult = (/** @type {unknown} */ error, /** @type {unknown[]} */ ...results) =>
           error ? reject(error) : resolve(results);
-        return void client.query(command);
+        return void target.query(command);
       }
-      const sent = method === "query" ? client.query(command) : client.execute(...args);
+      const sent = method === "query" ? target.query(command) : target.execute(...args);
       for (const event of sent === command ? [] : ["fields", "result", "error", "end"])
         sent.on(event, (/** @type {unknown[]} */ ...values) => command.emit(event, ...values));
-      command._connection = client.once("error", reject); // stream() pauses it
+      command._connection = target.once("error", reject); // stream() pauses it
       /** @type {unknown} */
       let lastHeader;
       sent.on("result", (/** @type {unknown} */ result) => isHeader(result) && (lastHeader = result));
       sent.on(EventEmitter.errorMonitor, reject).once("end", () => {
-        client.off("error", reject);
+        target.off("error", reject);
         resolve([lastHeader]);
       });
     });
@@ -63,7 +63,7 @@ function runAsCommand(client, run, method, args) {
 function call(client, run, /** @type {string} */ method, /** @type {any[]} */ args) {
   const callback = typeof args.at(-1) === "function" ? args.pop() : undefined;
   if (!callback && client.promise) return runAsCommand(client, run, method, args);
-  const result = run(args[0]?.sql ?? args[0], () => send(client, method, args));
+  const result = run(args[0]?.sql ?? args[0], (target = client) => send(target, method, args));
   if (!callback) return result.then(([rows]) => rows);
   const command = new EventEmitter(); // Sequelize and Pool.execute() expect the driver's command
   /** @param {unknown[]} results */
@@ -86,7 +86,7 @@ function call(client, run, /** @type {string} */ method, /** @type {any[]} */ ar
  */
 function standIn(client, line, { transmit = (_, task) => task(), members } = {}) {
   /** @type {Run} */
-  const run = (sql, task) => line.run({ sql, send: () => transmit(sql, task), skip });
+  const run = (sql, task) => line.run({ sql, send: (_, other) => (other ? task(other) : transmit(sql, task)), skip });
   /** @type {Record<string | symbol, unknown>} */
   const own = { release: () => void line.release(), end: () => void line.release() };
   for (const name of ["close", "destroy"]) own[name] = () => void line.release(true);

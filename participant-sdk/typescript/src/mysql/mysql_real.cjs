@@ -61,6 +61,11 @@ class MysqlReal {
     return this.#transaction.limitIdleTime(milliseconds);
   }
 
+  /** MySQL cannot make one statement of a transaction read-only. @param {() => PromiseLike<unknown>} send */
+  async readOnly(send) {
+    return { result: await this.#transaction.run("SELECT", async () => send()) };
+  }
+
   async defaultLevel() {
     return /** @type {Opened} */ (this.opened).level;
   }

@@ -81,6 +81,11 @@ class Attempt {
     return this.#control?.hasLateStatement?.() ?? false;
   }
 
+  /** The driver's connection, if the store is one of the package. */
+  get client() {
+    return /** @type {{ client?: unknown } | undefined} */ (this.#control)?.client;
+  }
+
   get hasLostConnection() {
     return this.#control?.isBroken?.() ?? false;
   }
@@ -168,8 +173,11 @@ class Attempt {
     this.isWorking = true;
     try {
       const branch = this.#plan.branch(this, tx);
-      await runInContext({ ...part?.surroundings, store, tx, branch, lender, work: lender }, async () => {
+      // The work around a block on a second database may await that block's tasks, so they cannot wait for the outcome.
+      const background = part?.surroundings ? undefined : part;
+      await runInContext({ ...part?.surroundings, store, tx, branch, lender, work: lender, background }, async () => {
         await this.#plan.work(tx);
+        if (part) await lender?.guard.idle();
         await control.beforeCommit?.();
         part?.close();
       });

@@ -1,7 +1,7 @@
 // The branches that this process has prepared, with the hooks that wait for their outcomes.
-const { outsideBranch } = require("../shared/context.cjs");
+const { outsideTransaction } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
-const { Pending, deferred } = require("../shared/waiting.cjs");
+const { Pending, deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Database } from "./database.cjs" */
 /** @import { Hooks, Log } from "../index.cjs" */
@@ -16,10 +16,12 @@ const nameOf = ({ xid, branch }) => `${xid}/${branch}`;
 class PreparedBranches {
   /** Hooks that have begun. */
   running = new Pending();
-  /** @type {Map<string, { id: BranchId, hooks: Hooks, since: number }>} */
+  /** @type {Map<string, { id: BranchId, hooks: Hooks, since: number, end: (hasCommitted: boolean) => void }>} */
   #branches = new Map();
   /** The number of branches by xid. @type {Map<string, number>} */
   #counts = new Map();
+  /** @type {WeakMap<Hooks, Promise<void>>} */
+  #runs = new WeakMap();
   #emptied = deferred();
   #log;
 
@@ -54,11 +56,16 @@ class PreparedBranches {
     else this.#counts.delete(xid);
   }
 
-  /** @param {BranchId} id @param {Hooks} hooks @param {boolean} [isPart] the process fetches its decision */
-  add({ xid, branch }, hooks, isPart = false) {
+  /**
+   * @param {BranchId} id
+   * @param {Hooks} hooks
+   * @param {boolean} [isPart] the process fetches its decision
+   * @param {(hasCommitted: boolean) => void} [end] is called when the branch has ended, or is forgotten
+   */
+  add({ xid, branch }, hooks, isPart = false, end = ignore) {
     const since = isPart ? performance.now() : Infinity;
     if (!this.has({ xid, branch })) this.#count(xid, 1);
-    this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks, since });
+    this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks, since, end });
     const [oldest] = this.#branches.values();
     if (oldest && this.size > MOST_BRANCHES) this.#forget(oldest.id);
   }
@@ -72,7 +79,7 @@ class PreparedBranches {
   /** Runs the hooks of a branch, if this process still has them. @param {BranchId} id @param {unknown} outcome */
   settle(id, outcome) {
     if (outcome !== "committed" && outcome !== "aborted") return;
-    const hooks = this.#take(id);
+    const hooks = this.#take(id, outcome === "committed");
     if (hooks) this.runHooks(id, hooks, outcome);
   }
 
@@ -90,7 +97,14 @@ class PreparedBranches {
         }
       }
     };
-    this.running.add(outsideBranch(run));
+    const done = outsideTransaction(run);
+    this.running.add(done);
+    this.#runs.set(hooks, done);
+  }
+
+  /** Waits for these hooks if they have started. @param {Hooks} hooks */
+  async awaitHooks(hooks) {
+    await this.#runs.get(hooks);
   }
 
   /** Learns the outcomes that other replicas have received. @param {Database} database @param {boolean} isStopping */
@@ -119,13 +133,14 @@ class PreparedBranches {
   }
 
   /** @param {BranchId} id */
-  #take(id) {
+  #take(id, hasCommitted = false) {
     const entry = this.#branches.get(nameOf(id));
     if (entry) this.#count(id.xid, -1);
     if (this.#branches.delete(nameOf(id)) && this.size === 0) {
       this.#emptied.resolve();
       this.#emptied = deferred();
     }
+    entry?.end(hasCommitted);
     return entry?.hooks;
   }
 }

@@ -3,7 +3,7 @@ const { register } = require("../shared/lending/loan.cjs");
 const { hookOf } = require("../shared/lending/pools.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
-/** @import { Line } from "../shared/lending/loan.cjs" */
+/** @import { Line, Order } from "../shared/lending/loan.cjs" */
 /** @import { Driver } from "../shared/stores/driver_store.cjs" */
 
 /** @param {string} command */
@@ -20,17 +20,19 @@ function query(client, line, transmit, args) {
   const [config] = args;
   const sql = (typeof config === "string" ? config : (config?.text ?? config?.cursor?.text)) ?? "";
   const values = Array.isArray(args[1]) ? args[1] : config?.values;
+  /** @type {Order["send"]} */
+  const send = (_, other) => (other ? other.query(...args) : transmit(args));
   if (typeof config?.submit === "function") {
     // The driver keeps later statements behind the cursor.
     line
-      .run({ sql, values, isCursor: true, send: async () => void transmit(args), skip })
+      .run({ sql, values, isCursor: true, send: async (...given) => void send(...given), skip })
       .catch((error) => config.handleError(error, client.connection))
       .catch(ignore);
     return config;
   }
   const callback = typeof args.at(-1) === "function" ? args.pop() : config?.callback;
   if (config?.callback) args[0] = { ...config, callback: undefined };
-  const result = line.run({ sql, values, send: () => transmit(args), skip });
+  const result = line.run({ sql, values, send, skip });
   if (!callback) return result;
   result.then(
     (value) => process.nextTick(callback, null, value),

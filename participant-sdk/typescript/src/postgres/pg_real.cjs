@@ -165,6 +165,22 @@ class PgReal {
     await this.#send(limit);
   }
 
+  /**
+   * Runs a read whose error leaves the transaction usable. Returns nothing if a function in it tries to write.
+   * @param {() => PromiseLike<unknown>} send
+   */
+  async readOnly(send) {
+    await this.#script("SAVEPOINT concordat_read; SET TRANSACTION READ ONLY");
+    try {
+      return { result: await send() };
+    } catch (error) {
+      if (serverError(error)?.sqlstate === "25006") return undefined;
+      throw error;
+    } finally {
+      await this.rollBackTo("concordat_read");
+    }
+  }
+
   /** @returns {Promise<Level>} */
   async defaultLevel() {
     return (this.#defaultLevel ??= await this.#script("SHOW default_transaction_isolation"));

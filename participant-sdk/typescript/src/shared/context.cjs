@@ -6,7 +6,7 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
 /** @import { CatalogSource } from "../postgres/pg_real.cjs" */
 /** @import { Block } from "./lending/blocks.cjs" */
 /** @import { Lender } from "./lending/lender.cjs" */
-/** @import { Watch } from "./lending/watch.cjs" */
+/** @import { PartReader, Watch } from "./lending/watch.cjs" */
 
 /**
  * @typedef {object} Context
@@ -20,6 +20,8 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
  * @property {Lender} [lendsBatches] serves the batches that extensions of Prisma begin
  * @property {"plain" | "locking"} [library] the statements are the library's own
  * @property {Watch | undefined} [watch] for connections from any pool
+ * @property {PartReader[] | undefined} [parts] the open parts whose tickets the request has, before its handler
+ * @property {Part | undefined} [background] code that outlives `work` waits for the outcome of this part
  * @property {boolean} [putsOffBegin] the store's transaction begins with the library's first statement
  * @property {{ catalog?: CatalogSource | undefined } | undefined} [mayStayOpen] that transaction may outlast its request
  * @property {any} [continues] the store's transaction is a further request of the part that has this handle
@@ -47,9 +49,17 @@ const runInScope = (scope, task) => scopes.run(scope, task);
 
 const currentContext = () => storage.getStore();
 
+/** Tells whether the running code has outlived its handler. A time limit closes the guard while the handler runs. */
+function isInBackground() {
+  const { background, work } = currentContext() ?? {};
+  return background?.isClosed === true && work?.guard.isClosed === true;
+}
+
 /** Searches the current context, and then those of other databases. @param {(context: Context) => unknown} fits */
 function findContext(fits) {
   const context = currentContext();
+  // A task that outlives its handler has left the transaction, but may have begun one of its own.
+  if (context?.background && context.lender === context.work && isInBackground()) return undefined;
   return context && (fits(context) ? context : context.others?.find(fits));
 }
 
@@ -95,6 +105,7 @@ exports.currentScope = currentScope;
 exports.currentTransaction = currentTransaction;
 exports.currentXid = currentXid;
 exports.findContext = findContext;
+exports.isInBackground = isInBackground;
 exports.outsideBranch = outsideBranch;
 exports.outsideTransaction = outsideTransaction;
 exports.runInContext = runInContext;

@@ -15,7 +15,7 @@ const NAMES = {
   client: [...ACCESS, "strict", "deadline", "reserveRetryXids", "requireOutside", "json"],
   locks: [...ACCESS, "deadline", "owner", "ttl", "delay", "metadata", "under"],
   reservation: ["payload", "releaseWhenBegun"],
-  endpoint: ["isolation", "independent", "route"],
+  endpoint: ["isolation", "independent", "required", "route"],
   transaction: ["isolation", "timeout", "metadata", "name"],
   event: ["id", "key", "type", "headers", "strict", "maxPayloadBytes", "json", "log"],
   once: ONCE,

@@ -49,10 +49,14 @@ class Transaction {
 class StandIn {
   /** @type {Map<string, Transaction>} */
   #open = new Map();
+  /** @type {Map<string, string>} */
+  #outcomes = new Map();
 
   /** @param {Request} request @param {JoinedWork | undefined} service that asks */
   async request(request, service) {
     const [xid = "", operation] = request.path.split("/").slice(3);
+    if (request.path.startsWith("/v1/inquiry/"))
+      return answer(200, { outcome: this.#outcomes.get(xid) ?? (this.#open.has(xid) ? "undecided" : "aborted") });
     if (!operation) this.#open.set(xid, new Transaction());
     const transaction = this.#open.get(xid);
     // While a transaction ends, only its open parts may repeat their steps.
@@ -61,12 +65,23 @@ class StandIn {
       return answer(404, { detail: "the transaction is not open" });
     if (!operation) return answer(201, {});
     if (operation === "steps") return transaction.answerStep(request, service);
-    const detail = await transaction.finish(xid, body).finally(() => this.#open.delete(xid));
+    const detail = await this.#finish(xid, transaction, body);
     return answer(200, detail ? { outcome: "aborted", detail } : { outcome: "committed" });
   }
 
+  /** @param {string} xid @param {Transaction} transaction @param {object} commit */
+  async #finish(xid, transaction, commit) {
+    try {
+      const problem = await transaction.finish(xid, commit);
+      this.#outcomes.set(xid, problem ? "aborted" : "committed");
+      return problem;
+    } finally {
+      this.#open.delete(xid);
+    }
+  }
+
   async close() {
-    for (const [xid, transaction] of this.#open) if (!transaction.isEnding) await transaction.finish(xid, {});
+    for (const [xid, transaction] of this.#open) if (!transaction.isEnding) await this.#finish(xid, transaction, {});
   }
 }
 

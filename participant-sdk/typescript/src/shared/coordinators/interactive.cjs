@@ -8,6 +8,7 @@ const { duration, reasonOf } = require("./exchange.cjs");
 
 const COMPLETION_WAIT = 3; // seconds
 const POLL_ATTEMPT = 3500; // the leader gives an open part up after 5 s without a request
+const INQUIRY_PAUSE = 200;
 const FAILURE_WAIT = 2500;
 
 /** Cuts a text to 200 bytes, between two characters. @param {string} text */
@@ -59,6 +60,15 @@ class Interactive {
   /** @param {string} xid */
   read(xid) {
     return this.#exchange.request({ method: "GET", path: `/v1/transactions/${xid}`, wait: 0 });
+  }
+
+  /** Asks until there is an outcome, or no node answers. @param {string} xid */
+  async hasCommitted(xid) {
+    for (;;) {
+      const { ok, body } = await this.#exchange.request({ method: "GET", path: `/v1/inquiry/${xid}`, expects: "xid" });
+      if (!ok || body.outcome !== "undecided") return body.outcome === "committed";
+      await new Promise((resolve) => setTimeout(resolve, INQUIRY_PAUSE));
+    }
   }
 
   /**

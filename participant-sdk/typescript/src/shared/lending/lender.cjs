@@ -15,7 +15,7 @@ const { rankOf, readStatement } = require("./statement.cjs");
 const TURN_WAIT = 5000;
 const [READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE] = [1, 2, 3];
 const ONLY_BEGINS = /^\s*(begin|start transaction|set transaction)\b[^;]*;?$/i;
-const ONE_TRANSACTION = "put both into one transaction";
+const ONE_TRANSACTION = "put both into one transaction, and use only its handle";
 const NESTED = `a statement runs on a second connection inside a transaction that has written: ${ONE_TRANSACTION}`;
 const WAITED = `a statement has waited 5 s for another transaction of the same work: ${ONE_TRANSACTION}`;
 const RETURNED = `a reader has lost its snapshot to another transaction of the same work: ${ONE_TRANSACTION}`;
@@ -25,6 +25,7 @@ const EARLY_UNLOCK = "a session lock ends before the writes under it commit: loc
 const HIDDEN_SETTING = "a local setting of an earlier request may still hold: give set_config a plain name";
 const COMPUTED_NAME = "a local setting with a computed name may outlive its transaction: give it a constant name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
+const FAILED_ALONE = "a failed statement has ended the work: to go on after its error, give it its own transaction";
 const UNDOES_OTHERS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
 
 /** @param {Inner} inner @param {Inner} other @returns {boolean} */
@@ -73,7 +74,6 @@ class Lender {
   /** @type {Promise<unknown>} */
   #queue = Promise.resolve();
   #queued = 0;
-  #orders = 0;
   #standIn;
 
   /** @param {PgReal | MysqlReal} real @param {Guard} guard @param {(loan: Loan) => any} standIn */
@@ -116,6 +116,12 @@ class Lender {
     await this.real.endRequest(milliseconds);
   }
 
+  /** Runs a read between two requests, which may take the snapshot. @param {() => PromiseLike<unknown>} send */
+  readBetweenRequests(send) {
+    this.#reader ??= this.root;
+    return this.real.readOnly(send);
+  }
+
   /** The store may have changed the session in a way that the end of a request cannot undo. */
   get hasLastingSetup() {
     return this.#hasSetup && this.real.dialect === "mysql";
@@ -145,7 +151,7 @@ class Lender {
   /** @param {Loan} loan @param {Order} order */
   async run(loan, order) {
     const { guard, real } = this;
-    this.#orders += 1;
+    guard.statements += 1;
     if (loan === this.root) {
       if (!guard.admit(order.sql)) return order.skip("ROLLBACK");
       if (guard.isClosed) return guard.track(order.send());
@@ -445,6 +451,8 @@ class Lender {
     } else if (!inner.hasFailed) this.#settle(inner);
     else if (this.#isHeld || this.#isUnsure || this.#entered.length > 0) this.#isHeld = true;
     else await this.#vital(this.#restart("rollback", this.#level)).catch(ignore);
+    const isLost = inner.kind === "bare" && inner.hasFailed && this.#isHeld && this.#entered.length === 0;
+    if (isLost && !this.real.isFinal(error)) this.guard.doom(new Error(FAILED_ALONE));
   }
 
   /** Takes over what a transaction has committed. @param {Inner} inner */
@@ -557,14 +565,14 @@ class Lender {
    */
   watchWrites() {
     const count = async () => (this.guard.isClosed ? NaN : this.real.changes().catch(() => NaN));
-    const orders = this.#orders;
+    const orders = this.guard.statements;
     const start = this.guard.track(this.#exclusive(async () => ({ ...this.seen, changes: await count() })));
     const compare = async () => {
       const { writes, unknown, changes } = await start;
       return this.seen.writes > writes || (this.seen.unknown > unknown && (await count()) > changes);
     };
     return async () => {
-      if (this.#orders === orders) return false;
+      if (this.guard.statements === orders) return false;
       const answer = this.guard.track(this.#exclusive(compare));
       return !(await settlesWithin(answer, TURN_WAIT)) || answer;
     };

@@ -11,7 +11,8 @@ const { deferred, ignore } = require("../waiting.cjs");
  * @property {string} sql
  * @property {unknown} [values]
  * @property {boolean} [isCursor] send() does not wait for the rows
- * @property {(verdict?: () => void) => PromiseLike<any>} send the verdict may throw in place of a result
+ * @property {(verdict?: () => void, other?: any) => PromiseLike<any>} send the verdict may throw in place of a result.
+ *   `other` is a connection that runs the statement instead of the one behind the stand-in
  * @property {(command: string) => unknown} skip returns the driver's result for a statement that is not sent
  */
 /**

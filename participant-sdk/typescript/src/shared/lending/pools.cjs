@@ -1,6 +1,7 @@
 // Decides what a pool hands out: a loan of the work's connection, a connection under a watch, or its own.
-const { currentContext, findContext, outsideBranch } = require("../context.cjs");
+const { currentContext, findContext, isInBackground, outsideBranch } = require("../context.cjs");
 const { installHarmless } = require("./borrowing.cjs");
+const { EarlyLine } = require("./early_line.cjs");
 const { lineOf } = require("./loan.cjs");
 const { WatchedLine, currentWatch, databaseOf } = require("./watch.cjs");
 
@@ -31,15 +32,21 @@ class PoolHook {
     const chosen = (block?.loan ? undefined : block?.lender) ?? lendsAll;
     if (chosen?.store && this.stores.has(chosen.store)) return Promise.resolve(chosen.lend());
     const part = findContext(({ work }) => work?.isPart && work.store && this.stores.get(work.store))?.work;
-    if (part) return Promise.resolve(part.lend());
-    const [watch, { dialect, queryValue, standIn }] = [currentWatch(), this.#driver];
+    if (part && !isInBackground()) return Promise.resolve(part.lend());
+    const [watch, { dialect, queryValue, standIn }] = [currentWatch(this.stores), this.#driver];
     if (!watch) return undefined;
     // A new socket, and the next user of the connection, must not inherit the context.
-    return outsideBranch(take).then(({ client, release }) => {
+    const lease = async () => {
+      await watch.ready;
+      const { client, release } = await outsideBranch(take);
+      return { client, release: (/** @type {boolean} */ isUnusable) => outsideBranch(() => release(isUnusable)) };
+    };
+    if (watch.part) return Promise.resolve(standIn(watch.part.client, new EarlyLine(watch.part, this.#driver, lease)));
+    return lease().then(({ client, release }) => {
       const line = new WatchedLine(watch, dialect, {
         database: databaseOf(client),
         query: (sql) => queryValue(client, sql, []),
-        release: (isUnusable) => outsideBranch(() => release(isUnusable)),
+        release,
       });
       return standIn(client, line);
     });

@@ -1,5 +1,5 @@
-// Watches statements on connections that commit by themselves: those beside the work, and those after its prepare.
-const { currentContext } = require("../context.cjs");
+// Watches statements on connections that commit by themselves: before the work, beside it, and after it.
+const { currentContext, isInBackground } = require("../context.cjs");
 const { serverError } = require("../failures.cjs");
 const { ignore } = require("../waiting.cjs");
 const { readStatement } = require("./statement.cjs");
@@ -17,12 +17,27 @@ const { readStatement } = require("./statement.cjs");
  * @property {(statement: Statement, database: string | undefined) => Verdict | Promise<Verdict>} check may throw
  * @property {Record<Dialect, Frame> | undefined} frames
  * @property {(error: any) => unknown} explain returns the error for the application
+ * @property {Promise<unknown>} [ready] no connection is taken before it is fulfilled
+ * @property {PartReader} [part] serves the plain reads
+ */
+/**
+ * An open part, as the code before the handler of a further request uses it.
+ * @typedef {object} PartReader
+ * @property {object} store
+ * @property {any} client the driver's connection
+ * @property {() => boolean} isActive the request is the next one of the part, and its handler has not begun
+ * @property {(send: () => PromiseLike<any>) => Promise<{ result: any } | undefined>} read gives nothing if the
+ *   statement needs a real connection
+ * @property {() => void} warn of a read on another connection
  */
 
 const BYPASS = "a write commits by itself beside the transaction: use the store's own, or else outsideTransaction()";
 const UNSEEN = "another connection cannot see what this request has written: use the store's own, or read first";
 const OWN_ROW =
   "the request's joined work may hold this row until the response has left: move the statement into the handler";
+const NOT_COMMITTED =
+  "a background task cannot write, because the transaction that started it is not known to have committed: " +
+  "await the task in its own handler, or start it in outsideTransaction()";
 const READ_ONLY = {
   postgresql: { first: "SET TRANSACTION READ ONLY" },
   mysql: { before: "SET TRANSACTION READ ONLY" },
@@ -106,11 +121,43 @@ const beforeResponse = (response, log) => ({
   },
 });
 
-/** Returns the watch for a connection that the running code takes from a pool. */
-function currentWatch() {
-  const context = currentContext();
-  const watch = context?.work ? besideWork(context.work) : context?.watch;
-  return watch?.isActive() ? watch : undefined;
+/** @param {PartReader} part @returns {Watch} */
+const beforeHandler = (part) => ({
+  part,
+  isActive: part.isActive,
+  check: ({ effect }) => void (effect === "unknown" && part.warn()),
+  frames: undefined,
+  explain: (error) => error,
+});
+
+/**
+ * For a task that outlives its handler. Its reads wait for the outcome too: they would miss the handler's writes, and
+ * the task could later overwrite those with what it has read.
+ * @param {Promise<boolean>} hasCommitted
+ * @returns {Watch}
+ */
+const inBackground = (hasCommitted) => ({
+  ready: hasCommitted,
+  isActive: () => true,
+  async check({ effect }) {
+    if (!(await hasCommitted) && effect === "writes") throw new Error(NOT_COMMITTED);
+    return undefined;
+  },
+  frames: undefined,
+  explain: (error) => error,
+});
+
+/**
+ * Returns the watch for a connection that the running code takes from a pool.
+ * @param {{ has(store: any): boolean }} stores those on that pool
+ */
+function currentWatch(stores) {
+  const { work, watch: given, parts, background } = currentContext() ?? {};
+  if (background && isInBackground() && stores.has(work?.store)) return inBackground(background.hasCommitted());
+  const watch = work ? besideWork(work) : given;
+  if (watch?.isActive()) return watch;
+  const part = parts?.find(({ store, isActive }) => stores.has(store) && isActive());
+  return part && beforeHandler(part);
 }
 
 /** A real connection under a watch. @implements {Line} */

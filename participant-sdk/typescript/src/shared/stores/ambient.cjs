@@ -80,13 +80,21 @@ async function inOpenTransaction(context, work, isolation) {
  */
 async function inNewTransaction(store, transaction, work, isolation) {
   const { lenderOf, setLevel } = traitsOf(store);
-  const { store: outer, branch, work: lender, block, watch, others } = currentContext() ?? {};
+  const { store: outer, branch, work: lender, block, watch, others, parts, background } = currentContext() ?? {};
   /** @type {any} */
   let result;
   await transaction(async (tx) => {
     if (isolation)
       await (setLevel?.(tx, isolation) ?? store.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`, [], tx));
-    const kept = { branch: outer === store ? branch : undefined, work: lender, block, watch, others };
+    const kept = {
+      branch: outer === store ? branch : undefined,
+      work: lender,
+      block,
+      watch,
+      others,
+      parts,
+      background,
+    };
     result = await runInContext({ ...kept, store, tx, lender: lenderOf?.(tx) }, () => work(tx));
   });
   return /** @type {T} */ (result);

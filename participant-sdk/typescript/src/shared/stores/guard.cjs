@@ -2,9 +2,13 @@
 // the function has ended.
 const { Pending } = require("../waiting.cjs");
 
+const MOST_ROUNDS = 1000;
+
 class Guard {
   /** A statement came after the end of the function. */
   hasLateStatement = false;
+  /** The number of statements that the work has started. */
+  statements = 0;
   #underWay = new Pending();
   #isClosed = false;
   /** @type {(() => boolean) | undefined} */
@@ -66,6 +70,15 @@ class Guard {
   track(query) {
     this.#underWay.add(query);
     return query;
+  }
+
+  /** Waits for a pause between statements, so that close() does not cut an operation that nobody awaits in two. */
+  async idle() {
+    for (let seen = -1, round = 0; seen !== this.statements && round < MOST_ROUNDS; round += 1) {
+      seen = this.statements;
+      await this.#underWay.drained();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
   }
 
   /**
