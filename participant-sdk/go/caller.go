@@ -27,7 +27,7 @@ func (p *Participants[Tx]) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context, tx Tx) error,
 ) error {
 	outer, hasLocal := joining.PartOf(ctx), p.protocol.localWorkOf(ctx) != nil
-	inPart := func(ctx context.Context) error { return p.WithIsolatedTx(ctx, options.Isolation, work) }
+	inPart := func(ctx context.Context) error { return p.runInContext(ctx, options.Isolation, work) }
 	call := caller{p.groups, p.runPart, p.protocol.doubts, nameOfFunction(work), inPart}
 	switch problem := p.joiningProblem(); {
 	case problem != "":

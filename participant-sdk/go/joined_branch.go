@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
@@ -13,6 +14,8 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
+
+const goroutineWait = 5 * time.Second
 
 var (
 	errNothingWritten = errors.New("the work needs no step") // makes the store roll back
@@ -137,7 +140,13 @@ func (b *joinedBranch[Tx]) serve(
 		return err
 	}
 	return local.call(ctx, b.tx, func(ctx context.Context, _ Tx) error {
-		return part.Run(local.joined.contextOfWork(ctx), work)
+		return part.Run(local.joined.contextOfWork(ctx), func(ctx context.Context) error {
+			err := work(ctx)
+			if err == nil { // a goroutine that the work has not waited for may be inside WithTx
+				local.nested.Drain(goroutineWait)
+			}
+			return err
+		})
 	})
 }
 

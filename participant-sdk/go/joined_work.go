@@ -15,6 +15,8 @@ import (
 var (
 	unseenWrite = &shared.Doubt{Kind: "unseen-write", Text: "an independent request of this transaction has " +
 		"written, and this request cannot see its rows: read before that request"}
+	readBeforeJoin = &shared.Doubt{Kind: "unseen-write", Text: "middleware around Join cannot see what earlier requests " +
+		"of this transaction have written: load the rows in the handler's WithTx, or use concordat.Outside(ctx)"}
 	unwatchedPool = &shared.Doubt{Kind: "bypass", Text: "statements on the pool would commit by themselves, and " +
 		"nothing would notice them: open the pool with concordat.Driver or concordat.WatchPgx"}
 	usedPool = &shared.Doubt{Kind: "bypass", Text: "a statement on the pool commits by itself, and does not see the " +

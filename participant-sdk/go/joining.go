@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -27,13 +28,17 @@ type Endpoints struct {
 	// Isolation has levels for some of these patterns. All the work of such a request is one transaction at that level
 	// if the request joins.
 	Isolation map[string]sql.IsolationLevel
+	// Required endpoints answer 400 to a request without a transaction, so they never commit by themselves. They are
+	// Joining endpoints unless they are also listed as Independent.
+	Required []string
 }
 
 // Join returns the middleware that runs the listed endpoints in the transaction of their caller. Their handlers use
 // [Participants.WithTx] or [Participants.Tx]. The work is rolled back if the status is 400 or above. The response is
 // held back until the work is prepared, and may have up to 1 MiB.
 //
-// Requests that name no transaction pass unchanged. Those that name one get 400 at an endpoint that is not listed.
+// Requests that name no transaction pass unchanged, except at a Required endpoint. Those that name one get 400 at an
+// endpoint that is not listed.
 // Join panics if the endpoints are invalid, or if Options.Name or Options.Coordinators is empty.
 func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Handler {
 	if problem := p.joiningProblem(); problem != "" {
@@ -50,7 +55,14 @@ func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Han
 
 // Forward is a middleware that passes a request on to the replica which has the transaction's earlier work. Join does
 // that too. Put Forward around all other middleware if that reads the body, changes the request, or must not run twice.
-func (p *Participants[Tx]) Forward(next http.Handler) http.Handler { return p.replica.Wrap(next) }
+//
+// Middleware between Forward and Join cannot see that earlier work. If it uses the database, Forward logs a warning.
+func (p *Participants[Tx]) Forward(next http.Handler) http.Handler {
+	return p.replica.Wrap(next, func(adapters.PoolUse) error {
+		p.protocol.doubts.Report(readBeforeJoin)
+		return nil
+	})
+}
 
 // Join is [Participants.Join] for a service without a database, whose handlers only call other services.
 func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
@@ -63,7 +75,7 @@ func (g *Groups) middleware(endpoints Endpoints, runPart joining.PartRunner, dou
 		Extract: g.First().options.Propagator.extract,
 		RunPart: runPart,
 		Doubts:  doubts,
-		Listed:  joining.NewRouter(endpoints.Joining, endpoints.Independent, endpoints.Isolation),
+		Listed:  joining.NewRouter(endpoints.Joining, endpoints.Independent, endpoints.Required, endpoints.Isolation),
 	}
 }
 

@@ -33,6 +33,9 @@ var (
 // In an endpoint that has joined, the commit waits for the caller's decision. Inside [Participants.Transaction], a
 // participant's function or an outer WithTx, the work is part of that transaction. In both cases an error fails all
 // the work, even if the caller ignores it. In the joined work of another service, this one takes part too.
+//
+// If a goroutine calls WithTx after the joined work of its context has returned, WithTx waits for the outcome. After a
+// commit it runs a transaction of its own, and after an abort it returns an error.
 func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Context, tx Tx) error) error {
 	return p.WithIsolatedTx(ctx, sql.LevelDefault, work)
 }
@@ -41,6 +44,25 @@ func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Con
 // work becomes part of is a doubt.
 func (p *Participants[Tx]) WithIsolatedTx(
 	ctx context.Context, level sql.IsolationLevel, work func(ctx context.Context, tx Tx) error,
+) error {
+	hasRun := false
+	err := p.runInContext(ctx, level, func(ctx context.Context, tx Tx) error {
+		hasRun = true
+		return work(ctx, tx)
+	})
+	part := joining.PartOf(ctx)
+	if hasRun || part == nil || err != joining.ErrWorkEnded {
+		return err
+	}
+	if err := part.AwaitCommit(ctx, p.protocol.tracker.HasXID); err != nil {
+		return err
+	}
+	return p.protocol.runLocally(Outside(ctx), level, work)
+}
+
+// runInContext runs the work in the transaction of the context, or in a local one if the context has none.
+func (p *Participants[Tx]) runInContext(
+	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
 	if err := shared.CheckLevel(level); err != nil {
 		return err
@@ -54,6 +76,8 @@ func (p *Participants[Tx]) WithIsolatedTx(
 	case outer != nil:
 		inPart := func(ctx context.Context) error { return p.WithIsolatedTx(ctx, level, work) }
 		return p.enter(ctx, outer, outer.Access, outer.Endpoint, inPart)
+	case joining.IsBeforeJoining(ctx):
+		p.protocol.doubts.Report(readBeforeJoin)
 	case request.IsSuspended() && request.IsListed:
 		return errNotInTransaction
 	case request.IsSuspended():

@@ -7,14 +7,14 @@ import released
 from language import LANGUAGES
 from stack import SOURCE
 
-LAST_OPTIONAL_KEYWORD = re.compile(r"(.*, \*, .*), \w+: [^=:]+=[\w.]+(\) -> .*)")
+LAST_OPTIONAL_KEYWORD = re.compile(r"(.*, \*(?:, .*)?), \w+: [^=:]+=(?:[\w.]+|\(\))(\) -> .*)")
 
 
 def earlier_forms(line):
     """A Python function still takes all earlier calls if it gains a keyword-only parameter with a default."""
     yield line
     if found := LAST_OPTIONAL_KEYWORD.fullmatch(line):
-        yield from earlier_forms(found[1] + found[2])
+        yield from earlier_forms(found[1].removesuffix(", *") + found[2])
 
 
 @pytest.mark.parametrize("name", LANGUAGES)

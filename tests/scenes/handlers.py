@@ -461,7 +461,7 @@ def debits_through_a_cache(run):
     stores=SAVE_IN_A_TRANSACTION,
     may_abort="a successful write is rolled back",
     on=(POSTGRES, MYSQL_READ_COMMITTED),
-    exceptions=(At(ABORTS, ("typescript/typeorm",)),),
+    by_default=ABORTS,
 )
 def implicit_transaction_fails(run):
     count = ["read", "SELECT concat(count(*)) FROM item WHERE id IN ('{k}', '{k}-bad')"]

@@ -16,7 +16,9 @@ LOADER_MISSES_WRITES = ("go/",)
 # Their middleware runs inside the transaction from the first request on, so an abort also undoes its writes.
 AUDIT_IS_ROLLED_BACK = ("python/",)
 # Without strict, the write of a background task commits at once, whatever the outcome is.
-TASK_COMMITS_BY_ITSELF = ("go/", "java/")
+TASK_COMMITS_BY_ITSELF = ("java/",)
+# Each thread has its own connection, so the write of another thread commits at once, also with strict.
+TASK_IS_UNNOTICED = ("python/django",)
 
 CALLS = 3
 DEBITED_AND_NOTED = ["account 90", "fact note", "ledger 100"]

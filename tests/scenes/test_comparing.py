@@ -277,5 +277,6 @@ def test_the_write_of_a_background_task_follows_the_outcome(play_both, node, pee
             case = f"strict={service is twin}, {is_late=}"
             assert surroundings.task(service, node, peer, True, is_late) == surroundings.DEBITED_AND_NOTED, case
             stays = service is store and store.name.startswith(surroundings.TASK_COMMITS_BY_ITSELF)
+            stays = stays or store.name.startswith(surroundings.TASK_IS_UNNOTICED)
             expected = sorted(UNTOUCHED + ["fact note"] * stays)
             assert surroundings.task(service, node, peer, False, is_late) == expected, case

@@ -29,6 +29,7 @@ type Group struct {
 	mutex    sync.Mutex
 	services map[string]Service
 	open     map[string]*joinedTransaction // by xid
+	outcomes sync.Map                      // by xid
 }
 
 type joinedTransaction struct {
@@ -65,6 +66,7 @@ func NewGroup(t testing.TB) *Group {
 	router.Handle("POST /v1/transactions/{xid}/steps", g.handler(g.step))
 	router.Handle("POST /v1/transactions/{xid}/commit", g.handler(g.commit))
 	router.Handle("POST /v1/transactions/{xid}/abort", g.handler(g.abort))
+	router.HandleFunc("GET /v1/inquiry/{xid}", g.inquire)
 	server := httptest.NewServer(router)
 	t.Cleanup(func() {
 		g.abortAll() // the owners of open parts need the server
@@ -106,10 +108,16 @@ func (g *Group) handler(serve func(groupRequest) (int, members)) http.HandlerFun
 	}
 }
 
+func (g *Group) inquire(response http.ResponseWriter, request *http.Request) {
+	outcome, _ := g.outcomes.LoadOrStore(request.PathValue("xid"), "aborted")
+	_ = json.NewEncoder(response).Encode(members{"outcome": outcome})
+}
+
 func (g *Group) begin(request groupRequest) (int, members) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
 	g.open[request.xid] = &joinedTransaction{closed: make(chan struct{})}
+	g.outcomes.Store(request.xid, "undecided")
 	return http.StatusCreated, members{"state": "active"}
 }
 
@@ -204,10 +212,11 @@ func (g *Group) end(request groupRequest, failure string) (_ string, wasOpen boo
 	delete(g.open, request.xid)
 	failure = cmp.Or(tx.failure, failure)
 	g.mutex.Unlock()
-	operation := "commit"
+	operation, outcome := "commit", "committed"
 	if failure != "" {
-		operation = "abort"
+		operation, outcome = "abort", "aborted"
 	}
+	g.outcomes.Store(request.xid, outcome)
 	for branch, step := range tx.steps {
 		if _, err := step.target.call(context.Background(), operation, branch, nil); err != nil {
 			g.t.Errorf("concordattest: the %s of %s has failed: %v", operation, step.target.participant, err)

@@ -69,6 +69,9 @@ func TestMistakesOfAHandlerGiveNoReceipt(t *testing.T) {
 		errOwn.Error(): func(ctx context.Context) {
 			_, _ = j.WithTx(ctx, place), j.WithTx(ctx, failing)
 		},
+		"return nil from WithTx": func(ctx context.Context) {
+			_ = j.WithTx(ctx, func(context.Context, *sql.Tx) error { return sql.ErrNoRows })
+		},
 		"still under way": func(ctx context.Context) {
 			_ = panicOf(func() { _ = j.WithTx(ctx, func(context.Context, *sql.Tx) error { panic("bug") }) })
 		},
@@ -131,7 +134,7 @@ func TestWorkWithTheWrongContextFails(t *testing.T) {
 		}))
 		contains(t, send(request.Context(), http.MethodPost, url), "404")
 	})))
-	contains(t, j.WithTx(ended, place), "has ended")
+	contains(t, j.Transaction(ended, defaults, place), "has ended")
 	contains(t, send(ended, http.MethodPost, url), "has ended")
 	contains(t, j.client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
 		return newService(concordat.SQL(j.db), concordat.Options{}).WithTx(ctx, place)
@@ -140,6 +143,32 @@ func TestWorkWithTheWrongContextFails(t *testing.T) {
 		return j.Transaction(ctx, defaults, place)
 	}), "call Transaction first")
 	equal(t, placed(t, j.db), nil)
+}
+
+// The goroutine races with the end of the work, and the result must not depend on the winner.
+func TestTheWriteOfAGoroutineFollowsTheOutcome(t *testing.T) {
+	j, written := newJoiner(t), make(chan error)
+	for _, waitsForBegin := range []bool{false, true} {
+		for _, failure := range []error{errOwn, nil} {
+			begun := make(chan struct{})
+			write := func(ctx context.Context, tx *sql.Tx) error {
+				close(begun)
+				return place(ctx, tx)
+			}
+			matches(t, j.client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
+				must(t, j.WithTx(ctx, func(ctx context.Context, _ *sql.Tx) error {
+					go func() { written <- j.WithTx(ctx, write) }()
+					if waitsForBegin {
+						<-begun
+					}
+					return nil
+				}))
+				return failure
+			}), failure)
+			<-written
+			equal(t, len(column(t, j.db, "DELETE FROM orders RETURNING id")) == 1, failure == nil)
+		}
+	}
 }
 
 func TestAHookRunsOutsideItsLocalOrJoinedTransaction(t *testing.T) {

@@ -360,6 +360,21 @@ func TestABodyThatWasReadIsNotForwarded(t *testing.T) {
 	equal(t, placed(t, db), []string{"a 1", "b 1"})
 }
 
+func TestJoinWarnsWhenItForwardsAChunkedBody(t *testing.T) {
+	db, owner := database(t), plainReplica(t)
+	owner.servePlacing(watchedDatabase(t))
+	other := newReplica(t, owner.group, (*httptest.Server).Start)
+	other.servePlacing(watchedDatabase(t))
+	joined := other.handler
+	other.handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		request.ContentLength = -1
+		joined.ServeHTTP(response, request)
+	})
+	must(t, owner.transact(t, "POST "+owner.URL+"/a", "POST "+other.URL+"/b", "POST "+other.URL+"/c"))
+	equal(t, other.log.count("without a length"), 1)
+	equal(t, placed(t, db), []string{"a 1", "b 1", "c 1"})
+}
+
 func TestCopiedTicketsAreNotSent(t *testing.T) {
 	seen := make(chan string, 1)
 	url := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {

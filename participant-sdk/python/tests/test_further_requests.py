@@ -12,10 +12,12 @@ import uuid
 
 import asyncpg
 import concordat_sdk.httpx
+import fastapi
 import httpx
 import psycopg
 import pytest
 import sqlalchemy as sa
+import uvicorn
 from certificates import Certificates
 from concordat_sdk import (
     Aborted,
@@ -23,6 +25,7 @@ from concordat_sdk import (
     Client,
     Participants,
     WorkEnded,
+    asgi,
     current_branch,
     outside,
     schema_sql,
@@ -540,6 +543,15 @@ def test_workers_on_one_port_prepare_and_name_the_remedy(environment, database, 
         wait_until(lambda: prepared(database) == [], "the abort arrives")
     assert ("Concordat-Open" in first.headers, further.json()["code"]) == (False, "already-joined")
     assert "concordat_sdk.gunicorn import post_fork" in (tmp_path / "log").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_the_workers_of_uvicorn_name_the_remedy_at_their_start(url, secret, caplog, workers):
+    app = fastapi.FastAPI()
+    app.add_middleware(asgi.JoiningMiddleware, orders_on(url, name="orders", instance_url=HERE, secret_file=secret))
+    server = uvicorn.Server(uvicorn.Config(app, port=0, workers=workers, log_config=None, limit_max_requests=0))
+    server.run()
+    assert ("uvicorn --workers" in caplog.text) == (workers > 1)
 
 
 def test_the_child_of_a_fork_leaves_the_parts_alone(environment, database, tmp_path):

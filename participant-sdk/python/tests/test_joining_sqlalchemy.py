@@ -112,6 +112,12 @@ def test_only_an_outside_block_bypasses_the_transaction(service, engine, databas
     assert rows(database) == [("audit", 1)]
 
 
+def test_an_older_connection_cannot_hide_its_write(service, engine, database):
+    with pytest.raises(WorkEnded, match="bypass"), engine.begin() as early, service.transaction():
+        early.exec_driver_sql("DO $$ BEGIN EXECUTE 'INSERT INTO orders VALUES (1, 1)'; END $$")
+    assert rows(database) == []
+
+
 def test_flask_sqlalchemy(engine, database, node):
     """The session begins before the view, as it does with a login."""
     app, coordinators, own_url = flask.Flask(__name__), [node.url], None

@@ -42,8 +42,10 @@ from concordat_sdk.testing import AsyncJoinedRehearsal, AsyncRehearsal, JoinedRe
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
 from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import sessionmaker
 from stack import call, free_ports, wait_until
 from support import ORDER, SOURCE, orders_on, send
+from test_further_requests import HERE, client_of
 from test_migrations import manage, migrate_with_alembic
 
 TAKE = "UPDATE stock SET quantity = quantity - 1 WHERE sku = 'lamp'"
@@ -530,3 +532,13 @@ def test_mysql_is_the_second_database_of_a_service_on_postgresql(store, lamps, u
         with pytest.raises(ZeroDivisionError):
             take_two(0)
         assert (take_two(1), lamps()) == (10, 8)
+
+
+def test_a_listener_whose_variables_could_reach_the_next_request_gets_a_warning(server, secret, caplog):
+    engine = sa.create_engine(url_of(server, "mysqldb"), poolclass=sa.NullPool)
+    sessions = sessionmaker(engine)
+    sa.event.listen(sessions, "after_begin", lambda *arguments: arguments[-1].exec_driver_sql("SET @tenant = 'a'"))
+    service = Participants(SQLAlchemyStore(engine, sessions), name="tenants", instance_url=HERE, secret_file=secret)
+    with JoinedRehearsal(service) as rehearsal:
+        assert client_of(service, list).post("/", headers=rehearsal.headers).status_code == 200
+    assert "set each of them every time" in caplog.text

@@ -3,14 +3,18 @@
 import asyncio
 import contextlib
 import contextvars
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from asgiref.sync import async_to_sync, sync_to_async
+from concordat_sdk import current_branch
 from concordat_sdk.locks import AsyncLocks, Locks
 from concordat_sdk.store import resolved, run
+from django.db import transaction
 from scene_groups import entered
 
 ACTIONS = ("block", "second", "savepoint", "read", "write", "parallel", "bypass", "locked", "fenced", "once")
+ACTIONS += ("callback", "task")
 
 last = contextvars.ContextVar("last", default="")
 
@@ -20,7 +24,37 @@ class Blocks:
 
     def __init__(self, scenes, name, coordinators):
         self.application, self.service, self.perform_all = scenes.application, scenes.service, scenes.perform_all
+        self.detach = scenes.detach
         self.locks = (AsyncLocks if self.application.is_async else Locks)(coordinators, owner=name, ttl=60)
+
+    async def before_handler(self, headers):
+        """The library wraps all middleware of the application, so this is the place of a loader."""
+        if "X-Load" in headers:
+            await self.read(None, headers["X-Load"])
+        if "X-Audit" in headers:
+            await self.write(None, headers["X-Audit"])
+
+    async def callback(self, _tx, text, url):
+        def hook():
+            done = self.perform_all(None, [["write", text], ["call", "POST", url, []]])
+            return done if self.application.is_async else run(done)
+
+        if hasattr(self.application, "alias"):
+            transaction.on_commit(hook, using=self.application.alias)
+        else:
+            current_branch().after_commit(hook)
+
+    async def task(self, _tx, url, text):
+        def fetch():
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url).close()
+
+        async def work():
+            await resolved(asyncio.to_thread(fetch) if self.application.is_async else fetch())
+            with contextlib.suppress(Exception):
+                is_django = hasattr(self.application, "alias")  # a thread must close its connection there
+                await resolved(self.application.request(text) if is_django else self.write(None, text))
+
+        self.detach(work())
 
     async def block(self, tx, level, *actions):
         async with entered(self.application.block(self.service, tx, level)) as inner:

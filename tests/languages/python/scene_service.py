@@ -119,7 +119,7 @@ class Scenes:
             case "try", [inner]:
                 await self.swallow(tx, [inner])
             case "detach", _:
-                self.detach(tx, arguments)
+                self.detach(self.swallow(tx, arguments))
             case "keep", _:
                 self.kept = tx
             case "hooks", [name]:
@@ -191,9 +191,10 @@ class Scenes:
             return told | {"result": RESULTS.get(type(error), "failed"), "error": str(error)}
         return told
 
-    async def respond(self, path, body):
+    async def respond(self, path, body, headers):
         """Returns the text, the status and the headers."""
-        if path in ("/joined", "/independent", "/unlisted"):
+        await self.blocks.before_handler(headers)
+        if path in ("/joined", "/independent", "/required", "/unlisted"):
             return await self.endpoint(**body)
         status, text = await self.route(path, body)
         return text, status, JSON
@@ -202,13 +203,11 @@ class Scenes:
         with contextlib.suppress(Exception):
             await self.perform_all(tx, actions)
 
-    def detach(self, tx, actions):
+    def detach(self, work):
         if self.application.is_async:
-            self.detached.append(asyncio.create_task(self.swallow(tx, actions)))
+            self.detached.append(asyncio.create_task(work))
         else:
-            self.detached.append(
-                threading.Thread(target=contextvars.copy_context().run, args=(run, self.swallow(tx, actions)))
-            )
+            self.detached.append(threading.Thread(target=contextvars.copy_context().run, args=(run, work)))
             self.detached[-1].start()
 
     async def start(self):

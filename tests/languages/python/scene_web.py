@@ -28,6 +28,7 @@ def lists_of(scenes):
     return {
         "joins": ["/joined", "POST /handler"],
         "independent": [] if scenes.service._settings.instance_url else ["POST /independent"],
+        "required": ["POST /required"],
         "isolation": {"POST /serializable": "serializable"},
     }
 
@@ -38,13 +39,16 @@ def with_flask(scenes):
 
     @app.route("/<_path>", methods=METHODS)
     def serve(_path):
-        return run(scenes.respond(flask.request.path, body_of(flask.request.get_data(), flask.request.args)))
+        request = flask.request
+        return run(scenes.respond(request.path, body_of(request.get_data(), request.args), request.headers))
 
     return app
 
 
 def django_view(request):
-    text, status, headers = run(request.META["scenes"].respond(request.path, body_of(request.body, request.GET)))
+    text, status, headers = run(
+        request.META["scenes"].respond(request.path, body_of(request.body, request.GET), request.headers)
+    )
     return HttpResponse(text, status=status, headers=headers)
 
 
@@ -55,7 +59,8 @@ def with_django(scenes):
     """All Django stores share the settings, so each handler gets its service while it loads its middleware."""
     globals()["middleware"] = functools.partial(concordat_sdk.django.JoiningMiddleware, service=scenes.service)
     settings.MIDDLEWARE, settings.ROOT_URLCONF = [f"{__name__}.middleware"], __name__
-    settings.CONCORDAT_JOINS, settings.CONCORDAT_INDEPENDENT, settings.CONCORDAT_ISOLATION = lists_of(scenes).values()
+    for name, endpoints in lists_of(scenes).items():
+        setattr(settings, f"CONCORDAT_{name.upper()}", endpoints)
     handler = WSGIHandler()
     return lambda environ, start_response: handler(environ | {"scenes": scenes}, start_response)
 
@@ -65,7 +70,7 @@ def with_fastapi(scenes):
     app.add_middleware(JoiningMiddleware, service=scenes.service, **lists_of(scenes))
 
     async def read(request: fastapi.Request):
-        return request.url.path, body_of(await request.body(), request.query_params)
+        return request.url.path, body_of(await request.body(), request.query_params), request.headers
 
     request = fastapi.Depends(read)
 

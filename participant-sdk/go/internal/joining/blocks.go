@@ -2,12 +2,15 @@ package joining
 
 import (
 	"cmp"
+	"database/sql"
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 )
 
-var errWorkEnded = errors.New("concordat: the transaction of this context has ended: " +
+// ErrWorkEnded refuses a block that begins after the work has returned.
+var ErrWorkEnded = errors.New("concordat: the transaction of this context has ended: " +
 	"wait for the goroutine before the work returns, or give it concordat.Outside(ctx)")
 
 // Blocks tracks what must succeed for some work to succeed: its nested transactions and its calls.
@@ -16,19 +19,25 @@ type Blocks struct {
 	open     map[*string]bool // the descriptions of the blocks that have not returned
 	failure  error
 	isClosed bool
+	running  int           // blocks that have neither returned nor panicked
+	drained  chan struct{} // set while Drain waits
 }
 
 // Run calls the block and remembers its error. A block that panics stays open.
 func (b *Blocks) Run(description string, block func() error) error {
 	if !b.enter(&description) {
-		return errWorkEnded
+		return ErrWorkEnded
 	}
+	defer b.leave()
 	err := block()
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	delete(b.open, &description)
 	if err != nil && b.failure == nil {
 		b.failure = fmt.Errorf("%s has failed: %w", description, err)
+		if errors.Is(err, sql.ErrNoRows) {
+			b.failure = fmt.Errorf("%w: if a missing row is no failure, return nil from WithTx", b.failure)
+		}
 	}
 	return err
 }
@@ -43,7 +52,31 @@ func (b *Blocks) enter(description *string) bool {
 		b.open = map[*string]bool{}
 	}
 	b.open[description] = true
+	b.running++
 	return true
+}
+
+func (b *Blocks) leave() {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if b.running--; b.running == 0 && b.drained != nil {
+		b.isClosed = true
+		close(b.drained)
+	}
+}
+
+// Drain waits until no block is running, but at most for the limit. From that moment on it refuses further blocks.
+func (b *Blocks) Drain(limit time.Duration) {
+	b.mutex.Lock()
+	isIdle := b.running == 0
+	b.isClosed, b.drained = isIdle, make(chan struct{})
+	b.mutex.Unlock()
+	if !isIdle {
+		select {
+		case <-b.drained:
+		case <-time.After(limit):
+		}
+	}
 }
 
 // Mark returns a function that forgets the failures from now on, for work that was undone.

@@ -3,6 +3,7 @@ package joining
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 )
 
 const (
@@ -42,11 +45,15 @@ func newForwarder(serviceURL string, settings *tls.Config) *http.Transport {
 	}
 }
 
-// Wrap only forwards. It leaves faults in the headers to the Middleware.
-func (r *Replica) Wrap(next http.Handler) http.Handler {
+// Wrap only forwards. It leaves faults in the headers to the Middleware. It calls beforeJoin when a request that
+// continues an open part uses the pool outside the Middleware.
+func (r *Replica) Wrap(next http.Handler, beforeJoin adapters.PoolUser) http.Handler {
 	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		tickets, _ := ticketsOf(request.Header)
-		if _, owner, _ := r.route(request, tickets); owner == "" {
+		if own, owner, _ := r.route(request, tickets); own != nil {
+			ctx := context.WithValue(WithScope(request.Context(), beforeJoining{}), adapters.PoolUserKey{}, beforeJoin)
+			serveWithContext(ctx, next, response, request)
+		} else if owner == "" {
 			next.ServeHTTP(response, request)
 		} else if request.ContentLength > 0 && checkBody(request) != nil {
 			writeProblem(response, errBodyIsRead)

@@ -13,12 +13,18 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-const maxCallers = 16
+const (
+	maxCallers    = 16
+	uncheckedBody = "concordat: Join forwards a body without a length to another replica, and cannot tell whether a " +
+		"middleware has read its beginning: put Forward of the service around all middleware"
+)
 
 var (
 	errInvalidHeader = partError{http.StatusBadRequest, "invalid-xid", errors.New(transactionHeader + " is no xid")}
 	errNotListed     = partError{http.StatusBadRequest, "endpoint-does-not-join", errors.New(
 		"this endpoint does not join transactions: list it in concordat.Endpoints, or call it outside the transaction")}
+	errNoHeader = partError{http.StatusBadRequest, "transaction-required", errors.New("this endpoint runs only in a " +
+		"distributed transaction: call it inside one, through an HTTP client that has Concordat's hook")}
 )
 
 // listing is the entry of an endpoint in a router that only matches requests, and serves none.
@@ -26,9 +32,15 @@ type listing struct {
 	http.Handler
 	route, access string
 	level         sql.IsolationLevel
+	isRequired    bool
 }
 
-func NewRouter(joining, independent []string, levels map[string]sql.IsolationLevel) *http.ServeMux {
+func NewRouter(joining, independent, required []string, levels map[string]sql.IsolationLevel) *http.ServeMux {
+	for _, pattern := range required {
+		if !slices.Contains(joining, pattern) && !slices.Contains(independent, pattern) {
+			joining = append(slices.Clip(joining), pattern)
+		}
+	}
 	for pattern, level := range levels {
 		if !slices.Contains(joining, pattern) && !slices.Contains(independent, pattern) {
 			panic("concordat: " + pattern + " has an Isolation, but is listed neither as Joining nor as Independent")
@@ -43,7 +55,9 @@ func NewRouter(joining, independent []string, levels map[string]sql.IsolationLev
 				panic("concordat: " + pattern + " is no pattern of net/http: write {id} for :id, and {rest...} for *")
 			}
 			_, route, _ := strings.Cut(pattern, "/")
-			router.Handle(pattern, listing{route: "/" + route, access: access, level: levels[pattern]})
+			router.Handle(pattern, listing{
+				route: "/" + route, access: access, level: levels[pattern], isRequired: slices.Contains(required, pattern),
+			})
 		}
 	}
 	return router
@@ -63,6 +77,8 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 		matched, _ := m.Listed.Handler(request)
 		endpoint, isListed := matched.(listing)
 		switch xids := request.Header.Values(transactionHeader); {
+		case len(xids) == 0 && endpoint.isRequired:
+			writeProblem(response, errNoHeader)
 		case len(xids) == 0 && isListed:
 			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{IsListed: true})
 			serveWithContext(ctx, next, response, request)
@@ -103,6 +119,9 @@ func (m Middleware) readTickets(response http.ResponseWriter, request *http.Requ
 	}
 	if err == nil && owner != "" {
 		if err = checkBody(request); err == nil {
+			if request.ContentLength < 0 {
+				m.Replica.chunkedOnce.Do(func() { m.Doubts.Log.Warn(uncheckedBody) })
+			}
 			m.Replica.forward(response, request, owner)
 			return false
 		}

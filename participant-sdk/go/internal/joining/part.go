@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"sync"
@@ -59,13 +60,14 @@ type Part struct {
 	// Writers is inner.Transactions.Writers, or nil without a database.
 	Writers func() int
 
-	known    []Ticket     // those of the request
-	reads    atomic.Int32 // GET and HEAD under way
-	mutex    sync.Mutex
-	receipts []string
-	doubt    error
-	undone   error
-	fences   map[string]bool
+	known       []Ticket     // those of the request
+	reads       atomic.Int32 // GET and HEAD under way
+	isCommitted atomic.Bool  // set by AwaitCommit
+	mutex       sync.Mutex
+	receipts    []string
+	doubt       error
+	undone      error
+	fences      map[string]bool
 }
 
 // PartRunner runs the work as a part, with or without a database. If it returns nil, the part has all its receipts.
@@ -92,6 +94,27 @@ func (p *Part) Run(ctx context.Context, work func(context.Context) error) error 
 	}
 	p.FindsNothing = failure == nil && !p.hasNewSteps()
 	return cmp.Or(p.WorkErr, failure)
+}
+
+// AwaitCommit returns nil once the transaction has committed, and this service no longer holds a prepared branch of it.
+// It asks the coordinators, because a part that has written nothing gets no decision.
+func (p *Part) AwaitCommit(ctx context.Context, isPrepared func(xid string) bool) error {
+	for round := 0; !p.isCommitted.Load(); round++ {
+		inquiry := p.Nodes.NewRequest(http.MethodGet, "/v1/inquiry/"+p.XID, nil)
+		switch found, err := inquiry.Fetch(ctx, func(found *client.Document) bool { return found.Outcome != "" }); {
+		case err != nil:
+			return fmt.Errorf("%w (%w)", ErrWorkEnded, err)
+		case found.IsRejection():
+			return fmt.Errorf("%w (%s)", ErrWorkEnded, found.Rejection())
+		case found.Outcome == shared.Aborted:
+			return fmt.Errorf("%w (it has aborted)", ErrWorkEnded)
+		case found.Outcome == shared.Committed && !isPrepared(p.XID):
+			p.isCommitted.Store(true)
+		default:
+			shared.Backoff(ctx, round)
+		}
+	}
+	return nil
 }
 
 // hasNewSteps is false if the calls have only continued parts that were open before.
@@ -185,11 +208,17 @@ func (p *Part) Chain() []string {
 	return append(slices.Clip(p.Callers), p.Nodes.Name)
 }
 
-// The scope of a context is a *part, an *ordinaryRequest, outside, or absent.
+// The scope of a context is a *part, an *ordinaryRequest, beforeJoining, outside, or absent.
 type (
 	scopeContextKey struct{}
 	Outside         struct{}
+	beforeJoining   struct{}
 )
+
+// IsBeforeJoining is true in middleware that runs before a request continues its open part.
+func IsBeforeJoining(ctx context.Context) bool {
+	return shared.Lookup(ctx, scopeContextKey{}) == beforeJoining{}
+}
 
 // WithScope also hides the local transaction and the pool's user of the scope before.
 func WithScope(ctx context.Context, scope any) context.Context {

@@ -29,13 +29,15 @@ type Replica struct {
 	secrets   func() ([]string, error)
 	transport *http.Transport
 	log       *slog.Logger
+
+	chunkedOnce sync.Once
 }
 
 // NewReplica takes the URL of this process, and that of the whole service. Both may be empty.
 func NewReplica(
 	name, ownURL, serviceURL string, settings *tls.Config, secrets func() ([]string, error), log *slog.Logger,
 ) *Replica {
-	r := &Replica{name, ownURL, secrets, newForwarder(serviceURL, settings), log}
+	r := &Replica{Name: name, URL: ownURL, secrets: secrets, transport: newForwarder(serviceURL, settings), log: log}
 	if ownURL != "" {
 		servers.Store(serverKey{ownURL, name}, r)
 	}

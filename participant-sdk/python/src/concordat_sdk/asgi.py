@@ -29,6 +29,8 @@ class JoiningMiddleware:
     Add it after all other middleware, so that it wraps them. `service` is AsyncParticipants, or Participants for `def`
     handlers with a blocking store. A service without a database passes a client. `isolation` maps endpoints to levels:
     each of them joins as one transaction at its level. Raises ValueError or TypeError for bad settings.
+
+    The endpoints in `required` join too, and answer 400 to a request without a transaction.
     """
 
     def __init__(
@@ -39,10 +41,11 @@ class JoiningMiddleware:
         joins: Iterable[str] = (),
         independent: Iterable[str] = (),
         isolation: Mapping[str, str] | None = None,
+        required: Iterable[str] = (),
     ) -> None:
         self._app = app
         self._service = service
-        self._callee = Callee(service, joins, independent, isolation)
+        self._callee = Callee(service, joins, independent, isolation, required=required)
         self._threads = ThreadPoolExecutor(MAX_THREADS, "concordat-parts")
         if (runtime := self._callee.member.runtime) and runtime().database.store.is_bound_to_thread:
             raise TypeError(
@@ -57,11 +60,15 @@ class JoiningMiddleware:
         if path.startswith(web.ROUTES) and isinstance(self._service, Participants | AsyncParticipants):
             return await self._service.asgi(scope, receive, send)
         find = functools.partial(self._callee.find, scope["method"], path)
-        if not any(name.lower() == _HEADER for name, _ in scope["headers"]):
+        response: HeldResponse | None
+        if any(name.lower() == _HEADER for name, _ in scope["headers"]):
+            request = Request(scope["method"], find(), web.asgi_headers(scope))
+            response = await uninterrupted(self._serve(request, scope, receive))
+        else:
+            response = self._callee._refusal(scope["method"], path)
+        if response is None:
             with _PlainRequest(find):
                 return await self._app(scope, receive, send)
-        request = Request(scope["method"], find(), web.asgi_headers(scope))
-        response = await uninterrupted(self._serve(request, scope, receive))
         response._limit_waits()
         sent = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
         await send({"type": "http.response.start", "status": response.status, "headers": sent})

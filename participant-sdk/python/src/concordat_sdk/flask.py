@@ -22,16 +22,21 @@ def init_app(
     joins: Iterable[str] = (),
     independent: Iterable[str] = (),
     isolation: Mapping[str, str] | None = None,
+    required: Iterable[str] = (),
 ) -> None:
     """Runs requests for the listed rules in their caller's transaction, and serves /v1/branches.
 
     `joins` and `independent` have entries like "/debit" or "POST /orders/<int:id>". `isolation` maps such entries to
     levels. A service without a database passes a Client. Raises ValueError or TypeError for bad settings.
 
+    The endpoints in `required` join too, and answer 400 to a request without a transaction.
+
     The transaction lasts from `before_request` to the teardown. A response of `before_request` or of an error handler
     has no receipt.
     """
-    middleware = _Middleware(app.wsgi_app, service, joins=joins, independent=independent, isolation=isolation)
+    middleware = _Middleware(
+        app.wsgi_app, service, joins=joins, independent=independent, isolation=isolation, required=required
+    )
     middleware.flask_app = app
     app.wsgi_app = middleware  # type: ignore[method-assign]
     app.dispatch_request = _noting_success(app.dispatch_request)  # type: ignore[method-assign]

@@ -48,8 +48,11 @@ class Gate:
 
     def require_open(self) -> None:
         """Raises WorkEnded after the function."""
-        if self._is_closed and (self._admitted is None or self._admitted is not _caller()):
+        if self._excludes_caller():
             raise WorkEnded("the function of this branch has ended, so its handle takes no more statements")
+
+    def _excludes_caller(self) -> bool:
+        return self._is_closed and (self._admitted is None or self._admitted is not _caller())
 
     def require_transaction(self) -> None:
         """Raises Unavailable if the connection is broken, and WorkEnded if the transaction has ended."""

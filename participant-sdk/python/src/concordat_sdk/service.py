@@ -102,7 +102,11 @@ class Service(Generic[Tx]):
 
     @contextlib.asynccontextmanager
     async def _local_transaction(self, level: str | None) -> AsyncIterator[Tx]:
-        if scope := current_scope():
+        scope = current_scope()
+        if scope and scope.owner is self._store and scope._is_outlived():
+            await scope._await_commit()
+            scope = None
+        if scope:
             async with self._member._block(scope, level, admits_guests=False) as tx:
                 yield tx
         else:

@@ -218,11 +218,9 @@ class Engine:
         return None
 
     def _has_begin_listener(self, session: Session) -> bool:
-        """Tells whether the application may have made local settings in the session's new transaction."""
+        """Tells whether the application may have made settings in the session's new transaction."""
         listeners = (*self._session_bind.engine.dispatch.begin, *session.dispatch.after_begin)
-        return not self.is_mysql() and any(
-            getattr(one, "__module__", "") != watch_sessions.__module__ for one in listeners
-        )
+        return any(getattr(one, "__module__", "") != watch_sessions.__module__ for one in listeners)
 
     def open_decision_connection(self) -> DecisionConnection | ConnectionLink:
         """Connects through a copy of the pool, which has the same arguments and listeners."""

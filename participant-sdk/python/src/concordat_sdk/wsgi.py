@@ -26,6 +26,8 @@ class JoiningMiddleware:
     `joins` and `independent` have entries like "/debit" or "POST /orders/{id}". `isolation` maps such entries to
     levels: each of them joins as one transaction at its level. A service without a database passes a Client. Raises
     ValueError or TypeError for bad settings.
+
+    The endpoints in `required` join too, and answer 400 to a request without a transaction.
     """
 
     def __init__(
@@ -36,10 +38,11 @@ class JoiningMiddleware:
         joins: Iterable[str] = (),
         independent: Iterable[str] = (),
         isolation: Mapping[str, str] | None = None,
+        required: Iterable[str] = (),
     ) -> None:
         self._app = app
         self._service = service
-        self._callee = Callee(service, joins, independent, isolation)
+        self._callee = Callee(service, joins, independent, isolation, required=required)
         if self._callee.member.is_async:
             raise TypeError("a WSGI application needs Participants or a Client, which block")
 
@@ -52,18 +55,22 @@ class JoiningMiddleware:
         )
         if path.startswith(web.ROUTES) and isinstance(self._service, Participants):
             return self._service.wsgi(environ, start_response)
-        if "HTTP_CONCORDAT_TRANSACTION" not in environ:
-            with _PlainRequest(lambda: self._callee.find(method, path, self._route_of(environ))):
+        route = functools.partial(self._route_of, environ)
+        response: HeldResponse | None
+        if "HTTP_CONCORDAT_TRANSACTION" in environ:
+            endpoint = self._callee.find(method, path, route())
+            response = self._join(Request(method, endpoint, web.wsgi_headers(environ), environ), environ)
+        elif (response := self._callee._refusal(method, path, route)) is None:
+            with _PlainRequest(lambda: self._callee.find(method, path, route())):
                 return self._app(environ, start_response)
-        endpoint = self._callee.find(method, path, self._route_of(environ))
-        request = Request(method, endpoint, web.wsgi_headers(environ), environ)
-        if owner := self._callee._owner_of(request):
-            response = _forward(owner, forwarding.of_wsgi(environ))
-        else:
-            response = run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
         response._limit_waits()
         start_response(f"{response.status} {http.client.responses.get(response.status, 'Unknown')}", response.headers)
         return [bytes(response.body)]
+
+    def _join(self, request: Request, environ: WSGIEnvironment) -> HeldResponse:
+        if owner := self._callee._owner_of(request):
+            return _forward(owner, forwarding.of_wsgi(environ))
+        return run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
 
     def _route_of(self, _environ: WSGIEnvironment) -> str | None:
         return None

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"net/http"
 	"strings"
 	"sync"
 
@@ -79,6 +80,14 @@ func (h *handlerRun[Tx]) one(ctx context.Context, a action) (value any, err erro
 		err = h.parallel(ctx, a.from(1))
 	case "bypass":
 		err = h.execPool(ctx, a[1].(string))
+	case "callback":
+		concordat.CurrentBranch(ctx).AfterCommit(func(ctx context.Context) error {
+			return errors.Join(h.execPool(ctx, a[1].(string)), errorOf(h.callEndpoint(ctx, "POST", a[2].(string), nil)))
+		})
+	case "task":
+		h.detached.Go(func() { h.task(context.WithoutCancel(ctx), a[1].(string), a[2].(string)) })
+	case "save":
+		err = h.block(ctx, nil, func(ctx context.Context) error { return h.insert(ctx, *h.tx, a[1].(string)) })
 	case "try":
 		_, _ = h.all(ctx, a.from(1))
 	case "outside":
@@ -125,5 +134,32 @@ func (h *handlerRun[Tx]) underLock(ctx context.Context, name string, fences bool
 			}
 			return work(ctx)
 		})
+	})
+}
+
+func (s *service[Tx]) task(ctx context.Context, address, statement string) {
+	if response, err := http.Get(address); err == nil {
+		_ = response.Body.Close()
+		_ = s.participants.WithTx(ctx, func(ctx context.Context, tx Tx) error { return s.exec(ctx, tx, statement) })
+	}
+}
+
+// beforeHandler is a middleware of the application. It leaves what it has loaded in the header X-Loaded.
+func (s *service[Tx]) beforeHandler(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		var err error
+		if query := request.Header.Get("X-Load"); query != "" {
+			loader := &handlerRun[Tx]{service: s}
+			_, err = loader.one(request.Context(), action{"read", query})
+			request.Header.Set("X-Loaded", loader.last)
+		}
+		if statement := request.Header.Get("X-Audit"); statement != "" && err == nil {
+			err = s.execPool(request.Context(), statement)
+		}
+		if err != nil {
+			http.Error(response, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		next.ServeHTTP(response, request)
 	})
 }

@@ -20,6 +20,7 @@ import (
 func endpointsOf(settings settings) concordat.Endpoints {
 	endpoints := concordat.Endpoints{
 		Joining:   []string{"/joined", "/handler", "/serializable"},
+		Required:  []string{"POST /required"},
 		Isolation: map[string]sql.IsolationLevel{"/serializable": sql.LevelSerializable},
 	}
 	if settings.InstanceURL == "" {
@@ -58,7 +59,7 @@ func (s *service[Tx]) endpoint(response http.ResponseWriter, request *http.Reque
 		err = json.Unmarshal([]byte(request.URL.Query().Get("do")), &body.Do)
 	}
 	if path := request.URL.Path; err == nil && (path == "/handler" || path == "/serializable") {
-		value, err = (&handlerRun[Tx]{service: s}).all(request.Context(), body.Do)
+		value, err = (&handlerRun[Tx]{service: s, last: request.Header.Get("X-Loaded")}).all(request.Context(), body.Do)
 	} else if err == nil {
 		err = s.participants.WithTx(request.Context(), s.running(body.Do, &value))
 	}

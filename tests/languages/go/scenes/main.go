@@ -166,6 +166,14 @@ type Item struct {
 
 func (Item) TableName() string { return "item" }
 
+// AfterCreate is a hook of GORM, which runs after the INSERT.
+func (i *Item) AfterCreate(*gorm.DB) error {
+	if strings.HasSuffix(i.ID, "-bad") {
+		return errors.New("as the scene says")
+	}
+	return nil
+}
+
 func openGORM(dialect gorm.Dialector, prepareStmt bool) library[*gorm.DB] {
 	db := must(gorm.Open(dialect, &gorm.Config{PrepareStmt: prepareStmt, Logger: logger.Discard}))
 	must(db.DB()).SetMaxOpenConns(poolSize)

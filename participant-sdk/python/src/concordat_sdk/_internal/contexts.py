@@ -7,6 +7,7 @@ import contextvars
 from collections.abc import Callable
 from typing import Any
 
+from concordat_sdk.joining import scope
 from concordat_sdk.store import resolved
 
 
@@ -15,6 +16,7 @@ def in_present_context(hook: Callable[[], object], before: contextvars.Context, 
     context = contextvars.copy_context()
     for variable in [one for one in context if one.name.startswith("concordat_")]:
         context.run(variable.set, before.copy().run(variable.get))
+    context.run(scope._current.set, "outside")  # so that the hook may call other services
 
     async def call() -> None:
         await resolved(hook())

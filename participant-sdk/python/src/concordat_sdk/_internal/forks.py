@@ -9,6 +9,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
+_SETTINGS_OF_SERVERS = {"uvicorn.server": "config", "gunicorn.workers.base": "cfg"}  # the attribute, by module
 _gunicorn_masters: set[int] = set()
 
 
@@ -41,6 +42,14 @@ def start_in_workers(start: Callable[[], None]) -> bool:
 
         uwsgi.post_fork_hook = after_fork
     return uwsgi is not None
+
+
+def has_other_workers() -> bool:
+    """Tells whether the caller runs on the main thread of one of several workers of uvicorn or gunicorn."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        if settings := _SETTINGS_OF_SERVERS.get(frame.f_globals.get("__name__", "")):
+            return getattr(getattr(frame.f_locals.get("self"), settings, None), "workers", 1) > 1
+    return False
 
 
 def _is_in_gunicorn(function: str) -> bool:

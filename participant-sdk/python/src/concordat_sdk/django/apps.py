@@ -18,7 +18,8 @@ from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.options import Options
 from concordat_sdk.participants import Participants
 
-_SETTINGS = ("SERVICE", "JOINS", "INDEPENDENT", "ISOLATION")  # each follows CONCORDAT_
+_ENDPOINTS = ("JOINS", "INDEPENDENT", "ISOLATION", "REQUIRED")
+_SETTINGS = ("SERVICE", *_ENDPOINTS)  # each follows CONCORDAT_
 
 
 class ConcordatConfig(AppConfig):  # type: ignore[misc]
@@ -64,7 +65,7 @@ def check_settings(**_: Any) -> list[Any]:
 
 def check_middleware(**_: Any) -> list[Any]:
     """Warns if endpoints are listed, but the middleware is missing or cannot see whether the view runs."""
-    has_endpoints = any(getattr(settings, f"CONCORDAT_{name}", None) for name in ("JOINS", "INDEPENDENT", "ISOLATION"))
+    has_endpoints = any(getattr(settings, f"CONCORDAT_{name}", None) for name in _ENDPOINTS)
     names = [entry.rpartition(".")[2] for entry in settings.MIDDLEWARE]
     if not has_endpoints or (
         "JoiningMiddleware" in names and names[-1] in ("JoiningMiddleware", "JoinedViewMiddleware")

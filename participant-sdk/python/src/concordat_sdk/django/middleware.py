@@ -63,6 +63,8 @@ class JoiningMiddleware(BranchesMiddleware):
     CONCORDAT_ISOLATION maps endpoints to levels, and each of them joins as one transaction at its level. It also does
     all that BranchesMiddleware does. Raises ImproperlyConfigured for bad settings.
 
+    The endpoints in CONCORDAT_REQUIRED join too, and answer 400 to a request without a transaction.
+
     The transaction aborts if a view's outermost `atomic` rolls back without an exception, or if an error reaches the
     exception handler of Django REST framework. A response that `process_view` sends instead of the view's has no
     receipt. The middleware is synchronous, so under ASGI each request takes a thread.
@@ -70,10 +72,12 @@ class JoiningMiddleware(BranchesMiddleware):
 
     def __init__(self, get_response: Callable[..., HttpResponse], service: Participants[Any] | None = None) -> None:
         joins, independent = (getattr(settings, name, ()) for name in ("CONCORDAT_JOINS", "CONCORDAT_INDEPENDENT"))
+        isolation, required = (
+            getattr(settings, "CONCORDAT_ISOLATION", None),
+            getattr(settings, "CONCORDAT_REQUIRED", ()),
+        )
         try:
-            self._callee = Callee(
-                service or get_service(), joins, independent, getattr(settings, "CONCORDAT_ISOLATION", None)
-            )
+            self._callee = Callee(service or get_service(), joins, independent, isolation, required=required)
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"a setting that begins with CONCORDAT is invalid: {error}") from error
         instance, is_last = self._callee.member._instance, list(settings.MIDDLEWARE)[1:][-1:] == [_NAME]
@@ -95,12 +99,16 @@ class JoiningMiddleware(BranchesMiddleware):
             held.has_failed = True
 
     def _serve(self, request: HttpRequest) -> HttpResponse:
+        def route() -> str | None:
+            return f"/{match.route}" if (match := _match(request)) else None
+
         def find() -> Any:
-            match = _match(request)
-            return self._callee.find(request.method, request.path_info, match and f"/{match.route}")
+            return self._callee.find(request.method, request.path_info, route())
 
         if "HTTP_CONCORDAT_TRANSACTION" in request.META:
             return self._join(request, Request(request.method, find(), web.wsgi_headers(request.META), request.META))
+        if refusal := self._callee._refusal(request.method, request.path_info, route):
+            return _response_of(refusal)
         with _PlainRequest(find):
             return self._get_response(request)
 

@@ -13,7 +13,7 @@ from http import HTTPStatus
 from typing import Any, Protocol
 
 from concordat_sdk import tracing
-from concordat_sdk._internal import own_rows
+from concordat_sdk._internal import forks, own_rows
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk._internal.open_parts.forwarding import Forwarded, Owner
 from concordat_sdk._internal.open_parts.instance import OWN_PORTS, worker_ports
@@ -42,11 +42,16 @@ STATUSES = {
     "invalid-xid": 400,
     "invalid-ticket": 400,
     "endpoint-does-not-join": 400,
+    "transaction-required": 400,
     "response-too-large": 500,
     "unavailable": 503,
 }
 REDIRECTS = (301, 302, 303, 307, 308)
 NEEDS_THREADS = "a joined request waits for a call of the coordinator: give the server threads (gunicorn --threads 48)"
+_REQUIRED = (
+    "this endpoint runs only in a distributed transaction: "
+    "call it inside one, through an HTTP client that has Concordat's hook"
+)
 
 
 class _HandlerFailed(Exception):
@@ -111,11 +116,14 @@ class Callee:
         joins: Iterable[str],
         independent: Iterable[str],
         isolation: Mapping[str, str] | None = None,
+        *,
+        required: Iterable[str] = (),
     ) -> None:
         self.member = service._member
         if self.member.runtime and self.member.name is None:
             raise ValueError(NO_NAME)
-        self._endpoints = endpoints_of(joins, independent)
+        self._required = endpoints_of(required, ())
+        self._endpoints = [*endpoints_of(joins, independent), *self._required]
         apart = next((one for one in self._endpoints if one.is_independent), None)
         if apart and self.member._instance and self.member._instance.option:
             raise ValueError(
@@ -125,6 +133,8 @@ class Callee:
         self._levels = [(Endpoint(one, False), checked_level(level)) for one, level in (isolation or {}).items()]
         self._warnings: set[str] = set()
         self.member._has_endpoints = True
+        if forks.has_other_workers() and os.getpid() not in worker_ports:
+            self._warn_of_shared_port()
 
     def find(self, method: str, path: str, route: str | None = None) -> Endpoint | None:
         """Returns the listed endpoint of a request."""
@@ -167,6 +177,13 @@ class Callee:
             _add_receipts(response, part.scope)
         return response
 
+    def _refusal(self, method: str, path: str, route: Callable[[], str | None] = lambda: None) -> HeldResponse | None:
+        """Returns the answer to a request without a transaction, if its endpoint requires one."""
+        chosen = route() if self._required else None
+        if any(one.matches(method, path, chosen) for one in self._required):
+            return problem(PartFailed("transaction-required", _REQUIRED))
+        return None
+
     def _owner_of(self, request: Request) -> Owner | None:
         """Returns the other replica that must serve the request. Otherwise call `serve`, which also rejects."""
         if request.headers.get(OPEN.lower(), "-") != "-":
@@ -197,9 +214,12 @@ class Callee:
         is_known = any(name in environ for name in ("gunicorn.socket", "uwsgi.version", "mod_wsgi.version"))
         if not (is_known and environ.get("wsgi.multiprocess")) or os.getpid() in worker_ports:
             return False
+        self._warn_of_shared_port()
+        return True
+
+    def _warn_of_shared_port(self) -> None:
         if any(instance.option for _, instance in self.member._with_seconds()):
             self._warn_once(f"several workers share a port, so a transaction can write here only once: {OWN_PORTS}")
-        return True
 
     def _check_server(self, environ: Mapping[str, Any]) -> None:
         """Test clients and wsgiref deny that they have threads, so only known servers are believed."""

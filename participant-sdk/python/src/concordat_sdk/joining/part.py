@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from concordat_sdk import codec, errors, metrics, tracing
+from concordat_sdk._internal.commit_wait import CommitWait
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -33,6 +34,10 @@ ALREADY_JOINED = (
     "already takes part in this transaction: set its option instance_url, or make one call that writes, after all reads"
 )
 NO_VOTE = "a vote needs a free thread of the server, and /v1/branches at the service's url"
+_SESSION_VARIABLES = (
+    "on MySQL, the variables that a listener for `after_begin` sets reach the transaction's next request, because the "
+    "connection does not return to the pool in between: let the listener set each of them every time, if only to NULL"
+)
 _UNSEEN_WRITE = (
     "an independent request of this transaction has written here, and this request cannot see its rows: "
     "return what the caller needs from that request"
@@ -108,7 +113,10 @@ class DatabasePart(Part):
         self._transaction = transaction
         call = Call("prepare", entry.xid, -1, {"participant": name}, headers=entry.headers)
         self._state = BranchState(call, runtime.database)
+        if entry.is_caller and not runtime.database.store.is_async:
+            self._state._due_hooks = []
         self.scope._work = self._state._work
+        self.scope._await_commit = CommitWait(entry.xid, transaction._exchange, runtime)
         self._inner: InnerTransactions | None = None
         self._carried: dict[str, str] | None = None  # the PREPARE that came with the step
         self._receipt = runtime._open_parts.new_id()
@@ -133,7 +141,7 @@ class DatabasePart(Part):
             raise failure
 
     async def follow_outcome(self) -> None:
-        """Waits briefly for the hooks. The decision may have gone to another process."""
+        """Runs the hooks, or waits briefly for their task. The decision may have gone to another process."""
         branches, key = self._runtime.branches, (self._entry.xid, self._state.branch.branch)
         if branches.is_kept(*key):
             with contextlib.suppress(Exception):  # recovery asks again
@@ -141,6 +149,7 @@ class DatabasePart(Part):
                     await Recovery(self._runtime, serves=False)._end_parts([key], at_any_age=True)
                 for ended in await self._database.outcomes([key]):
                     branches.settle(*key, ended["outcome"])
+        await branches._run_due_hooks(self._state)
         if self._state.hook_job is not None:
             await self._runtime.scheduler.wait_for_all([self._state.hook_job], HOOK_SECONDS)
 
@@ -218,13 +227,15 @@ class DatabasePart(Part):
     @contextlib.asynccontextmanager
     async def _work(self, tx: Any) -> AsyncIterator[Any]:
         store, state, scope = self._database.store, self._state, self.scope
-        await self._join()
+        await self._join(tx)
         with scope.running():
             async with state._guarding(tx, self._inner) as handle:
                 scope.owner, scope.handle, scope.is_handle_used = store, handle, store.is_ambient
                 if state._work.inner is None:
                     await self._work_unseen()
                 yield handle
+                if store.is_async and state._work.inner:
+                    await state._work.inner.wait_for_tasks()
         if isinstance(state._work.failure, AlreadyJoined):
             raise state._work.failure
         scope.require_success()
@@ -232,17 +243,18 @@ class DatabasePart(Part):
             await state._work.inner.hold_for_writes()
         await state.write_remaining(tx)
 
-    async def _join(self) -> None:
+    async def _join(self, tx: Any) -> None:
         entry, work = self._entry, self._state._work
         if not (self._database.store.has_guard or entry.isolation):
             self._has_begun = await self._attempt.join(entry.xid, self._name, entry.access)
         elif server := await self._attempt._open_part(entry.xid, self._name, entry.access):
             self._has_begun, self._inner = True, self._database._inner(server, work)
             self._inner.has_handle, server.may_stay_open = entry.is_caller, self._may_stay_open
-            has_locals = server.may_stay_open and not server.is_mysql
-            if has_locals and self._database.store.optional("_has_begin_listener", self._attempt._tx):
-                # What it has set would outlive this request. It runs again for each transaction of the work.
-                await server.restart(await server.level(), commits=False)
+            if server.may_stay_open and self._database.store.optional("_has_begin_listener", tx):
+                if server.is_mysql:
+                    work.doubts.note("unclear-setting", _SESSION_VARIABLES, self._name)
+                else:  # What it has set would outlive this request. It runs again for each transaction of the work.
+                    await server.restart(await server.level(), commits=False)
             if server.misses_write:
                 work.doubt("unseen-write", _UNSEEN_WRITE, place=entry.endpoint)
             if entry.is_caller or entry.isolation:

@@ -31,6 +31,7 @@ class _Rehearsal:
         self._replaced: dict[Member, tuple[Callable[[str], Exchange | None], object]] = {}
         self._participants: dict[str, str] = {}  # of each step
         self._failures: dict[str, str] = {}  # of open parts, by xid
+        self._outcomes: dict[str, str] = {}  # by xid
         self._steps: dict[str, list[str]] = {self.xid: []}  # of each open transaction
 
     def _begin(self) -> None:
@@ -57,6 +58,9 @@ class _Rehearsal:
             raise Aborted(self.xid, failure, False)
 
     async def _answer(self, method: str, url: str, headers: Mapping[str, str], body: str, **_: Any) -> Response:
+        if method == "GET":
+            xid = url.rpartition("/")[2]
+            return Response(200, {"outcome": "undecided" if xid in self._steps else self._outcomes.get(xid, "aborted")})
         xid, _slash, verb = url.partition("/v1/transactions/")[2].partition("/")
         if method == "PUT":
             self._steps[xid] = []
@@ -86,8 +90,9 @@ class _Rehearsal:
                 await (
                     opened.close(counts.get(name, 1), {"branch": branch}) if operation == "commit" else opened.end(None)
                 )
-        self._steps.pop(xid, None)
         failure = self._failures.pop(xid, None)
+        self._outcomes.setdefault(xid, "committed" if operation == "commit" and not failure else "aborted")
+        self._steps.pop(xid, None)
         for branch, (_name, runtime) in enumerate(steps):
             await runtime.protocol.end_prepared(Call("abort" if failure else operation, xid, branch))
         for runtime in runtimes.values():

@@ -68,6 +68,7 @@ class Scope:
         self._tickets: Tickets | None = None  # None if the caller knows no open parts
         self._confirmations = 0  # responses with receipts
         self._seconds: list[Scope] = []  # of the running blocks in other databases
+        self._await_commit: Any = None  # the CommitWait of a part with a database
         self._entry: Any = None
         self._rehearsal: Any = None
 
@@ -143,6 +144,12 @@ class Scope:
         self._confirmations += bool(receipts)
         if self._tickets:
             self._tickets.merge(tickets)
+
+    def _is_outlived(self) -> bool:
+        """Tells whether the calling thread or task comes too late for the part's connection."""
+        inner = self._work.inner
+        is_closing = inner is not None and inner.is_lent and inner.gate._excludes_caller()
+        return self._await_commit is not None and (is_closing or not self.is_open)
 
     def _with_seconds(self) -> list[Scope]:
         """Returns the scopes of all databases that the work is using. This one is the last."""

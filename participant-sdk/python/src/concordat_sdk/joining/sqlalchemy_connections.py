@@ -150,7 +150,7 @@ def _lend_by_all_engines() -> None:
     @functools.wraps(connect)
     def borrow(engine: sa.Engine) -> sa.Connection:
         shared = _shared_by(engine)
-        return BorrowedConnection(engine, shared) if shared else connect(engine)
+        return BorrowedConnection(engine, shared) if shared and not _has_awaited_commit(shared) else connect(engine)
 
     sa.Engine.connect = borrow  # type: ignore[method-assign,assignment]
 
@@ -161,12 +161,22 @@ def _shared_by(engine: sa.Engine) -> SharedConnection | None:
     return next((one for one in found if one.connection.engine.pool is engine.pool), None)
 
 
+def _has_awaited_commit(shared: SharedConnection) -> bool:
+    """Returns False during the work. A task that has outlived it waits here, and gets an error after an abort."""
+    if is_late := shared.scope is current_scope() and shared.scope._is_outlived():
+        lending.drive_of(shared.connection.engine)(shared.scope._await_commit())
+    return is_late
+
+
 def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:
+    """Unlike a Bystander, it refuses without `strict`, and also refuses CALL and DO, whose text shows no write."""
     if current_scope() is None or rest[-1] is None:
         return
     connection = rest[-1].root_connection  # the last argument is the execution context
     shared = _shared_by(connection.engine)
-    if shared and connection is not shared.connection and connection not in shared.borrowers and _may_write(statement):
+    if shared is None or connection is shared.connection or connection in shared.borrowers:
+        return
+    if _may_write(statement) and not _has_awaited_commit(shared):
         shared.scope._work.doubt("bypass", BYPASS, is_fatal=True)
 
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
+import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
@@ -18,6 +20,7 @@ from concordat_sdk.errors import Doubt, WorkEnded, describe, sqlstate
 from concordat_sdk.gate import ENDED, Gate, _caller
 
 TURN_SECONDS = 5
+TASK_POLL_SECONDS = 0.02
 _, READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE = LEVELS
 
 
@@ -169,6 +172,19 @@ class InnerTransactions:
         """Hears that the real transaction is gone."""
         self._broken = self._broken or error
         self.work.fail(error)
+
+    async def wait_for_tasks(self) -> None:
+        """Lets tasks that the work has not awaited end their open transactions, so that they are not cut off midway."""
+
+        def is_of_other_task(tx: Transaction) -> bool:
+            return isinstance(tx.user, asyncio.Task) and not tx.user.done() and tx.user is not _caller()
+
+        end = time.monotonic() + TURN_SECONDS
+        async with self._turns.taken():
+            while (left := end - time.monotonic()) > 0 and (
+                self._turns.is_wanted or any(map(is_of_other_task, self._open))
+            ):
+                await self._turns.wait(min(left, TASK_POLL_SECONDS))
 
     async def close(self) -> None:
         """Ends the transactions that the work has left open. Afterwards the real one takes the library's statements."""

@@ -20,6 +20,12 @@ class Turns:
         self._free = scheduler.semaphore()
         self._user: object = None
         self._waiting: list[Any] = []
+        self._inside: list[None] = []  # one entry for each block of `taken`, also while it waits
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether anybody waits for the turn, which the caller has."""
+        return len(self._inside) > 1
 
     def is_mine(self) -> bool:
         """Tells whether the calling thread or task has the turn."""
@@ -28,11 +34,13 @@ class Turns:
     @contextlib.asynccontextmanager
     async def taken(self) -> AsyncIterator[None]:
         """Has the turn during the block."""
-        await self._take()
-        user = self._user
+        user = _caller()
+        self._inside.append(None)
         try:
+            await self._take()
             yield
         finally:
+            self._inside.pop()
             if self._user is user:  # a task that was cancelled in `wait` has no turn
                 self._give()
 

@@ -37,7 +37,7 @@ class FurtherPart(DatabasePart):
         finally:
             self._state.branch.branch = self._opened.first._state.branch.branch
 
-    async def _join(self) -> None:
+    async def _join(self, tx: Any) -> None:
         assert self._opened is not None and self._opened.inner is not None
         entry, work = self._entry, self._state._work
         self._inner = self._opened.inner = await self._opened.inner.next_request(work, entry.isolation)

@@ -15,7 +15,8 @@ from concordat_sdk.secret import REMEDY
 
 OWN_PORTS = (
     "instance_url must lead to one process. Run one worker for each port, or add "
-    "`from concordat_sdk.gunicorn import post_fork` to gunicorn.conf.py"
+    "`from concordat_sdk.gunicorn import post_fork` to gunicorn.conf.py. In place of `uvicorn --workers`, run "
+    "gunicorn with that line and uvicorn's worker class"
 )
 
 worker_ports: dict[int, int] = {}  # by process, so that a child does not take its parent's port for its own
