@@ -47,6 +47,7 @@ SUM = ["read", "SELECT concat(sum(v)) FROM ledger WHERE k = '{k}'"]
 WITHDRAW = ["write", "INSERT INTO ledger SELECT '{k}', -100 FROM (SELECT 1 AS a) AS one WHERE $last >= 100"]
 ORPHAN = ["write", "INSERT INTO child VALUES ('{k}-parent')"]
 CACHED, EVICT = ["cached", "{k}", BALANCE], ["evict", "{k}"]
+WITH_CACHES = ("java/jpa", "java/spring")  # the store for MyBatis runs without a Spring context
 FAIL = ["fail", "text", "no"]
 
 POSTGRES, MYSQL, MYSQL_READ_COMMITTED = "postgresql", "mysql", "mysql-read-committed"
@@ -452,7 +453,7 @@ def read_beside_the_part_then_write_outside(run):
     return ["bypass", BALANCE], *write_in_an_outside_block.actions(run)
 
 
-@handler(stores=SPRING, on=(POSTGRES, MYSQL_READ_COMMITTED))
+@handler(stores=WITH_CACHES, on=(POSTGRES, MYSQL_READ_COMMITTED))
 def debits_through_a_cache(run):
     return CACHED, *[run.block(CACHED, DEBIT_LAST, EVICT)] * 3, CACHED
 
@@ -519,6 +520,6 @@ def requires_new_in_a_later_request(run):
     return [run.block(DEBIT)], [["bypass", NOTE[1]]]
 
 
-@chain(stores=SPRING)
+@chain(stores=WITH_CACHES)
 def warm_cache_in_later_requests(run):
     return [CACHED], *[[run.block(CACHED, DEBIT_LAST, EVICT)]] * 3, [CACHED]

@@ -24,7 +24,7 @@ from handlers import (
     POSTGRES,
     READ,
     SAME,
-    SPRING,
+    WITH_CACHES,
 )
 from retries import succeeds
 from stack import call, free_ports
@@ -246,7 +246,7 @@ def test_a_cache_follows_the_outcome(play_both, node, peer):
 
     @play_both
     def _(store, twin):
-        if not store.name.startswith(SPRING):
+        if not store.name.startswith(WITH_CACHES):
             return
         for service, commits in itertools.product((store, twin), (True, False)):
             xid, run = node.open(), Run(store, peer, store.kind)

@@ -147,8 +147,8 @@ class TenantsTest {
     }
 
     @Test
-    void asynchronousWorkCannotWrite() throws Exception {
-        assertThat(commit("async")).contains("bypass:");
+    void aHandlerThatWaitsForTheWriteOfATaskAborts() throws Exception {
+        assertThat(commit("async")).contains("bypass:", "request's thread");
         assertThat(money()).containsExactly(100, 100);
     }
 
@@ -158,7 +158,8 @@ class TenantsTest {
         assertThat(bank.cached(id)).isEqualTo(100);
         rehearsal.commit(xid);
         assertThat(bank.cached(id)).isEqualTo(99);
-        assertThat(commit("debit,cached")).contains("bypass:", "transaction-aware");
+        assertThat(commit("debit,cached")).isEmpty();
+        assertThat(bank.cached(id)).isEqualTo(98);
     }
 
     @Test

@@ -33,7 +33,7 @@ class Blocks {
                             .split(" "));
 
     private static final Duration WAIT = Duration.ofSeconds(60);
-    private static final ThreadLocal<String> LAST = ThreadLocal.withInitial(() -> "");
+    static final ThreadLocal<String> LAST = ThreadLocal.withInitial(() -> "");
 
     /** What the application gets from the library. */
     record Library(Participants service, Joining joining, Locks locks) {}

@@ -1,11 +1,13 @@
 package scenes;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.sun.net.httpserver.Filter;
 import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.Client;
+import concordat.Endpoints;
 import concordat.Isolation;
 import concordat.Joining;
 import concordat.JoiningDataSource;
@@ -135,13 +137,20 @@ final class JdbcStore {
                         exchange.getResponseBody().write(body);
                     }
                 };
-        server.createContext(
-                "/",
-                new JoiningHandler(
-                        joining.endpoints("/joined", "/handler")
-                                .withIsolation(Isolation.SERIALIZABLE, "/serializable")
-                                .withIndependent(settings.independentEndpoints()),
-                        routes));
+        Endpoints endpoints =
+                joining.endpoints("/joined", "/handler")
+                        .withRequired("/required")
+                        .withIsolation(Isolation.SERIALIZABLE, "/serializable")
+                        .withIndependent(settings.independentEndpoints());
+        server.createContext("/", new JoiningHandler(endpoints, routes));
+        var filters =
+                server.createContext("/handler", new JoiningHandler(endpoints, routes))
+                        .getFilters();
+        filters.add(JoiningHandler.outermost(endpoints));
+        filters.add(
+                Filter.beforeHandler(
+                        "loads and audits",
+                        exchange -> store.filter(exchange.getRequestHeaders()::getFirst)));
         server.start();
     }
 }

@@ -111,7 +111,7 @@ record JoinedCalls(Store store, Joining joining, Client client, Senders.Sender s
         };
     }
 
-    private JsonNode call(String method, String url, JsonNode actions) throws Exception {
+    JsonNode call(String method, String url, JsonNode actions) throws Exception {
         byte[] answer =
                 method.equals("GET")
                         ? sender.send(

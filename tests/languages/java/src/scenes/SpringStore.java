@@ -12,6 +12,7 @@ import concordat.spring.JoiningAutoConfiguration;
 import concordat.spring.ParticipantsAutoConfiguration;
 import concordat.spring.RoutesAutoConfiguration;
 
+import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -28,10 +29,16 @@ import org.springframework.boot.jdbc.autoconfigure.DataSourceTransactionManagerA
 import org.springframework.boot.tomcat.autoconfigure.servlet.TomcatServletWebServerAutoConfiguration;
 import org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration;
 import org.springframework.boot.web.servlet.ServletRegistrationBean;
+import org.springframework.cache.CacheManager;
+import org.springframework.cache.annotation.CacheEvict;
+import org.springframework.cache.annotation.Cacheable;
+import org.springframework.cache.annotation.EnableCaching;
+import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
+import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
@@ -46,6 +53,8 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Executor;
 
 import javax.sql.DataSource;
 
@@ -54,6 +63,18 @@ class SpringStore extends Store {
     record Noted(String id) {}
 
     record Added(String id) {}
+
+    record Callback(Runnable code) {}
+
+    static class Cached {
+        @Cacheable(cacheNames = "scenes", key = "#p0")
+        public Object get(String key, Callable<Object> loader) throws Exception {
+            return loader.call();
+        }
+
+        @CacheEvict("scenes")
+        public void evict(String key) {}
+    }
 
     /** Names its auto-configurations, because evaluating all of them takes seconds. */
     @Configuration(proxyBeanMethods = false)
@@ -69,7 +90,27 @@ class SpringStore extends Store {
         JoiningAutoConfiguration.class
     })
     @SuppressWarnings("removal") // RestTemplate
+    @EnableCaching
+    @Import(Cached.class)
     static class Common {
+        @Bean
+        CacheManager caches() {
+            return new ConcurrentMapCacheManager();
+        }
+
+        @Bean
+        SimpleAsyncTaskExecutor tasks() {
+            return new SimpleAsyncTaskExecutor();
+        }
+
+        @Bean
+        Filter loadAndAudit(Store store) {
+            return (request, response, others) -> {
+                store.filter(((HttpServletRequest) request)::getHeader);
+                others.doFilter(request, response);
+            };
+        }
+
         @Bean
         RestClient restClient() {
             return RestClient.builder().requestFactory(Senders.requestFactory()).build();
@@ -153,6 +194,8 @@ class SpringStore extends Store {
 
     private final ApplicationEventPublisher events;
     @Autowired PlatformTransactionManager manager;
+    @Autowired private Cached cached;
+    @Autowired private SimpleAsyncTaskExecutor tasks;
 
     SpringStore(DataSource pool, ApplicationEventPublisher events) {
         super(pool);
@@ -189,6 +232,32 @@ class SpringStore extends Store {
     @Override
     Blocks blocks(Blocks.Library library) {
         return new SpringBlocks(this, library, manager);
+    }
+
+    @Override
+    Executor executor() {
+        return tasks;
+    }
+
+    @Override
+    void afterCommit(Runnable callback) {
+        events.publishEvent(new Callback(callback));
+    }
+
+    @TransactionalEventListener
+    void call(Callback event) {
+        event.code().run();
+    }
+
+    @Override
+    Object evaluate(Connection connection, JsonNode action) throws Exception {
+        if (!action.path(0).asText().equals("cached")) {
+            return super.evaluate(connection, action);
+        }
+        JsonNode read = SceneService.JSON.createArrayNode().add("read").add(action.path(2));
+        Blocks.LAST.set(
+                (String) cached.get(action.path(1).asText(), () -> evaluate(connection, read)));
+        return Blocks.LAST.get();
     }
 
     private Connection connection() {
@@ -233,6 +302,7 @@ class SpringStore extends Store {
     @Override
     void performInFramework(Connection connection, String action, String id) throws SQLException {
         switch (action) {
+            case "evict" -> cached.evict(id);
             case "orm-hooks" -> events.publishEvent(new Noted(id));
             case "before-commit" -> events.publishEvent(new Added(id));
             default -> super.performInFramework(connection, action, id);

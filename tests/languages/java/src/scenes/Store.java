@@ -28,7 +28,10 @@ import java.time.LocalDate;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.function.UnaryOperator;
 
 import javax.sql.DataSource;
 
@@ -60,7 +63,7 @@ class Store {
                     .build();
 
     final DataSource pool;
-    private final List<Thread> detached = new CopyOnWriteArrayList<>();
+    private final List<CompletableFuture<Void>> detached = new CopyOnWriteArrayList<>();
     private volatile Kept kept;
     private volatile JoinedCalls joined;
     private volatile Blocks.Library library;
@@ -140,6 +143,28 @@ class Store {
         };
     }
 
+    void afterCommit(Runnable callback) {
+        Branch.current().afterCommit(callback);
+    }
+
+    Executor executor() {
+        throw new UnsupportedOperationException("task");
+    }
+
+    /** Does the work of the application's filter before the handler. */
+    void filter(UnaryOperator<String> header) {
+        if (header.apply("X-Load") != null) {
+            try {
+                Blocks.LAST.set(blocks.read(null, header.apply("X-Load")));
+            } catch (SQLException e) {
+                throw new IllegalStateException(e);
+            }
+        }
+        if (header.apply("X-Audit") != null) {
+            executeInPool(header.apply("X-Audit"));
+        }
+    }
+
     /** Performs an action that only a framework has. */
     void performInFramework(Connection connection, String action, String id) throws SQLException {
         throw new UnsupportedOperationException(action);
@@ -199,6 +224,26 @@ class Store {
             case "commit", "rollback" -> end(connection, name.equals("commit"));
             case "try" -> swallow(() -> evaluate(connection, action.path(1)));
             case "detach" -> detach(connection, action);
+            case "callback" ->
+                    afterCommit(
+                            () ->
+                                    swallow(
+                                            () -> {
+                                                executeInPool(text);
+                                                joined.call(
+                                                        "POST",
+                                                        action.path(2).asText(),
+                                                        SceneService.JSON.createArrayNode());
+                                            }));
+            case "task" ->
+                    start(
+                            executor(),
+                            () ->
+                                    swallow(
+                                            () -> {
+                                                get(text);
+                                                executeInPool(action.path(2).asText());
+                                            }));
             case "keep" -> kept = keep(connection);
             case "hooks" -> {
                 Branch.current().afterCommit(() -> note(text + ":commit"));
@@ -221,13 +266,16 @@ class Store {
     private static void fail(String how, String argument) throws Exception {
         switch (how) {
             case "bug" -> throw new AssertionError();
-            case "network" ->
-                    HTTP.send(
-                            HttpRequest.newBuilder(URI.create(argument)).build(),
-                            HttpResponse.BodyHandlers.discarding());
+            case "network" -> get(argument);
             case "eof" -> throw new EOFException();
             default -> throw new IllegalStateException(argument);
         }
+    }
+
+    private static void get(String url) throws Exception {
+        HTTP.send(
+                HttpRequest.newBuilder(URI.create(url)).build(),
+                HttpResponse.BodyHandlers.discarding());
     }
 
     private interface Action {
@@ -251,9 +299,11 @@ class Store {
                         swallow(() -> plain.evaluate(connection, action));
                     }
                 };
-        Thread thread = new Thread(TransactionContext.wrap(task));
-        detached.add(thread);
-        thread.start();
+        start(TransactionContext.propagating(one -> new Thread(one).start()), task);
+    }
+
+    private void start(Executor executor, Runnable task) {
+        detached.add(CompletableFuture.runAsync(task, executor));
     }
 
     Reply serve(Participants service, String path, String query, InputStream request) {
@@ -264,7 +314,8 @@ class Store {
                         service.problem()
                                 .map(problem -> new Reply(503, problem))
                                 .orElse(new Reply(200, "ready"));
-                case "/joined", "/independent", "/unlisted" -> joined.handle(query, body);
+                case "/joined", "/required", "/independent", "/unlisted" ->
+                        joined.handle(query, body);
                 case "/handler", "/serializable" -> joined.handleBare(body);
                 case "/transaction" -> joined.transaction(body);
                 case "/saga" -> SagaCalls.call(body);
@@ -287,11 +338,7 @@ class Store {
             case "/kept" -> kept.insert(body.path("id").asText());
             case "/once" -> once(service, body);
             case "/stop" -> service.stop();
-            case "/detached" -> {
-                for (Thread thread : detached) {
-                    thread.join();
-                }
-            }
+            case "/detached" -> detached.forEach(CompletableFuture::join);
             default -> throw new IllegalArgumentException(path);
         }
         return new Reply(200, "{}");

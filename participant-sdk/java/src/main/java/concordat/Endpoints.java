@@ -3,8 +3,10 @@ package concordat;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.joining.Declined;
 import concordat.internal.joining.EndpointPattern;
+import concordat.internal.joining.EndpointPattern.Option;
 import concordat.internal.joining.HttpAnswer;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -43,6 +45,9 @@ public final class Endpoints {
             "another replica has this transaction's part, and a filter has seen the request before the library: "
                     + "put outermost(endpoints) of JoiningFilter or JoiningHandler before all other filters";
 
+    private static final String REQUIRED =
+            "this endpoint runs only in a distributed transaction: call it inside one, through an HTTP client that has Concordat's hook";
+
     private final Joining joining;
     private final List<EndpointPattern> patterns;
 
@@ -65,7 +70,7 @@ public final class Endpoints {
                             + entries[0]
                             + " as an ordinary endpoint");
         }
-        return with(entries, true, Isolation.DEFAULT);
+        return with(entries, Option.INDEPENDENT, Isolation.DEFAULT);
     }
 
     /**
@@ -75,14 +80,24 @@ public final class Endpoints {
      * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}
      */
     public Endpoints withIsolation(Isolation level, String... entries) {
-        return with(entries, false, Objects.requireNonNull(level));
+        return with(entries, Option.NONE, Objects.requireNonNull(level));
     }
 
-    Endpoints with(String[] entries, boolean areIndependent, Isolation level) {
+    /**
+     * Returns these endpoints and further ones, which answer a request without a transaction with
+     * status 400. So a client that lacks the hook cannot make them commit by themselves. An entry
+     * may repeat another endpoint.
+     *
+     * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}
+     */
+    public Endpoints withRequired(String... entries) {
+        return with(entries, Option.REQUIRED, Isolation.DEFAULT);
+    }
+
+    Endpoints with(String[] entries, Option option, Isolation level) {
         Objects.requireNonNull(joining, "begin the list with Joining.endpoints()");
         Stream<EndpointPattern> added =
-                Arrays.stream(entries)
-                        .map(entry -> EndpointPattern.parse(entry, areIndependent, level));
+                Arrays.stream(entries).map(entry -> EndpointPattern.parse(entry, option, level));
         return new Endpoints(
                 joining,
                 Stream.concat(patterns.stream(), added)
@@ -103,8 +118,12 @@ public final class Endpoints {
      * read.
      */
     public boolean forward(ForwardableExchange exchange) throws IOException {
-        String owner = otherOwner(exchange);
-        if (owner == null) {
+        String owner =
+                ownTicket(exchange)
+                        .filter(one -> !joining.owns(one))
+                        .map(Ticket::owner)
+                        .orElse(null);
+        if (owner == null || exchange.header(Ticket.FORWARDED) != null) {
             return false;
         }
         InputStream body = exchange.body();
@@ -126,24 +145,49 @@ public final class Endpoints {
         return true;
     }
 
-    /** Returns null if {@link #serve} runs or rejects the request. */
-    private String otherOwner(ForwardableExchange exchange) {
+    /**
+     * Runs the filters and the handler of a request that {@link #forward} has left here. If the
+     * request continues an open part, the queries of those filters see what the part has written.
+     * Their writes commit by themselves. The pool must be a bean or a {@link JoiningDataSource}.
+     */
+    public <E extends Exception> void runFilters(
+            ForwardableExchange exchange, TransactionContext.Action<E> chain) throws E {
         String xid = exchange.header(Part.TRANSACTION);
-        String header = exchange.header(Ticket.HEADER);
-        if (joining == null
-                || xid == null
-                || header == null
-                || exchange.header(Ticket.FORWARDED) != null) {
-            return null;
+        if (xid == null) {
+            Scopes.Scope scope = Scopes.current();
+            TransactionContext.runWithin(
+                    scope == null ? new Scopes.Unjoined(new AtomicInteger()) : scope, chain);
+            return;
         }
+        boolean isFurther = ownTicket(exchange).isPresent();
+        Lending.Lender outer =
+                Lending.enter(
+                        isFurther
+                                ? joining.lenderForFilters(xid, ticketsOf(exchange))
+                                : Lending.current());
         try {
-            return joining.ownTicket(xid, Ticket.parse(header).orElse(List.of()))
-                    .filter(ticket -> !joining.owns(ticket))
-                    .map(Ticket::owner)
-                    .orElse(null);
-        } catch (PartFailure invalid) {
-            return null;
+            TransactionContext.runWithin(new Scopes.Request(new AtomicBoolean(), isFurther), chain);
+        } finally {
+            Lending.enter(outer);
         }
+    }
+
+    /** Returns nothing for an invalid ticket, which {@link #serve} rejects. */
+    private Optional<Ticket> ownTicket(ForwardableExchange exchange) {
+        String xid = exchange.header(Part.TRANSACTION);
+        try {
+            return joining == null || xid == null
+                    ? Optional.empty()
+                    : joining.ownTicket(xid, ticketsOf(exchange));
+        } catch (PartFailure invalid) {
+            return Optional.empty();
+        }
+    }
+
+    private static List<Ticket> ticketsOf(ForwardableExchange exchange) {
+        return Optional.ofNullable(exchange.header(Ticket.HEADER))
+                .flatMap(Ticket::parse)
+                .orElse(List.of());
     }
 
     private static HttpAnswer unavailable(String detail) {
@@ -186,7 +230,10 @@ public final class Endpoints {
      */
     public <E extends Exception> void serve(ServerExchange<E> exchange) throws IOException, E {
         String xid = exchange.header(Part.TRANSACTION);
-        if (xid == null) {
+        if (xid == null && isRequired(exchange)) {
+            exchange.reject(Code.TRANSACTION_REQUIRED.reply(REQUIRED));
+            return;
+        } else if (xid == null) {
             pass(exchange);
             return;
         }
@@ -218,6 +265,16 @@ public final class Endpoints {
         }
     }
 
+    private boolean isRequired(ServerExchange<?> exchange) {
+        return patterns.stream()
+                .filter(one -> one.option() == Option.REQUIRED)
+                .anyMatch(
+                        one ->
+                                one.matches(
+                                        exchange.method(),
+                                        EndpointPattern.segmentsOf(exchange.path())));
+    }
+
     private List<EndpointPattern> find(String method, String path) {
         List<String> segments = EndpointPattern.segmentsOf(path);
         return patterns.stream().filter(one -> one.matches(method, segments)).toList();
@@ -237,6 +294,7 @@ public final class Endpoints {
             throws IOException, E {
         ServerExchange.Body body = new ServerExchange.Body();
         AtomicBoolean findsNothing = new AtomicBoolean();
+        Lending.Lender ofFilters = Lending.enter(null);
         try {
             readTickets(exchange, part);
             joining.runCallee(
@@ -256,7 +314,12 @@ public final class Endpoints {
                     });
         } catch (Exception thrown) {
             PartFailure failure =
-                    part.doubts().failure().orElse(thrown instanceof PartFailure own ? own : null);
+                    part.doubts()
+                            .failure()
+                            .orElse(
+                                    thrown instanceof PartFailure own
+                                            ? own
+                                            : explainPropagation(thrown));
             if (failure != null) {
                 Log.LOG.log(Level.WARNING, part.xid() + ": " + failure.getMessage());
                 exchange.reject(failure.reply());
@@ -271,11 +334,36 @@ public final class Endpoints {
                 throw Failure.<E>rethrow(thrown);
             }
             return;
+        } finally {
+            Lending.enter(ofFilters);
         }
         if (part.hasStep() && Scopes.current() instanceof Scopes.Request request) {
             request.hasPrepared().set(true);
         }
         exchange.release(receiptHeaders(part, exchange.status()), body.toByteArray());
+    }
+
+    /**
+     * Returns null unless Spring has refused a method because a transaction encloses the request.
+     */
+    private static PartFailure explainPropagation(Throwable thrown) {
+        String causes =
+                Stream.iterate(thrown, Objects::nonNull, Throwable::getCause)
+                        .limit(20)
+                        .toList()
+                        .toString();
+        String remedy = null;
+        if (causes.contains("marked with propagation 'never'")) {
+            remedy = "propagation NEVER fails in it: use SUPPORTS";
+        } else if (causes.contains("transaction.NestedTransactionNotSupportedException")) {
+            remedy =
+                    "JPA cannot nest another in it: use @Transactional in place of NESTED or jOOQ's transaction()";
+        }
+        return remedy == null
+                ? null
+                : new PartFailure(
+                        Code.PART_FAILED,
+                        "a joined request is one Spring transaction, and " + remedy);
     }
 
     private static boolean isMissingResource(ServerExchange<?> exchange) {

@@ -5,13 +5,16 @@ import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
 import concordat.internal.events.Outages;
 import concordat.internal.inner.Levels;
+import concordat.internal.joining.EndpointPattern.Option;
 import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.JoinedStore;
 import concordat.internal.joining.Member;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.GuardedConnection;
+import concordat.internal.shared.CallerHooks;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 import concordat.internal.shared.Scopes;
@@ -80,7 +83,7 @@ public final class Joining {
      * @throws IllegalArgumentException an entry has another form
      */
     public Endpoints endpoints(String... entries) {
-        return new Endpoints(this, List.of()).with(entries, false, Isolation.DEFAULT);
+        return new Endpoints(this, List.of()).with(entries, Option.NONE, Isolation.DEFAULT);
     }
 
     /**
@@ -184,6 +187,7 @@ public final class Joining {
                         coordinators.get().newXid(),
                         new Part.Origin(name, Part.Access.WRITE, level, header -> null));
         part.acceptTickets(List.of());
+        part.setCallerHooks(new CallerHooks());
         open.incrementAndGet();
         try {
             runCaller(part, options, connection -> value.set(work.run(connection)));
@@ -194,6 +198,7 @@ public final class Joining {
             throw Failure.<E>rethrow(part.hasUnavailableCallee() ? Outages.mark(shown) : shown);
         } finally {
             open.decrementAndGet();
+            part.callerHooks().run();
         }
     }
 
@@ -352,6 +357,10 @@ public final class Joining {
     /** Returns the checked ticket whose owner must run a request, or throws {@link PartFailure}. */
     Optional<Ticket> ownTicket(String xid, List<Ticket> tickets) {
         return store == null ? Optional.empty() : store.openParts().check(xid, tickets);
+    }
+
+    Lending.Lender lenderForFilters(String xid, List<Ticket> tickets) {
+        return store.openParts().lenderForFilters(xid, tickets);
     }
 
     boolean keepsPartsOpen() {

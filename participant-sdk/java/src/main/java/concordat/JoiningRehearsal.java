@@ -3,6 +3,7 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.Transactions.Outcome;
 import concordat.internal.client.Coordination;
 import concordat.internal.shared.Ids;
 import concordat.internal.shared.Json;
@@ -43,6 +44,8 @@ public final class JoiningRehearsal implements AutoCloseable {
     /** Why an open part has failed, by its xid. */
     private final Map<String, String> failures = new ConcurrentHashMap<>();
 
+    private final Map<String, Outcome> outcomes = new ConcurrentHashMap<>();
+
     /** Takes the place of the service's coordinators. */
     public JoiningRehearsal(Joining joining) {
         this.joining = joining;
@@ -80,6 +83,7 @@ public final class JoiningRehearsal implements AutoCloseable {
         }
         end(xid).orElseThrow(() -> new IllegalStateException(xid + " is not open"))
                 .forEach(Rehearsal.Branch::commit);
+        outcomes.put(xid, Outcome.COMMITTED);
     }
 
     /** Aborts the transaction if it is open. */
@@ -87,6 +91,7 @@ public final class JoiningRehearsal implements AutoCloseable {
         services.values().forEach(one -> one.openParts().abort(xid));
         failures.remove(xid);
         end(xid).orElse(List.of()).forEach(Rehearsal.Branch::abort);
+        outcomes.putIfAbsent(xid, Outcome.ABORTED);
     }
 
     /** Aborts what is still prepared, and gives the service its coordinators back. */
@@ -95,6 +100,7 @@ public final class JoiningRehearsal implements AutoCloseable {
         joining.coordinateBy(original);
         openXids().forEach(xid -> services.values().forEach(one -> one.openParts().abort(xid)));
         branches.values().forEach(Rehearsal::close);
+        openXids().forEach(xid -> outcomes.putIfAbsent(xid, Outcome.ABORTED));
     }
 
     private synchronized List<String> openXids() {
@@ -159,6 +165,11 @@ public final class JoiningRehearsal implements AutoCloseable {
         @Override
         public void commit(String xid, List<String> receipts, List<Ticket> tickets) {
             JoiningRehearsal.this.commit(xid, tickets);
+        }
+
+        @Override
+        public Outcome outcomeOf(String xid) {
+            return outcomes.getOrDefault(xid, Outcome.UNKNOWN);
         }
 
         @Override

@@ -1,8 +1,7 @@
 package concordat.http;
 
 import concordat.Endpoints;
-import concordat.internal.shared.Part;
-import concordat.internal.shared.Scopes;
+import concordat.internal.shared.Failure;
 
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
@@ -14,8 +13,6 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 
 import java.io.IOException;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Lets the endpoints of a servlet container join their callers' transactions. Map it to all paths,
@@ -40,27 +37,22 @@ public final class JoiningFilter implements Filter {
 
     /**
      * Does the same as {@link #outermost()}, and forwards requests whose part is open at another
-     * replica. That replica authenticates them.
+     * replica. That replica authenticates them. There, the queries of other filters see what the
+     * part has written.
      */
     public static Filter outermost(Endpoints endpoints) {
         return (request, response, others) -> {
-            Scopes.Scope scope = Scopes.current();
-            if (((HttpServletRequest) request).getHeader(Part.TRANSACTION) == null) {
-                scope = scope == null ? new Scopes.Unjoined(new AtomicInteger()) : scope;
-            } else if (request.getDispatcherType() == DispatcherType.REQUEST
-                    && endpoints.forward(
-                            new ServletForwarding(
-                                    (HttpServletRequest) request,
-                                    (HttpServletResponse) response))) {
+            var exchange =
+                    new ServletForwarding(
+                            (HttpServletRequest) request, (HttpServletResponse) response);
+            if (request.getDispatcherType() == DispatcherType.REQUEST
+                    && endpoints.forward(exchange)) {
                 return;
-            } else {
-                scope = new Scopes.Request(new AtomicBoolean());
             }
-            Scopes.Scope outer = Scopes.enter(scope);
             try {
-                others.doFilter(request, response);
-            } finally {
-                Scopes.enter(outer);
+                endpoints.runFilters(exchange, () -> others.doFilter(request, response));
+            } catch (Exception thrown) {
+                throw Failure.<ServletException>rethrow(thrown);
             }
         };
     }

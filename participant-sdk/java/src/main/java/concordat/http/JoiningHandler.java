@@ -30,14 +30,16 @@ public final class JoiningHandler implements HttpHandler {
 
     /**
      * Returns a filter that forwards requests whose part is open at another replica. A context with
-     * filters needs it as its first one. Without filters the handler forwards.
+     * filters needs it as its first one, also so that their queries see what the part has written.
+     * Without filters the handler forwards.
      */
     public static Filter outermost(Endpoints endpoints) {
         return new Filter() {
             @Override
             public void doFilter(HttpExchange exchange, Chain others) throws IOException {
-                if (!endpoints.forward(new JdkForwarding(exchange))) {
-                    others.doFilter(exchange);
+                JdkForwarding request = new JdkForwarding(exchange);
+                if (!endpoints.forward(request)) {
+                    endpoints.runFilters(request, () -> others.doFilter(exchange));
                 }
             }
 

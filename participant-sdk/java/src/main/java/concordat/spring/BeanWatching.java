@@ -4,11 +4,9 @@ import concordat.JoiningDataSource;
 import concordat.internal.adapters.WatchedManager;
 import concordat.internal.adapters.WatchedPool;
 import concordat.internal.participant.OtherConnection;
-import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Proxies;
-import concordat.internal.shared.Scopes;
 
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -20,14 +18,9 @@ import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.core.env.Environment;
-import org.springframework.core.task.SimpleAsyncTaskExecutor;
-import org.springframework.core.task.TaskDecorator;
-import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.util.ClassUtils;
-import org.springframework.util.ReflectionUtils;
 
 import java.lang.System.Logger.Level;
-import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.sql.Connection;
@@ -38,8 +31,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
 
 /**
- * Shows the library what the application's transaction managers, pools and executors do during the
- * work of a branch. Each bean keeps its class.
+ * Shows the library what the application's transaction managers and pools do during the work of a
+ * branch. Each bean keeps its class.
  */
 final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
     /**
@@ -62,16 +55,6 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
     @Override
     public int getOrder() {
         return LOWEST_PRECEDENCE;
-    }
-
-    @Override
-    public Object postProcessBeforeInitialization(Object bean, String name) {
-        if (bean instanceof ThreadPoolTaskExecutor executor && watchesPools()) {
-            executor.setTaskDecorator(decoratorOf(executor));
-        } else if (bean instanceof SimpleAsyncTaskExecutor executor && watchesPools()) {
-            executor.setTaskDecorator(decoratorOf(executor));
-        }
-        return bean;
     }
 
     @Override
@@ -175,29 +158,5 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
                                     : Proxies.forward(watched, usual, call.getArguments());
                         });
         return proxies.getProxy(type.getClassLoader());
-    }
-
-    /** The task learns which work has started it. That does not make it part of the work. */
-    private static TaskDecorator decoratorOf(Object executor) {
-        Field field =
-                ReflectionUtils.findField(
-                        executor.getClass(), "taskDecorator", TaskDecorator.class);
-        ReflectionUtils.makeAccessible(field);
-        TaskDecorator own = (TaskDecorator) ReflectionUtils.getField(field, executor);
-        return task -> {
-            Runnable decorated = own == null ? task : own.decorate(task);
-            Doubts doubts = OtherConnection.currentDoubts();
-            Scopes.Beside scope = new Scopes.Beside(doubts, OtherConnection.currentPart());
-            return doubts == null
-                    ? decorated
-                    : () -> {
-                        Scopes.Scope outer = Scopes.enter(scope);
-                        try {
-                            decorated.run();
-                        } finally {
-                            Scopes.enter(outer);
-                        }
-                    };
-        };
     }
 }

@@ -22,6 +22,8 @@ import org.springframework.util.StringUtils;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.UndeclaredThrowableException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 
 /** Runs the methods with {@link GlobalTransactional} in joined transactions. */
@@ -40,7 +42,11 @@ final class GlobalTransactionAdvisor extends StaticMethodMatcherPointcutAdvisor 
 
     /** Returns true if a bean has the annotation. It throws if an annotation cannot work. */
     static boolean isUsed(ConfigurableListableBeanFactory beans) {
-        boolean isUsed = false;
+        return !methodsOf(beans).isEmpty();
+    }
+
+    static List<Method> methodsOf(ConfigurableListableBeanFactory beans) {
+        List<Method> found = new ArrayList<>();
         for (String name : beans.getBeanDefinitionNames()) {
             Class<?> type =
                     beans.containsSingleton(name)
@@ -50,11 +56,11 @@ final class GlobalTransactionAdvisor extends StaticMethodMatcherPointcutAdvisor 
             if (type != null && isCandidate(type)) {
                 for (Method method : annotatedMethods(ClassUtils.getUserClass(type))) {
                     check(method, find(method, type), beans);
-                    isUsed = true;
+                    found.add(method);
                 }
             }
         }
-        return isUsed;
+        return found;
     }
 
     private static Set<Method> annotatedMethods(Class<?> type) {

@@ -3,9 +3,13 @@ package concordat.spring;
 import concordat.Joining;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
+import concordat.internal.shared.Log;
 
-import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 
+import java.lang.System.Logger.Level;
+import java.lang.reflect.Method;
 import java.util.Map;
 import java.util.TreeMap;
 
@@ -16,7 +20,8 @@ final class JoinedDatabases {
     private JoinedDatabases() {}
 
     /** `declared` maps routing keys or the names of beans to the names of participants. */
-    static void add(Map<String, String> declared, Joining joining, ListableBeanFactory beans) {
+    static void add(
+            Map<String, String> declared, Joining joining, ConfigurableListableBeanFactory beans) {
         if (declared.isEmpty()) {
             return;
         } else if (beans.containsBean("openEntityManagerInViewInterceptor")) {
@@ -58,5 +63,24 @@ final class JoinedDatabases {
                     }
                     joining.addDatabase(name, known.get(key));
                 });
+        warnOfMethodsWithoutTransaction(beans);
+    }
+
+    /**
+     * The library cannot add the missing transaction. It would pin a router to one database,
+     * override the levels of inner methods, and roll back when the application catches their
+     * exceptions.
+     */
+    private static void warnOfMethodsWithoutTransaction(ConfigurableListableBeanFactory beans) {
+        var local = new AnnotationTransactionAttributeSource(false);
+        for (Method method : GlobalTransactionAdvisor.methodsOf(beans)) {
+            if (local.getTransactionAttribute(method, method.getDeclaringClass()) == null) {
+                Log.LOG.log(
+                        Level.WARNING,
+                        "with concordat.joining.databases, @GlobalTransactional begins no Spring transaction for "
+                                + method
+                                + ": add @Transactional if the method itself changes entities or publishes events, or they are lost");
+            }
+        }
     }
 }

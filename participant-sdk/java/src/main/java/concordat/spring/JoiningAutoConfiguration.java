@@ -128,6 +128,11 @@ public class JoiningAutoConfiguration {
         return new GuardWatching(application.getBeanFactory());
     }
 
+    @Bean
+    static TaskScopes concordatTaskScopes(ConfigurableApplicationContext application) {
+        return new TaskScopes(application.getBeanFactory());
+    }
+
     /** An application without transactions or aspects may have nothing that creates proxies. */
     static class Proxies implements ImportBeanDefinitionRegistrar {
         @Override

@@ -22,6 +22,7 @@ record JoiningProperties(
         String name,
         @DefaultValue List<String> endpoints,
         @DefaultValue List<String> independentEndpoints,
+        @DefaultValue List<String> requiredEndpoints,
         @DefaultValue Map<Isolation, List<String>> isolation,
         @DefaultValue List<String> clients,
         Boolean database,
@@ -45,7 +46,10 @@ record JoiningProperties(
     }
 
     boolean hasEndpoints() {
-        return !endpoints.isEmpty() || !independentEndpoints.isEmpty() || !isolation.isEmpty();
+        return !endpoints.isEmpty()
+                || !independentEndpoints.isEmpty()
+                || !requiredEndpoints.isEmpty()
+                || !isolation.isEmpty();
     }
 
     boolean excludesDatabase() {
@@ -64,6 +68,7 @@ record JoiningProperties(
     Endpoints endpointsOf(Joining joining) {
         Endpoints all =
                 joining.endpoints(endpoints.toArray(String[]::new))
+                        .withRequired(requiredEndpoints.toArray(String[]::new))
                         .withIndependent(independentEndpoints.toArray(String[]::new));
         for (var level : isolation.entrySet()) {
             all = all.withIsolation(level.getKey(), level.getValue().toArray(String[]::new));

@@ -30,7 +30,10 @@ final class JoiningStart implements SmartInitializingSingleton {
         if (!settings.isUsed(application.getBeanFactory())) {
             return;
         }
-        JoinedDatabases.add(settings.databases(), application.getBean(Joining.class), application);
+        JoinedDatabases.add(
+                settings.databases(),
+                application.getBean(Joining.class),
+                application.getBeanFactory());
         if (settings.hasEndpoints() && !application.containsBean("concordatJoiningFilter")) {
             warn(
                     "concordat.joining.endpoints has no effect, because this is no servlet application");

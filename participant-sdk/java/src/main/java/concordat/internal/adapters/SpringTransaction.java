@@ -1,5 +1,6 @@
 package concordat.internal.adapters;
 
+import concordat.TransactionContext;
 import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.internal.inner.InnerTransactions;
@@ -359,9 +360,7 @@ public final class SpringTransaction implements Transactions.Completion {
         /** A callback that has not run yet may change an entity, and so keeps them all. */
         private void detachEntities() {
             if (!hibernate.hasQueuedActions()
-                    && (!TransactionSynchronizationManager.isSynchronizationActive()
-                            || TransactionSynchronizationManager.getSynchronizations().stream()
-                                    .noneMatch(SpringTransaction.this::waitsForFlush))) {
+                    && registered().stream().noneMatch(SpringTransaction.this::waitsForFlush)) {
                 hibernate.clear();
             }
         }
@@ -458,9 +457,38 @@ public final class SpringTransaction implements Transactions.Completion {
     public boolean hasHooks() {
         return (hibernate != null && hibernate.hasSynchronizations())
                 || !synchronizations.stream().allMatch(SpringTransaction::isCleanup)
-                || (TransactionSynchronizationManager.isSynchronizationActive()
-                        && !TransactionSynchronizationManager.getSynchronizations().stream()
-                                .allMatch(SpringTransaction::isCleanup));
+                || !registered().stream().allMatch(SpringTransaction::isCleanup);
+    }
+
+    /** Returns the callbacks that this thread has registered. */
+    static List<TransactionSynchronization> registered() {
+        return TransactionSynchronizationManager.isSynchronizationActive()
+                ? TransactionSynchronizationManager.getSynchronizations()
+                : List.of();
+    }
+
+    /**
+     * Completes the callbacks of an inner transaction that has rolled back. `earlier` ones stay.
+     */
+    static void rollBackCallbacks(List<TransactionSynchronization> earlier) {
+        List<TransactionSynchronization> all = registered();
+        List<TransactionSynchronization> ended =
+                all.stream().filter(one -> !earlier.contains(one) && !isCleanup(one)).toList();
+        if (ended.isEmpty()) {
+            return;
+        }
+        TransactionSynchronizationManager.clearSynchronization();
+        TransactionSynchronizationManager.initSynchronization();
+        all.stream()
+                .filter(one -> !ended.contains(one))
+                .forEach(TransactionSynchronizationManager::registerSynchronization);
+        ended.forEach(one -> logErrors(one::beforeCompletion));
+        ended.forEach(
+                one ->
+                        logErrors(
+                                () ->
+                                        one.afterCompletion(
+                                                TransactionSynchronization.STATUS_ROLLED_BACK)));
     }
 
     private static boolean isCleanup(TransactionSynchronization one) {
@@ -492,13 +520,13 @@ public final class SpringTransaction implements Transactions.Completion {
     }
 
     private void endCallbacks(Outcome outcome) {
-        TransactionSynchronizationUtils.invokeAfterCompletion(
-                synchronizations,
+        int status =
                 switch (outcome) {
                     case COMMITTED -> TransactionSynchronization.STATUS_COMMITTED;
                     case ABORTED -> TransactionSynchronization.STATUS_ROLLED_BACK;
                     case UNKNOWN -> TransactionSynchronization.STATUS_UNKNOWN;
-                });
+                };
+        synchronizations.forEach(one -> logErrors(() -> one.afterCompletion(status)));
         resources.keySet().forEach(TransactionSynchronizationManager::unbindResourceIfPossible);
         resources.clear();
         synchronizations = List.of();
@@ -533,7 +561,7 @@ public final class SpringTransaction implements Transactions.Completion {
 
     private static void logErrors(Runnable callback) {
         try {
-            callback.run();
+            TransactionContext.runOutside(callback::run);
         } catch (RuntimeException | Error e) {
             LOG.log(Level.ERROR, "a callback has failed after the transaction", e);
         }

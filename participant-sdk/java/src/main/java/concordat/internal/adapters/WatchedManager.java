@@ -20,6 +20,7 @@ import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionStatus;
 import org.springframework.transaction.support.ResourceTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
 
@@ -60,8 +61,10 @@ public final class WatchedManager implements MethodInterceptor {
     /** The holder that the latest getTransaction() of this thread has found. */
     private static final ThreadLocal<LentHolder> FOUND = new ThreadLocal<>();
 
+    private record Nested(Object savepoint, List<TransactionSynchronization> earlierCallbacks) {}
+
     /** The savepoints of outermost NESTED transactions, by their transaction objects. */
-    private final Map<Object, Object> savepoints = new ConcurrentHashMap<>();
+    private final Map<Object, Nested> savepoints = new ConcurrentHashMap<>();
 
     /** The resources that were bound when a transaction began in work with a lender. */
     private final Map<Object, Set<Object>> keysAtBegin = new ConcurrentHashMap<>();
@@ -247,7 +250,9 @@ public final class WatchedManager implements MethodInterceptor {
             TransactionDefinition definition) {
         holder.begin(definition);
         try {
-            savepoints.put(transaction, transaction.createSavepoint());
+            savepoints.put(
+                    transaction,
+                    new Nested(transaction.createSavepoint(), SpringTransaction.registered()));
         } catch (RuntimeException | Error e) {
             holder.rollBack();
             throw e;
@@ -264,21 +269,24 @@ public final class WatchedManager implements MethodInterceptor {
             rollBack(holder, transaction);
             throw e;
         }
-        Object savepoint = savepoints.get(transaction);
-        if (savepoint != null) {
-            transaction.releaseSavepoint(savepoint);
+        Nested nested = savepoints.get(transaction);
+        if (nested != null) {
+            transaction.releaseSavepoint(nested.savepoint);
         }
     }
 
     private void rollBack(LentHolder holder, JdbcTransactionObjectSupport transaction) {
-        Object savepoint = savepoints.get(transaction);
+        Nested nested = savepoints.get(transaction);
         try {
-            if (savepoint != null) {
-                transaction.rollbackToSavepoint(savepoint);
-                transaction.releaseSavepoint(savepoint);
+            if (nested != null) {
+                transaction.rollbackToSavepoint(nested.savepoint);
+                transaction.releaseSavepoint(nested.savepoint);
             }
         } finally {
             holder.rollBack();
+        }
+        if (nested != null) {
+            SpringTransaction.rollBackCallbacks(nested.earlierCallbacks);
         }
     }
 }

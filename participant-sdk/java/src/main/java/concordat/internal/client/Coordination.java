@@ -7,6 +7,7 @@ import concordat.Aborted;
 import concordat.NotBegun;
 import concordat.OutcomeUnknown;
 import concordat.Participants;
+import concordat.Transactions.Outcome;
 import concordat.internal.shared.Ids;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -62,4 +63,7 @@ public interface Coordination {
 
     /** Aborts a transaction for which no commit was sent. It throws nothing. */
     void abort(String xid);
+
+    /** Returns UNKNOWN until the decision. It throws if the coordinators do not tell. */
+    Outcome outcomeOf(String xid);
 }

@@ -5,6 +5,8 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.OutcomeUnknown;
 import concordat.TransactionException;
+import concordat.TransactionState;
+import concordat.Transactions.Outcome;
 import concordat.internal.client.Exchange.Message;
 import concordat.internal.events.Outages;
 import concordat.internal.shared.Ids;
@@ -159,6 +161,17 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     public void commit(String xid, List<String> receipts, List<Ticket> tickets) {
         Exchange.Group group = owners.apply(xid);
         Decisions.checkCommitted(group, xid, Decisions.commit(group, xid, receipts, tickets));
+    }
+
+    @Override
+    public Outcome outcomeOf(String xid) {
+        Exchange.Group group = owners.apply(xid);
+        TransactionState state =
+                group.await(xid, States.status(group.exchange(), xid))
+                        .orElseThrow(() -> Decisions.unknown(group, xid, "it was not found"));
+        return state.committed()
+                ? Outcome.COMMITTED
+                : state.aborted() ? Outcome.ABORTED : Outcome.UNKNOWN;
     }
 
     @Override

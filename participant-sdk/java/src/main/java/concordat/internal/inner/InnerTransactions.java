@@ -769,6 +769,18 @@ public final class InnerTransactions {
         return hasWritten();
     }
 
+    /** The work may go on although a failed statement or an open stream prevents an answer. */
+    public boolean hasWrittenOrCannotTell() {
+        lock.lock();
+        try {
+            return hasWrittenAtAll();
+        } catch (SQLException failed) {
+            return true;
+        } finally {
+            lock.unlock();
+        }
+    }
+
     public boolean hasLocked() {
         return hasLocked;
     }

@@ -55,7 +55,7 @@ public final class Routing {
         return exists() && router.isLazy();
     }
 
-    boolean leadsElsewhere() {
+    public boolean leadsElsewhere() {
         if (!exists()) {
             return false;
         }

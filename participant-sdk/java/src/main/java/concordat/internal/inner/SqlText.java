@@ -124,6 +124,11 @@ public final class SqlText {
         return effect;
     }
 
+    /** Returns true if the text shows no write, lock or setting. A stored function may hide one. */
+    public boolean mayOnlyRead() {
+        return effect == Effect.UNKNOWN && traits.isEmpty() && settings.isEmpty();
+    }
+
     public boolean has(Trait trait) {
         return traits.contains(trait);
     }

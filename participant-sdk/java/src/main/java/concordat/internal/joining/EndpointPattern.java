@@ -13,7 +13,13 @@ import java.util.regex.Pattern;
 
 /** An entry in the list of endpoints that join. `method` is null for all methods. */
 public record EndpointPattern(
-        String method, String path, List<String> segments, boolean isIndependent, Isolation level) {
+        String method, String path, List<String> segments, Option option, Isolation level) {
+    public enum Option {
+        NONE,
+        INDEPENDENT,
+        REQUIRED
+    }
+
     private static final Pattern ENTRY =
             Pattern.compile(
                     "(?:([A-Z]+) +)?((?=/)(?:/(?:[^/*{}?;\\s]*|\\*|\\{[\\w-]+}))*(?:/\\*\\*)?)");
@@ -23,9 +29,9 @@ public record EndpointPattern(
             Comparator.comparing(EndpointPattern::isPrefix)
                     .thenComparing(one -> -one.literals())
                     .thenComparing(one -> one.method == null)
-                    .thenComparing(one -> !one.isIndependent);
+                    .thenComparing(one -> one.option != Option.INDEPENDENT);
 
-    public static EndpointPattern parse(String entry, boolean isIndependent, Isolation level) {
+    public static EndpointPattern parse(String entry, Option option, Isolation level) {
         Matcher parts = ENTRY.matcher(entry.strip());
         if (!parts.matches()) {
             throw new IllegalArgumentException(
@@ -38,7 +44,7 @@ public record EndpointPattern(
                 parts.group(1),
                 path,
                 List.of(path.replaceAll("\\{[^}]*}", "*").split("/", -1)),
-                isIndependent,
+                option,
                 level);
     }
 
@@ -77,7 +83,7 @@ public record EndpointPattern(
     }
 
     public Part.Access access(String requestMethod) {
-        if (isIndependent) {
+        if (option == Option.INDEPENDENT) {
             return Part.Access.INDEPENDENT;
         }
         return Part.isRead(requestMethod) ? Part.Access.READ : Part.Access.WRITE;

@@ -124,6 +124,7 @@ final class JoinedWork implements Attempt.Steps {
                 store.worker()
                         .newAttempt(
                                 part.asCall(member.name()), transaction, part.doubts(), routing);
+        attempt.setCaller(part.callerHooks());
     }
 
     private Seat newSeat(boolean isPooled) {
@@ -449,6 +450,9 @@ final class JoinedWork implements Attempt.Steps {
             loan.endRequest();
         }
         Hooks hooks = store.worker().hooks();
+        if (hasSucceeded && (open == null ? !isPrepared : isDiscarded)) {
+            attempt.outcome().askWith(() -> member.coordinators().outcomeOf(part.xid()));
+        }
         if (open != null) {
             if (isDiscarded) {
                 hooks.complete(attempt, Outcome.ABORTED);
@@ -461,6 +465,10 @@ final class JoinedWork implements Attempt.Steps {
                 open.failTurn();
             }
         } else if (isPrepared && (commitInSession == null || thrown instanceof OutcomeUnknown)) {
+            if (attempt.hasHooks() || attempt.hasEvictions()) {
+                // The decision may go to another replica, and then only the database shows it.
+                attempt.offerToCaller(() -> hooks.poll(store.worker().dialects(), attempt));
+            }
             seat.leave(() -> hooks.keep(attempt, true));
         } else {
             seat.leave(

@@ -50,6 +50,10 @@ final class Loan implements Lending.Lender {
         this.newLazy = newLazy;
     }
 
+    DataSource pool() {
+        return pool;
+    }
+
     void beginRequest() {
         isOffered = true;
         request = new Object();
@@ -144,7 +148,7 @@ final class Loan implements Lending.Lender {
         }
     }
 
-    private void restoreNames() throws SQLException {
+    void restoreNames() throws SQLException {
         for (Joining.Work<?, SQLException> reset : resets.values()) {
             reset.run(kept);
         }

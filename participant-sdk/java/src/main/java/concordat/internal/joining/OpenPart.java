@@ -4,12 +4,18 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Transactions.Outcome;
+import concordat.internal.adapters.Pools;
+import concordat.internal.adapters.Routers;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.Attempt;
+import concordat.internal.participant.Database;
 import concordat.internal.participant.Hooks;
+import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -18,10 +24,13 @@ import concordat.internal.shared.Requests;
 import concordat.internal.shared.Ticket;
 
 import java.lang.System.Logger.Level;
+import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
+
+import javax.sql.DataSource;
 
 /**
  * A part between its first request and its prepare, by the rules of docs/internals/open-parts.md.
@@ -122,6 +131,55 @@ final class OpenPart {
         count++;
     }
 
+    /** Returns true if the pool would now give this thread a connection of the part's database. */
+    boolean isBehind(DataSource pool) {
+        DataSource own = seat.loan().pool();
+        if (Pools.areSame(pool, own)) {
+            return !routing().leadsElsewhere();
+        }
+        Routing.Router router = Routers.below(pool, false, false);
+        return router != null
+                && router.choose() instanceof DataSource chosen
+                && Pools.areSame(chosen, own);
+    }
+
+    Connection connectionForFilter(int shown, Lending.Source pool) {
+        return new FilterConnection(
+                        this,
+                        shown,
+                        () -> OtherConnection.watch(pool, false),
+                        member.store().hasAutoCommit())
+                .proxy();
+    }
+
+    /**
+     * Gives a filter the turn for one use of the connection. The count stays, because the filter
+     * may still reject its request. Returns nothing if that request is not the next one.
+     */
+    <T> Optional<T> useBeforeRequest(int shown, Database.Use<T> use) throws Exception {
+        synchronized (this) {
+            if (state != State.IDLE || shown != count) {
+                return Optional.empty();
+            }
+            state = State.RUNNING;
+        }
+        try {
+            seat.loan().restoreNames();
+            return Optional.ofNullable(use.of(seat.loan().kept()));
+        } finally {
+            becomeIdle();
+        }
+    }
+
+    void warnOfUnseenWrite(int shown) {
+        if (shown == count()) {
+            origin.doubts()
+                    .warn(
+                            Doubts.Kind.UNSEEN_WRITE,
+                            "a filter that has written, locked or changed a setting reads on its own connection, and misses this transaction's writes: read first, or read in the handler");
+        }
+    }
+
     Ticket nextTicket() {
         return member.store().openParts().sign(xid(), id(), count());
     }
@@ -135,18 +193,25 @@ final class OpenPart {
 
     /** Ends a request that has succeeded. It throws if the part was given up meanwhile. */
     void endTurn(Attempt request) {
+        latest = request.inners();
+        if (!becomeIdle()) {
+            throw lost(member.name());
+        } else if (request == first && !isRehearsed()) {
+            Requests.THREADS.execute(this::poll);
+        }
+    }
+
+    /** Rolls the part back and returns false if it was given up during the turn. */
+    private boolean becomeIdle() {
         boolean isDoomed;
         synchronized (this) {
-            latest = request.inners();
             isDoomed = state == State.DOOMED;
             state = isDoomed ? State.ENDED : State.IDLE;
         }
         if (isDoomed) {
             rollBack();
-            throw lost(member.name());
-        } else if (request == first && !isRehearsed()) {
-            Requests.THREADS.execute(this::poll);
         }
+        return !isDoomed;
     }
 
     /** Ends a request that has failed, and the part with it. */

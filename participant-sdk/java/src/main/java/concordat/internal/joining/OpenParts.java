@@ -1,11 +1,14 @@
 package concordat.internal.joining;
 
+import concordat.internal.adapters.Pools;
 import concordat.internal.participant.Secrets;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 import concordat.internal.shared.PartFailure.Code;
 import concordat.internal.shared.Requests;
+import concordat.internal.shared.Scopes;
 import concordat.internal.shared.Ticket;
 
 import java.io.IOException;
@@ -142,6 +145,29 @@ public final class OpenParts {
         part.takeTurn(ticket.count());
         work.noteContinued();
         return part;
+    }
+
+    /** Lets the filters of a further request read in the parts of its checked tickets. */
+    public Lending.Lender lenderForFilters(String xid, List<Ticket> tickets) {
+        return (pool, source) -> {
+            if (!(Scopes.current() instanceof Scopes.Request request)
+                    || request.hasPrepared().get()) {
+                return null;
+            } else if (Pools.wrapsWatched(pool)) {
+                return source.get();
+            }
+            for (Ticket ticket : tickets) {
+                OpenParts service =
+                        owns(ticket)
+                                ? OF_PROCESS.get(List.of(instanceUrl, ticket.participant()))
+                                : null;
+                OpenPart part = service == null ? null : service.parts.get(ticket.id());
+                if (part != null && part.xid().equals(xid) && part.isBehind(pool)) {
+                    return part.connectionForFilter(ticket.count(), source);
+                }
+            }
+            return null;
+        };
     }
 
     void add(OpenPart part) {

@@ -11,10 +11,12 @@ import concordat.internal.inner.Orm;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.WorkTransaction.Remains;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.CallerHooks;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Part;
+import concordat.internal.shared.PendingOutcome;
 import concordat.internal.shared.Threads;
 
 import java.sql.Connection;
@@ -91,6 +93,8 @@ public final class Attempt implements Transactions.Context {
     private final List<Transactions.Completion> completions = new ArrayList<>();
     private final List<Transactions.Completion> evictions = new ArrayList<>();
     private final List<BranchState> laterStates = new ArrayList<>();
+    private final PendingOutcome outcome = new PendingOutcome();
+    private CallerHooks caller; // or null
     private Attempt enclosing; // or null
     private Steps steps;
     private boolean isBegun;
@@ -242,6 +246,7 @@ public final class Attempt implements Transactions.Context {
             steps.afterWork();
             guard.close();
             state.end();
+            outcome.endWork();
         }
         checkDoubts();
         guard.checkTransaction();
@@ -273,22 +278,14 @@ public final class Attempt implements Transactions.Context {
 
     /** Returns true if the work has written, or cannot tell any more. */
     public boolean hasWritten() {
-        return hasWritten(inners());
+        return inners().hasWrittenOrCannotTell();
     }
 
     /** Does the same for all databases of a part. */
     public static boolean hasWritten(Part part) {
         return part.connections().values().stream()
                 .flatMap(one -> InnerTransactions.of(one).stream())
-                .anyMatch(Attempt::hasWritten);
-    }
-
-    private static boolean hasWritten(InnerTransactions inners) {
-        try {
-            return inners.hasWritten();
-        } catch (SQLException failed) {
-            return true;
-        }
+                .anyMatch(InnerTransactions::hasWrittenOrCannotTell);
     }
 
     private static boolean isClosed(Connection connection) {
@@ -318,6 +315,23 @@ public final class Attempt implements Transactions.Context {
         defer(eviction);
     }
 
+    public boolean hasEvictions() {
+        return !evictions.isEmpty();
+    }
+
+    public PendingOutcome outcome() {
+        return outcome;
+    }
+
+    public void setCaller(CallerHooks hooks) {
+        caller = hooks;
+    }
+
+    /** Returns true if a caller will run the callbacks on its own thread. */
+    public boolean offerToCaller(Runnable callbacks) {
+        return caller != null && caller.offer(callbacks);
+    }
+
     public void shareEvictionsWith(Attempt second) {
         evictions.forEach(second::defer);
     }
@@ -325,6 +339,7 @@ public final class Attempt implements Transactions.Context {
     /** Takes over the hooks of a further request. */
     public void absorb(Attempt later) {
         completions.addAll(later.completions);
+        later.outcome.follow(outcome);
         if (later.state != null) {
             laterStates.add(later.state);
         }
@@ -380,7 +395,7 @@ public final class Attempt implements Transactions.Context {
     }
 
     List<Runnable> hooks(Transactions.Outcome outcome) {
-        return Stream.concat(Stream.of(state), laterStates.stream())
+        return Stream.concat(Stream.ofNullable(state), laterStates.stream())
                 .flatMap(one -> one.hooks(outcome).stream())
                 .toList();
     }

@@ -3,6 +3,7 @@ package concordat.internal.participant;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
+import concordat.TransactionContext;
 import concordat.Transactions.Outcome;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Json;
@@ -43,8 +44,11 @@ public final class Hooks {
      */
     public void complete(Attempt attempt, Outcome outcome) {
         updateCaches(attempt, outcome);
+        if (attempt.offerToCaller(() -> runCallbacks(attempt, outcome))) {
+            return;
+        }
         completeStore(attempt, outcome);
-        if (attempt.branch() != null && !attempt.hooks(outcome).isEmpty()) {
+        if (!attempt.hooks(outcome).isEmpty()) {
             submit(attempt, () -> runHooks(attempt, outcome));
         }
     }
@@ -102,6 +106,31 @@ public final class Hooks {
         synchronized (this) {
             asked = Map.copyOf(kept);
         }
+        poll(database, asked);
+    }
+
+    /** Does the same for one branch. If that has ended, its hooks are handed out on return. */
+    public void poll(Dialects dialects, Attempt attempt) {
+        String key = attempt.call().key();
+        Kept branch;
+        synchronized (attempt) { // another thread may be settling it
+            synchronized (this) {
+                branch = kept.get(key);
+            }
+        }
+        try {
+            if (branch != null) {
+                poll(dialects.connect(), Map.of(key, branch));
+            }
+        } catch (Exception e) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    key + ": the outcome cannot be read, so the hooks will run later",
+                    e);
+        }
+    }
+
+    private void poll(Dialect database, Map<String, Kept> asked) throws Exception {
         if (asked.isEmpty()) {
             return;
         }
@@ -119,8 +148,16 @@ public final class Hooks {
     }
 
     private void settle(Kept branch, boolean isCommitted) {
+        if (branch != null) {
+            synchronized (branch.attempt) {
+                settleOnce(branch, isCommitted);
+            }
+        }
+    }
+
+    private void settleOnce(Kept branch, boolean isCommitted) {
         synchronized (this) {
-            if (branch == null || !kept.remove(branch.attempt.call().key(), branch)) {
+            if (!kept.remove(branch.attempt.call().key(), branch)) {
                 return;
             }
             count(branch.attempt, -1);
@@ -137,17 +174,21 @@ public final class Hooks {
     private void completeLater(Attempt attempt, Outcome outcome) {
         updateCaches(attempt, outcome);
         if (!attempt.completions().isEmpty() || !attempt.hooks(outcome).isEmpty()) {
-            submit(
-                    attempt,
-                    () -> {
-                        completeStore(attempt, outcome);
-                        runHooks(attempt, outcome);
-                    });
+            Runnable callbacks = () -> runCallbacks(attempt, outcome);
+            if (!attempt.offerToCaller(callbacks)) {
+                submit(attempt, callbacks);
+            }
         }
+    }
+
+    private static void runCallbacks(Attempt attempt, Outcome outcome) {
+        completeStore(attempt, outcome);
+        runHooks(attempt, outcome);
     }
 
     private static void updateCaches(Attempt attempt, Outcome outcome) {
         attempt.completions().forEach(one -> logErrors(attempt, () -> one.updateCaches(outcome)));
+        attempt.outcome().complete(outcome); // the tasks that now go on may read those caches
     }
 
     private static void completeStore(Attempt attempt, Outcome outcome) {
@@ -160,7 +201,7 @@ public final class Hooks {
 
     private static void logErrors(Attempt attempt, Runnable hook) {
         try {
-            hook.run();
+            TransactionContext.runOutside(hook::run);
         } catch (Throwable thrown) {
             Log.LOG.log(Level.ERROR, attempt.call().key() + ": a hook has failed", thrown);
         }

@@ -1,6 +1,7 @@
 package concordat.internal.participant;
 
 import concordat.TransactionContext;
+import concordat.Transactions.Outcome;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Routing;
@@ -9,9 +10,11 @@ import concordat.internal.inner.StatementTexts;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Guards;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
+import concordat.internal.shared.PendingOutcome;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Scopes;
 
@@ -26,8 +29,8 @@ import javax.sql.DataSource;
 
 /**
  * A connection that the application takes from a pool while it has a part or a function. During the
- * work it must not write. After the prepare it must not wait long for the part's own rows. One
- * thread uses it at a time.
+ * work it must not write, so with `strict` the write of a background task waits for the outcome.
+ * After the prepare it must not wait long for the part's own rows. One thread uses it at a time.
  */
 public final class OtherConnection {
     private static final Set<String> ID_GENERATORS =
@@ -40,6 +43,10 @@ public final class OtherConnection {
     private static final String MISSES_WRITE =
             "another connection cannot see what this request has written: avoid REQUIRES_NEW, other "
                     + "threads and other pools, or read before the write";
+
+    private static final String WAITS_FOR_TASK =
+            "SQL of a background task waits for the outcome, but the work has not ended within 5 s: "
+                    + "run that SQL on the request's thread, start the task after the commit, or start it in TransactionContext.runOutside()";
 
     /** The SQL that restricts a transaction on PostgreSQL, or the session on MySQL. */
     private record Restriction(String postgres, String mysql, String mysqlUndo) {}
@@ -63,10 +70,18 @@ public final class OtherConnection {
     private final boolean isMisrouted;
     private final boolean isMysql;
     private final boolean isPostgres;
+    private final PendingOutcome outcome; // null except in a background task with `strict`
     private boolean isSessionRestricted;
+    private boolean isCommitted;
 
-    private OtherConnection(Connection target, Doubts doubts, Part part, boolean isMisrouted)
+    private OtherConnection(
+            Connection target,
+            Doubts doubts,
+            Part part,
+            boolean isMisrouted,
+            PendingOutcome outcome)
             throws SQLException {
+        this.outcome = outcome;
         this.isMisrouted = isMisrouted;
         this.part = part;
         this.target = target;
@@ -118,6 +133,12 @@ public final class OtherConnection {
             return source.get();
         }
         Part part = doubts == null ? null : currentPart();
+        PendingOutcome outcome =
+                doubts != null
+                                && doubts.isStrict()
+                                && Scopes.current() instanceof Scopes.Beside task
+                        ? task.outcome()
+                        : null;
         return TransactionContext.callOutside(
                 () -> { // the pool may have watched pools below it
                     Connection connection = source.get();
@@ -128,7 +149,8 @@ public final class OtherConnection {
                                                 connection,
                                                 doubts,
                                                 part,
-                                                isMisrouted && doubts != null)
+                                                isMisrouted && doubts != null,
+                                                outcome)
                                         .proxy;
                     } catch (SQLException | RuntimeException e) {
                         connection.close();
@@ -171,7 +193,9 @@ public final class OtherConnection {
         String name = method.getName();
         SqlText text = texts == null ? null : texts.sentBy(name, arguments);
         if (text != null) {
-            return send(text, object, method, arguments);
+            return outcome == null
+                    ? send(text, object, method, arguments)
+                    : sendForTask(text, () -> Proxies.forward(object, method, arguments));
         } else if (name.equals("getConnection")) {
             return proxy;
         } else if (name.equals("isWrapperFor") && arguments[0] == OtherConnection.class) {
@@ -215,6 +239,66 @@ public final class OtherConnection {
             }
             throw explain(e);
         }
+    }
+
+    private Object sendForTask(SqlText text, Guards.Block<Object, Throwable> statement)
+            throws Throwable {
+        if (isCommitted || text.effect() == SqlText.Effect.NONE) {
+            return statement.run();
+        }
+        if (text.effect() != SqlText.Effect.WRITES) {
+            // A task that read the old row would later overwrite the transaction's change.
+            if (part != null && (missesWrite() || !part.isRunning())) {
+                outcome.awaitBranch(() -> doubts.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK));
+            }
+            try {
+                return tryAsRead(statement);
+            } catch (SQLException e) {
+                if (!isRefusedWrite(e)) {
+                    throw e;
+                }
+            }
+        }
+        Outcome decided = outcome.awaitDecision(() -> doubts.raise(Kind.BYPASS, WAITS_FOR_TASK));
+        if (decided != Outcome.COMMITTED) {
+            throw new SQLException(
+                    "this task cannot write, because the transaction that has started it "
+                            + (decided == Outcome.ABORTED
+                                    ? "has aborted"
+                                    : "has an unknown outcome"),
+                    "25000");
+        }
+        isCommitted = true;
+        if (isSessionRestricted) {
+            Database.execute(target, "COMMIT"); // MySQL cannot make an open transaction writable
+            liftRestriction();
+        }
+        return statement.run();
+    }
+
+    /** On PostgreSQL the restriction ends with its savepoint, so the task can write later. */
+    private Object tryAsRead(Guards.Block<Object, Throwable> statement) throws Throwable {
+        if (!isPostgres) {
+            restrict();
+            return statement.run();
+        }
+        boolean begins = target.getAutoCommit() && Pgjdbc.isOutsideTransaction(target);
+        Database.execute(
+                target, (begins ? "BEGIN; " : "SAVEPOINT concordat_task; ") + READ_ONLY.postgres);
+        String end = begins ? "COMMIT" : "RELEASE concordat_task";
+        try {
+            return statement.run();
+        } catch (SQLException e) {
+            end = begins ? "ROLLBACK" : "ROLLBACK TO concordat_task; " + end;
+            throw e;
+        } finally {
+            Database.execute(target, end);
+        }
+    }
+
+    private static boolean isRefusedWrite(SQLException error) {
+        Failure failure = Failure.of(error);
+        return failure.state().equals("25006") || failure.number() == 1792;
     }
 
     private void doubtWrite() {
@@ -284,8 +368,7 @@ public final class OtherConnection {
 
     private SQLException explain(SQLException error) {
         Failure failure = Failure.of(error);
-        if (restriction == READ_ONLY
-                && (failure.state().equals("25006") || failure.number() == 1792)) {
+        if (restriction == READ_ONLY && isRefusedWrite(error)) {
             doubtWrite();
         } else if (restriction == SHORT_WAITS
                 && (failure.state().equals("55P03") || failure.number() == 1205)) {

@@ -77,6 +77,7 @@ public final class Part implements Scopes.Scope {
     private volatile Connection connection;
     private volatile Pooled pooled; // or null
     private volatile Object rehearsal; // or null
+    private volatile CallerHooks callerHooks; // null in a callee
     private volatile boolean isFurther;
     private volatile boolean hasContinued;
     private volatile boolean findsNothing;
@@ -146,6 +147,14 @@ public final class Part implements Scopes.Scope {
 
     public void setPooled(Pooled databases) {
         pooled = databases;
+    }
+
+    public CallerHooks callerHooks() {
+        return callerHooks;
+    }
+
+    public void setCallerHooks(CallerHooks hooks) {
+        callerHooks = hooks;
     }
 
     /** Lets parts stay open. `known` are the tickets of the request. */

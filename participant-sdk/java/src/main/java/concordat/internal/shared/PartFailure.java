@@ -13,6 +13,7 @@ public final class PartFailure extends RuntimeException {
         INVALID_XID(400),
         ENDPOINT_DOES_NOT_JOIN(400),
         INVALID_TICKET(400),
+        TRANSACTION_REQUIRED(400),
         ALREADY_JOINED(409),
         OUT_OF_TURN(409),
         PART_LOST(409),

@@ -14,14 +14,17 @@ public final class Scopes {
     /** A request without the header. It counts the transactions that are open in it. */
     public record Unjoined(AtomicInteger transactions) implements Scope {}
 
-    /** The filters around a request with the header. For calls they have no context. */
-    public record Request(AtomicBoolean hasPrepared) implements Scope {}
+    /**
+     * The filters around a request with the header. For calls they have no context. `isFurther` is
+     * true if the request continues an open part of this process.
+     */
+    public record Request(AtomicBoolean hasPrepared, boolean isFurther) implements Scope {}
 
     /**
      * A task that the work of a branch has given to an executor. For calls it has no context. A
-     * function has no `part`.
+     * function has no `part`. `outcome` is null if the thread that gave the task had no branch.
      */
-    public record Beside(Doubts doubts, Part part) implements Scope {}
+    public record Beside(Doubts doubts, Part part, PendingOutcome outcome) implements Scope {}
 
     private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
