@@ -166,9 +166,12 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     @Override
     public Outcome outcomeOf(String xid) {
         Exchange.Group group = owners.apply(xid);
-        TransactionState state =
-                group.await(xid, States.status(group.exchange(), xid))
-                        .orElseThrow(() -> Decisions.unknown(group, xid, "it was not found"));
+        Message inquiry = new Message("GET", xid, "/v1/inquiry/" + xid, null, 0, LONGEST_POLL);
+        Response response = group.exchange().request(inquiry, answer -> true);
+        if (response.isRejection()) {
+            throw Decisions.unknown(group, xid, response.detail());
+        }
+        TransactionState state = new TransactionState(xid, response.body());
         return state.committed()
                 ? Outcome.COMMITTED
                 : state.aborted() ? Outcome.ABORTED : Outcome.UNKNOWN;
