@@ -15,15 +15,13 @@ from support import orders_on, rows
 from test_further_requests import client_of, take
 
 
-@pytest.mark.parametrize("commits", [True, False])
-def test_the_hooks_of_a_caller_run_on_its_thread(url, commits):
-    service, heard = orders_on(url, name="orders"), []
-    with JoinedRehearsal(service), contextlib.suppress(EOFError), service.transaction():
-        current_branch().after_commit(lambda: heard.append((True, threading.current_thread())))
-        current_branch().after_abort(lambda: heard.append((False, threading.current_thread())))
-        if not commits:
-            raise EOFError
-    assert heard == [(commits, threading.current_thread())]
+def test_a_hook_may_take_a_lock_that_its_caller_holds(url, monkeypatch):
+    monkeypatch.setattr("concordat_sdk.joining.part.HOOK_SECONDS", 0.01)
+    service, lock, heard = orders_on(url, name="orders"), threading.Lock(), threading.Event()
+    with JoinedRehearsal(service):
+        with lock, service.transaction():
+            current_branch().after_commit(lambda: lock.acquire(timeout=30) and heard.set())
+        assert heard.wait(30)
 
 
 @pytest.mark.parametrize("commits", [True, False])

@@ -160,7 +160,6 @@ class BranchState:
         self.context = contextvars.copy_context()  # for the hooks
         self.needs_outcome = False  # the application has registered a hook
         self.hook_job: Any = None
-        self._due_hooks: list[Callable[[], object]] | None = None  # a list while a caller waits to run them itself
         self.unwritten: list[_Queued] = []
         self.handle: Any = None
         self.database = database

@@ -124,23 +124,12 @@ class OpenBranches:
     def start_hooks(self, state: BranchState, outcome: str) -> None:
         """Runs the hooks for this outcome in the background, in their order."""
         hooks, name = state.hooks[outcome], "{}/{}".format(*state._key)
-        with self._lock:
-            if state._due_hooks is not None:
-                state._due_hooks += hooks
-                return
         if hooks and len(self._hook_jobs) >= MAX_KEPT:
             log.error("%s: its hooks are dropped, because too many others have not finished", name)
         elif hooks:
             job = state.hook_job = self._scheduler.submit(lambda: self._run_hooks(name, hooks), state.context)
             self._hook_jobs.add(job)
             job.add_done_callback(self._hook_jobs.discard)
-
-    async def _run_due_hooks(self, state: BranchState) -> None:
-        """Runs a caller's hooks on its own thread. If the outcome is not known yet, they run in the background."""
-        with self._lock:
-            hooks, state._due_hooks = state._due_hooks, None
-        if hooks:
-            await self._run_hooks("{}/{}".format(*state._key), hooks)
 
     async def wait_for_hooks(self, seconds: float) -> None:
         """Waits for the hooks that have been started."""

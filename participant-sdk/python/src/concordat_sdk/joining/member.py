@@ -201,10 +201,8 @@ class Member:
 
 async def _commit(transaction: Interactive, part: Part) -> None:
     xid, tickets = part.scope.xid, part.scope._tickets
-    try:
-        response = await transaction._commit(part.scope.receipts, tickets.counts() if tickets else {})
-    finally:
-        await part.follow_outcome()
+    response = await transaction._commit(part.scope.receipts, tickets.counts() if tickets else {})
+    await part.follow_outcome()
     if response.code == "already-decided":
         raise Aborted(xid, response.detail, False)
     if not response.is_success:

@@ -113,8 +113,6 @@ class DatabasePart(Part):
         self._transaction = transaction
         call = Call("prepare", entry.xid, -1, {"participant": name}, headers=entry.headers)
         self._state = BranchState(call, runtime.database)
-        if entry.is_caller and not runtime.database.store.is_async:
-            self._state._due_hooks = []
         self.scope._work = self._state._work
         self.scope._await_commit = CommitWait(entry.xid, transaction._exchange, runtime)
         self._inner: InnerTransactions | None = None
@@ -141,7 +139,7 @@ class DatabasePart(Part):
             raise failure
 
     async def follow_outcome(self) -> None:
-        """Runs the hooks, or waits briefly for their task. The decision may have gone to another process."""
+        """Waits briefly for the hooks. The decision may have gone to another process."""
         branches, key = self._runtime.branches, (self._entry.xid, self._state.branch.branch)
         if branches.is_kept(*key):
             with contextlib.suppress(Exception):  # recovery asks again
@@ -149,7 +147,6 @@ class DatabasePart(Part):
                     await Recovery(self._runtime, serves=False)._end_parts([key], at_any_age=True)
                 for ended in await self._database.outcomes([key]):
                     branches.settle(*key, ended["outcome"])
-        await branches._run_due_hooks(self._state)
         if self._state.hook_job is not None:
             await self._runtime.scheduler.wait_for_all([self._state.hook_job], HOOK_SECONDS)
 
