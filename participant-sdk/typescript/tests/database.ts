@@ -8,7 +8,7 @@ import { Pool } from "pg";
 export const url = process.env.DATABASE_URL!;
 export const pool = new Pool({ connectionString: url });
 
-/** The library waits a fixed 5 s for a connection. Tests extend that timer, because a busy machine may need longer. */
+/** The library waits 5 s for a connection, a hook or a task. Tests extend that, as a busy machine may need longer. */
 export const connectionWait = { isExtended: true };
 globalThis.setTimeout = new Proxy(setTimeout, {
   apply(start, _, [callback, milliseconds, ...values]) {

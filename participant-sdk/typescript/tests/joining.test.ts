@@ -32,7 +32,7 @@ import { PgStore } from "concordat-sdk/pg";
 import { rehearseJoining } from "concordat-sdk/testing";
 import express, { type Request, type RequestHandler, type Response } from "express";
 import { catchError, of } from "rxjs";
-import { nobody, pool, recorder, rows, until, url as databaseUrl, withOrders } from "./database.js";
+import { connectionWait, nobody, pool, recorder, rows, until, url as databaseUrl, withOrders } from "./database.js";
 import { APPLICATIONS } from "./scene_stores.js";
 
 const [coordinators, url, instanceUrl, secretFile] = [[await nobody()], undefined, undefined, undefined];
@@ -210,6 +210,7 @@ const HANDLERS: Record<string, [RequestHandler, RegExp, string]> = {
   "leaves its transaction open": [
     (_, to) =>
       void (
+        (connectionWait.isExtended = false),
         to.cookie("a", "b").send("ok"),
         withTransaction(store, () => insert("a").then(() => new Promise(() => {})))
       ),
@@ -228,7 +229,8 @@ const HANDLERS: Record<string, [RequestHandler, RegExp, string]> = {
 };
 
 for (const [name, [handler, answer, committed]] of Object.entries(HANDLERS))
-  test(`a handler that ${name}`, () => {
+  test(`a handler that ${name}`, (t) => {
+    t.after(() => (connectionWait.isExtended = true));
     const app = express().post("/", joining.endpoint(handler));
     app.use((_error: unknown, _request: Request, to: Response, _next: unknown) => to.status(200).send("sorry"));
     return withServer(app, async (base, caller) => {

@@ -39,6 +39,7 @@ import { DataSource, EntitySchema, type MigrationInterface, type QueryRunner } f
 import { nobody, recorder, until } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { assertRefuses, without } from "./lost_hooks.js";
+import { replica, transaction, type Task } from "./replicas.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, prismaOnMysql } from "./scene_stores.js";
 
 const pool = createPool({ uri: process.env.DATABASE_URL!, connectionLimit: 10 });
@@ -466,6 +467,29 @@ for (const [name, open] of Object.entries(MYSQL_APPLICATIONS))
     await asCaller(() => write("d"));
     assert.deepEqual(await items(id), ["a", "b", "d"]);
   });
+
+await test("a handler may read after its guard, whose functions and variables stay outside the part", async (t) => {
+  const [id, log] = [randomUUID(), recorder()];
+  await pool.query(insert(id));
+  await pool.query(
+    `CREATE FUNCTION Audit() RETURNS int BEGIN UPDATE item SET quantity = 1 WHERE id = '${id}'; RETURN 1; END`,
+  );
+  let guard: Task = () => {};
+  const { joining, call } = await replica(t, store, { log, guard: () => guard() });
+  const aborted = transaction([joining], async () => {
+    await call(() => pool.query(insert(`${id}a`)));
+    guard = async () => {
+      assert.deepEqual(await items(id), ["", "a"]);
+      await pool.query("SELECT AUDIT()");
+      await pool.query("SELECT @of_guard := 1");
+    };
+    assert.deepEqual(await call(() => column(`SELECT @of_guard FROM item WHERE id = '${id}a'`)), [null]);
+    assert.fail("regret");
+  });
+  await assert.rejects(aborted, /regret/);
+  assert.deepEqual(await column(`SELECT quantity FROM item WHERE id LIKE '${id}%'`), [1]);
+  assert.match(log.lines.join(), /unseen-write.*old-snapshot/);
+});
 
 await test("a connection without a transaction is refused", async (t) => {
   const connection = await pool.getConnection();

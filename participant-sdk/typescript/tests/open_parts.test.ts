@@ -1,17 +1,13 @@
 // Parts that stay open, beyond the scenes: options, contexts, handles, second databases, and forwarding.
 import assert from "node:assert/strict";
-import { AsyncLocalStorage } from "node:async_hooks";
 import { execFileSync } from "node:child_process";
 import cluster from "node:cluster";
-import { EventEmitter, once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage } from "node:http";
-import { createServer as createTlsServer, request as tlsRequest } from "node:https";
-import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type IncomingMessage } from "node:http";
+import { request as tlsRequest } from "node:https";
 import { text } from "node:stream/consumers";
-import { after, test, type TestContext } from "node:test";
-import { inspect } from "node:util";
+import { test, type TestContext } from "node:test";
 import { Controller, Module, Post } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { PrismaPg } from "@prisma/adapter-pg";
@@ -24,7 +20,6 @@ import {
   outsideTransaction,
   withTransaction,
   wrapFetch,
-  type EndpointOptions,
   type Joining,
   type ParticipantOptions,
   type Store,
@@ -34,70 +29,18 @@ import { PgStore } from "concordat-sdk/pg";
 import { PrismaStore } from "concordat-sdk/prisma";
 import { SequelizeStore } from "concordat-sdk/sequelize";
 import { rehearseJoining } from "concordat-sdk/testing";
-import express from "express";
 import { Pool, type PoolClient } from "pg";
 import { Sequelize } from "sequelize";
 import { nobody, pool, recorder, rows, until, url, withEmptyDatabase, withOrders } from "./database.js";
 import { PrismaClient } from "./generated/client.js";
+import { folder, secretFile, type Task, joinedFetch, tenants, serviceOn, replica, transaction } from "./replicas.js";
 import { databaseOf } from "./scene_handlers.js";
 import { APPLICATIONS, transactionOptions } from "./scene_stores.js";
 
-const folder = mkdtempSync(`${tmpdir()}/concordat-`);
-const secretFile = `${folder}/secret`;
-writeFileSync(secretFile, "0123456789abcdef\n");
-after(() => rmSync(folder, { recursive: true }));
-
-type Task = () => unknown;
-type Layout = { certificate?: object; isParserFirst?: true; guard?: Task; endpoint?: EndpointOptions };
-
 const store = new PgStore(pool);
-const joinedFetch = wrapFetch(fetch, { strict: true });
-const tenants = new AsyncLocalStorage<string | undefined>();
 const insert = (id: string) => `INSERT INTO orders VALUES ('${id}', 1)`;
 const idsIn = async (db = pool) =>
   (await outsideTransaction(() => db.query("SELECT id FROM orders ORDER BY id"))).rows.map(({ id }) => id).join("");
-
-function serviceOn(t: TestContext, store: Store<any>, options: ParticipantOptions) {
-  const service = new Participants(store, { secretFile, strict: true, log: recorder(), ...options });
-  t.after(() => service.stop());
-  return service;
-}
-
-/** The handlers of requests, which name them by their position. */
-const tasks: Task[] = [];
-
-/** Starts a replica whose endpoint runs a task. */
-async function replica(
-  t: TestContext,
-  store: Store<any>,
-  { certificate, isParserFirst, guard, endpoint, ...options }: ParticipantOptions & Layout = {},
-) {
-  const app = express();
-  const server = (certificate ? createTlsServer(certificate, app) : createServer(app)).listen(0, "127.0.0.1");
-  t.after(() => server.close().closeAllConnections());
-  await once(server, "listening");
-  const base = `${certificate ? "https" : "http"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const service = serviceOn(t, store, { instanceUrl: `${base}/`, ...options });
-  const joining = service.joining("orders");
-  if (!isParserFirst) app.use(joining.forward);
-  app.use(express.json(), (request, _, next) => tenants.run(request.body.tenant, next));
-  if (guard) app.use((_request, _response, next) => void Promise.resolve(guard()).then(() => next(), next));
-  const handler = async (request: any, response: any) => response.json([await tasks[request.body.task]!()]);
-  app.use(joining.endpoint(handler, endpoint));
-  app.use((error: Error, _request: unknown, response: any, _next: unknown) => response.status(500).end(error.message));
-  const call = async (task: Task, tenant?: string, send = joinedFetch) => {
-    const body = JSON.stringify({ task: tasks.push(task) - 1, tenant });
-    const response = await send(base, { method: "POST", body, headers: { "Content-Type": "application/json" } });
-    const answer = await response.text();
-    if (!response.ok) throw new Error(`${response.status} ${answer}`);
-    return JSON.parse(answer)[0];
-  };
-  return { base, service, joining, call };
-}
-
-/** Commits one transaction. */
-const transaction = (services: Joining[], work: Task) =>
-  rehearseJoining(services, (caller) => caller.transaction(work));
 
 test("instanceUrl is checked at the start", async (t) => {
   const problems = {
@@ -180,102 +123,6 @@ for (const [name, make] of Object.entries(APPLICATIONS))
       assert.deepEqual([await idsIn(), hooks], ["abe", ["abort"]]);
       await service.stop().then(app.close);
     }));
-
-for (const [name, make] of Object.entries(APPLICATIONS)) {
-  test(`with ${name} a guard reads in the part, and its writes survive an abort`, (t) =>
-    withOrders(async () => {
-      const app = make(url);
-      await app.connect?.();
-      await pool.query(`CREATE FUNCTION audit() RETURNS text LANGUAGE sql AS $$ ${insert("f")} RETURNING id $$`);
-      t.after(() => pool.query("DROP FUNCTION audit"));
-      const read = async (sql: string, db = databaseOf(app)) => JSON.stringify(await (app.read ?? app.sql)(db, sql));
-      let guard: Task = () => {};
-      const { service, joining, call } = await replica(t, app.store, { guard: () => guard() });
-      const aborted = transaction([joining], async () => {
-        await call(() => app.sql(databaseOf(app), insert("earlier")).then(() => {}));
-        guard = async () => {
-          await assert.rejects(read("SELECT 1 / 0"));
-          await read("SELECT audit()");
-          assert.match(await read("SELECT id FROM orders"), /earlier/);
-          await withTransaction(app.store, async (tx) => {
-            assert.equal(/earlier/.test(await read("SELECT id FROM orders", tx)), name !== "postgres");
-            await app.sql(tx, insert("t"));
-          });
-          const undone = withTransaction(app.store, (tx) => app.sql(tx, insert("x")).then(() => assert.fail("undo")));
-          await assert.rejects(undone, /undo/);
-        };
-        await call(() => app.sql(databaseOf(app), insert("later")).then(() => {}));
-        assert.fail("regret");
-      });
-      await assert.rejects(aborted, /regret/).finally(() => service.stop().then(app.close));
-      assert.equal(await idsIn(), "ft");
-    }));
-
-  test(`with ${name} tasks that nobody awaits follow the outcome, also of a handler that does not write`, (t) =>
-    withOrders(async () => {
-      const app = make(url);
-      await app.connect?.();
-      const { service, joining, call } = await replica(t, app.store);
-      t.after(() => service.stop().then(app.close));
-      const write = async (id: string) => app.sql(databaseOf(app), insert(id));
-      const results: Promise<string>[] = [];
-      const start = (task: Promise<unknown>) =>
-        void results.push(
-          task.then(
-            () => "written",
-            (error) => inspect(error),
-          ),
-        );
-      const late = async (id: string) => {
-        const gate = new EventEmitter();
-        await call(() => start(once(gate, "open").then(() => withTransaction(app.store, () => write(id)))));
-        gate.emit("open");
-      };
-      await rehearseJoining([joining], async (caller) => {
-        await caller.transaction(() => call(() => start(write("a").then(() => write("b")))).then(() => late("c")));
-        await caller.transaction(() => late("d"));
-        await assert.rejects(
-          caller.transaction(() => late("x").then(() => assert.fail("regret"))),
-          /regret/,
-        );
-      });
-      assert.match((await Promise.all(results)).join(), /^(written,){3}.*a background task cannot write/s);
-      assert.equal(await idsIn(), "abcd");
-    }));
-}
-
-test("the guard of a further request needs no free connection", (t) =>
-  withOrders(async () => {
-    const own = new Pool({ connectionString: url, max: 3, connectionTimeoutMillis: 60_000 });
-    const { joining, call } = await replica(t, new PgStore(own), { guard: () => own.query("SELECT 1") });
-    t.after(() => own.end());
-    await transaction([joining], async () => {
-      await call(() => own.query(insert("a")));
-      const others = await Promise.all([own.connect(), own.connect()]);
-      await call(() => own.query(insert("b"))).finally(() => others.forEach((one) => one.release()));
-    });
-    assert.equal(await idsIn(), "ab");
-  }));
-
-test("the guard of a request without a transaction can call other services", async (t) => {
-  const other = await replica(t, store);
-  const { call } = await replica(t, store, { guard: () => other.call(() => {}) });
-  assert.equal(await call(() => "served", undefined, fetch), "served");
-});
-
-test("a caller's hooks have run when its transaction returns", (t) =>
-  withOrders(async () => {
-    const { joining, call } = await replica(t, store);
-    const work = () => {
-      currentBranch().afterAbort(() => call(() => rows(insert("a"))));
-      assert.fail("regret");
-    };
-    await assert.rejects(
-      rehearseJoining([joining], () => joining.transaction(work)),
-      /regret/,
-    );
-    assert.equal(await idsIn(), "a");
-  }));
 
 test("a caught error of a statement outside a transaction names the remedy", (t) =>
   withOrders(async () => {

@@ -193,8 +193,10 @@ function beginOn(sql, line, args) {
  * @param {any[]} args
  */
 function beginWatched(begin, watch, args) {
-  const [context, first] = [currentContext() ?? {}, watch.frames?.postgresql.first];
+  const context = currentContext() ?? {};
   const work = async (/** @type {any} */ tx) => {
+    await watch.ready;
+    const first = watch.frames?.postgresql.first;
     if (first) await tx.unsafe(first);
     return within(context, () => awaitQueries(args.at(-1)(tx)));
   };
@@ -246,7 +248,8 @@ function watchQuery(query, watch) {
     const [text, { part }] = [textOf(query), watch];
     const statement = readStatement(text, "postgresql");
     const isWhole = !query.cursorRows && !query.streaming && !query.forEachFn && !query.parts && !query.onlyDescribe;
-    const read = part && isWhole && isPlainRead(statement, text) && (await part.read(() => copyOn(query, part.client)));
+    const read =
+      part && isWhole && isPlainRead(statement, text) && (await part.read(() => copyOn(query, part.client), text));
     if (read) return query.resolve(read.result);
     const checked = watch.check(statement, client?.database);
     const verdict = checked instanceof Promise ? await checked : checked;
@@ -307,7 +310,8 @@ function watchClient(sql, sample, store) {
       release: ignore,
     };
     const work = (/** @type {any} */ tx) => args.at(-1)(handleOn(tx, line, { rollback: tx.rollback }));
-    return beginWatched(begin, watch, [...args.slice(0, -1), work]);
+    const ended = beginWatched(begin, watch, [...args.slice(0, -1), work]);
+    return watch.ready ? ended.catch((/** @type {unknown} */ error) => Promise.reject(watch.explain(error))) : ended;
   };
   if (hookedClasses.has(shared)) return;
   hookedClasses.add(shared);

@@ -197,12 +197,17 @@ class JoinedWork {
 
   /** @param {Step} step @param {Omit<Plan, "branch" | "doubts">} plan */
   async #attempt(step, plan) {
-    const [{ prepared }, { part }] = [this.protocol, step];
+    const [{ prepared, database }, { part }] = [this.protocol, step];
     const call = callOf(part);
     const attempt = await this.protocol.attempt(call, { ...plan, scope: { part } });
     const { hooks } = attempt;
     if (hooks.afterCommit.length + hooks.afterAbort.length > 0)
-      part.awaitHooks = () => part.outcome.promise.then(() => prepared.awaitHooks(hooks));
+      part.awaitHooks = async () => {
+        const id = { xid: part.xid, branch: step.branch };
+        if (prepared.has(id)) prepared.poll(database, false, [id]).catch(ignore); // another replica may have ended it
+        await part.outcome.promise;
+        await prepared.awaitHooks(hooks);
+      };
     // A prepare that fails may only have lost its answer. That branch can commit if the caller has its receipt.
     if (attempt.stage === "prepared" || step.isClosed)
       prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed, part.outcome.resolve);

@@ -15,7 +15,7 @@ const { Rejection } = require("./part.cjs");
 const LONGEST_TIMER = 2 ** 31 - 1;
 const UNSEEN =
   "a read before the handler runs on a connection of its own, and misses the transaction's earlier writes: " +
-  "read without a transaction, or in the handler";
+  "if it needs them, move it into the handler";
 
 class OpenPart {
   /** The requests that it has begun. */
@@ -108,9 +108,9 @@ class OpenPart {
       store: /** @type {object} */ (lender.store),
       client: this.attempt.client,
       isActive,
-      read: async (send) => {
+      read: async (send, sql) => {
         if (!isActive() || this.attempt.hasLostConnection) return undefined;
-        const read = this.#reads.then(() => lender.latest.readBetweenRequests(send));
+        const read = this.#reads.then(() => lender.latest.real.readOnly(send, sql));
         this.#reads = read.catch(ignore);
         return read;
       },

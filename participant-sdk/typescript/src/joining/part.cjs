@@ -13,6 +13,7 @@ const { readTickets } = require("./tickets.cjs");
 const NAME = /^[a-z0-9-]{1,63}$/;
 const RECEIPT = /^[a-z0-9-]{1,32}$/;
 const MOST_CALLERS = 16;
+const NESTED = "a nested transaction";
 const NO_RECEIPT = "if the read is optional or its endpoint does not join, call it in outsideTransaction()";
 const STATUSES = {
   "invalid-xid": 400,
@@ -126,6 +127,10 @@ class Part {
     return (this.#hasCommitted ??= this.outcome.promise.then((is) => (typeof is === "function" ? is() : is)));
   }
 
+  get hasOpenTransaction() {
+    return this.lender?.isBusy === true || [...this.#underWay].some(({ what }) => what === NESTED);
+  }
+
   get ownTickets() {
     return this.tickets?.all.filter(({ participant }) => participant === this.participant) ?? [];
   }
@@ -185,7 +190,7 @@ class Part {
    * @param {() => T | PromiseLike<T>} task
    * @returns {Promise<T>}
    */
-  async nest(task, what = "a nested transaction", isHandler = false) {
+  async nest(task, what = NESTED, isHandler = false) {
     const entry = { what };
     this.#underWay.add(entry);
     try {

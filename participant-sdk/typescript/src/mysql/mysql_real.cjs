@@ -1,5 +1,6 @@
 // The SQL with which a Lender runs the application's transactions inside the real one, on MySQL and MariaDB.
 // PgReal describes the methods.
+const { tokensOf } = require("../shared/lending/statement.cjs");
 
 /** @import { Inner } from "../shared/lending/loan.cjs" */
 /** @import { Level, Statement } from "../shared/lending/statement.cjs" */
@@ -9,11 +10,17 @@
 
 const COUNTERS = `SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com_insert_select', 'Com_update',
   'Com_update_multi', 'Com_delete', 'Com_delete_multi', 'Com_replace', 'Com_replace_select', 'Com_load')`;
+const WRITING_FUNCTIONS = `SELECT LOWER(routine_name) FROM information_schema.routines
+  WHERE routine_type = 'FUNCTION' AND sql_data_access NOT IN ('NO SQL', 'READS SQL DATA')`;
 
 class MysqlReal {
   dialect = /** @type {const} */ ("mysql");
   lowestRank = 0;
   hasHiddenSetting = false;
+  /** Code before a handler has read in the transaction. */
+  hasEarlyRead = false;
+  /** @type {string[] | undefined} */
+  #writingFunctions;
   /** What concordat_open_part() has returned. @type {Opened | undefined} */
   opened;
   /** The counters before the first statement that may have written without showing it. @type {number | undefined} */
@@ -61,8 +68,18 @@ class MysqlReal {
     return this.#transaction.limitIdleTime(milliseconds);
   }
 
-  /** MySQL cannot make one statement of a transaction read-only. @param {() => PromiseLike<unknown>} send */
-  async readOnly(send) {
+  /**
+   * MySQL cannot make one statement read-only, and a rollback to a savepoint keeps the row locks, for which a second
+   * run would wait. So a statement is not sent at all if it calls a stored function that may write.
+   * @param {() => PromiseLike<unknown>} send
+   * @param {string} sql
+   */
+  async readOnly(send, sql) {
+    this.hasEarlyRead = true;
+    for (const name of tokensOf(sql, "mysql").flatMap((tokens) => tokens.filter((_, at) => tokens[at + 1] === "("))) {
+      this.#writingFunctions ??= (await this.#transaction.rows(WRITING_FUNCTIONS)).map(String);
+      if (this.#writingFunctions.includes(name.replaceAll("`", "").toLowerCase())) return undefined;
+    }
     return { result: await this.#transaction.run("SELECT", async () => send()) };
   }
 

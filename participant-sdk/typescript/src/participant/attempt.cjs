@@ -177,7 +177,7 @@ class Attempt {
       const background = part?.surroundings ? undefined : part;
       await runInContext({ ...part?.surroundings, store, tx, branch, lender, work: lender, background }, async () => {
         await this.#plan.work(tx);
-        if (part) await lender?.guard.idle();
+        if (part) await lender?.guard.idle(() => part.hasOpenTransaction);
         await control.beforeCommit?.();
         part?.close();
       });

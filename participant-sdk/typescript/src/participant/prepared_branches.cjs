@@ -108,8 +108,7 @@ class PreparedBranches {
   }
 
   /** Learns the outcomes that other replicas have received. @param {Database} database @param {boolean} isStopping */
-  async poll(database, isStopping) {
-    const ids = [...this.#branches.values()].map(({ id }) => id);
+  async poll(database, isStopping, ids = [...this.#branches.values()].map(({ id }) => id)) {
     if (ids.length === 0) return;
     if (await database.isCurrent()) {
       const ended = JSON.parse(await database.call("outcomes", [JSON.stringify(ids)]));

@@ -1,7 +1,7 @@
 // The requests of an interactive saga. Each of them may be repeated.
 const { randomUUID } = require("../builtins.cjs");
 const { Aborted, OutcomeUnknown, notBegunAfter } = require("../outcomes.cjs");
-const { duration, reasonOf } = require("./exchange.cjs");
+const { duration, isFinal, reasonOf } = require("./exchange.cjs");
 
 /** @import { Exchange } from "./exchange.cjs" */
 /** @import { TransactionOptions } from "../../index.cjs" */
@@ -62,12 +62,13 @@ class Interactive {
     return this.#exchange.request({ method: "GET", path: `/v1/transactions/${xid}`, wait: 0 });
   }
 
-  /** Asks until there is an outcome, or no node answers. @param {string} xid */
+  /** Asks until there is an outcome, or a node refuses to tell it. @param {string} xid */
   async hasCommitted(xid) {
     for (;;) {
-      const { ok, body } = await this.#exchange.request({ method: "GET", path: `/v1/inquiry/${xid}`, expects: "xid" });
-      if (!ok || body.outcome !== "undecided") return body.outcome === "committed";
-      await new Promise((resolve) => setTimeout(resolve, INQUIRY_PAUSE));
+      const answer = await this.#exchange.request({ method: "GET", path: `/v1/inquiry/${xid}`, expects: "xid" });
+      if (answer.ok ? answer.body.outcome !== "undecided" : isFinal(answer)) return answer.body.outcome === "committed";
+      // Coordinators that stay away must not keep a stopped service from exiting.
+      await new Promise((resolve) => setTimeout(resolve, INQUIRY_PAUSE)[answer.ok ? "ref" : "unref"]());
     }
   }
 

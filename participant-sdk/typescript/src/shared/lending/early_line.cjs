@@ -1,7 +1,8 @@
 // The connection that guards, loaders and other middleware get before the handler of a further request.
 //
 // Their reads run in the open part, so that they see its writes and do not wait for the pool. Their writes must
-// survive an abort, so the first statement that is not a plain read takes a real connection, and later ones stay there.
+// survive an abort, so the first statement that is neither a plain read nor a local setting takes a real connection,
+// and later ones stay there.
 const { ignore } = require("../waiting.cjs");
 const { readStatement } = require("./statement.cjs");
 
@@ -10,18 +11,25 @@ const { readStatement } = require("./statement.cjs");
 /** @import { Statement } from "./statement.cjs" */
 /** @import { PartReader } from "./watch.cjs" */
 
-const HAS_SIDE_EFFECT = /^\s*(call|do|set|use|listen)\b|set_config|pg_(try_)?advisory|(get|release)_lock/i;
+const HAS_SIDE_EFFECT = /^\s*(call|do|set|use|listen)\b|set_config|@\w+\s*:=|\binto\s+@/i;
+const USES_LOCK = /pg_(try_)?advisory|(get|release)_lock/i;
 
 /** @param {Statement} statement @param {string} sql */
-const isPlainRead = ({ effect, control }, sql) => effect === "unknown" && !control && !HAS_SIDE_EFFECT.test(sql);
+const isPlainRead = ({ effect, control }, sql) =>
+  effect === "unknown" && !control && !HAS_SIDE_EFFECT.test(sql) && !USES_LOCK.test(sql);
+
+/** @param {Statement} statement @param {string} sql */
+const onlySetsLocally = ({ effect, control, local, session }, sql) =>
+  local.length > 0 && session.length === 0 && !control && ["none", "unknown"].includes(effect) && !USES_LOCK.test(sql);
 
 /** @implements {Line} */
 class EarlyLine {
   /** The BEGIN of a transaction that has only read so far. @type {string | undefined} */
   #begin;
+  /** Its local settings. The part undoes them after each read, so they are sent again. @type {Order["send"][]} */
+  #settings = [];
   /** @type {Lease | undefined} */
   #lease;
-  #hasWritten = false;
   /** @type {Promise<unknown>} */
   #queue = Promise.resolve();
   #part;
@@ -43,23 +51,32 @@ class EarlyLine {
   }
 
   /** @param {Order} order */
-  async #run({ sql, send, skip, isCursor }) {
-    const statement = readStatement(sql, this.#driver.dialect);
+  async #run({ sql, values, send, skip, isCursor }) {
+    const statement = readStatement(sql, this.#driver.dialect, values);
     const { control, hasWork, level, effect } = statement;
-    const isRead = isPlainRead(statement, sql);
     if (!this.#lease) {
       if (control && control !== "mode" && !hasWork && !level) {
         this.#begin = control === "begin" ? sql : undefined;
+        this.#settings = [];
         return skip(control.toUpperCase());
       }
-      const read = isRead && !isCursor && (await this.#part.read(send));
+      const isSetting = this.#begin !== undefined && onlySetsLocally(statement, sql);
+      const sendInPart = () => this.#sendSettings().then(() => send());
+      const read = (isSetting || isPlainRead(statement, sql)) && !isCursor && (await this.#part.read(sendInPart, sql));
+      if (read && isSetting) this.#settings.push(send);
       if (read) return read.result;
       this.#lease = await this.#take();
       this.#lease.client.on("error", ignore); // the application's listener is on the part's connection
       if (this.#begin) await this.#driver.queryValue(this.#lease.client, this.#begin, []);
-    } else if (isRead && !this.#hasWritten) this.#part.warn(); // after a write, ORMs read the new row back
-    this.#hasWritten ||= effect === "writes";
+      await this.#sendSettings(this.#lease.client);
+    }
+    if (effect === "unknown" || effect === "locks") this.#part.warn();
     return send(undefined, this.#lease.client);
+  }
+
+  /** @param {unknown} [client] Default: the part's connection */
+  async #sendSettings(client) {
+    for (const send of this.#settings) await send(undefined, client);
   }
 
   /** @param {unknown} [isUnusable] */

@@ -116,10 +116,9 @@ class Lender {
     await this.real.endRequest(milliseconds);
   }
 
-  /** Runs a read between two requests, which may take the snapshot. @param {() => PromiseLike<unknown>} send */
-  readBetweenRequests(send) {
-    this.#reader ??= this.root;
-    return this.real.readOnly(send);
+  /** A transaction is open that must not be cut off. A reader without a callback may never end. */
+  get isBusy() {
+    return [...this.#begun].some((one) => one.loan.traits.isMarked || one.hasWritten || one.hasLocked);
   }
 
   /** The store may have changed the session in a way that the end of a request cannot undo. */
@@ -383,6 +382,9 @@ class Lender {
     const hasOtherReader = this.#reader !== undefined && this.#reader !== reader;
     const isOld = (locksTable && (hasOtherReader || !this.isOne)) || (hasOtherReader && !isSafe);
     if (held >= REPEATABLE_READ && isOld && !inner.hasRead) this.doubts?.raise("old-snapshot", OLD_SNAPSHOT);
+    // A guard has taken the snapshot. That is usually harmless, so it only causes a warning.
+    if (held === REPEATABLE_READ && !this.#reader && this.real.dialect === "mysql" && this.real.hasEarlyRead)
+      this.doubts?.report("old-snapshot", "the handler reads the snapshot that a guard has taken: use READ COMMITTED");
     this.#reader ??= reader;
   }
 

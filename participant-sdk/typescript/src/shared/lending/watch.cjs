@@ -17,7 +17,7 @@ const { readStatement } = require("./statement.cjs");
  * @property {(statement: Statement, database: string | undefined) => Verdict | Promise<Verdict>} check may throw
  * @property {Record<Dialect, Frame> | undefined} frames
  * @property {(error: any) => unknown} explain returns the error for the application
- * @property {Promise<unknown>} [ready] no connection is taken before it is fulfilled
+ * @property {Promise<unknown>} [ready] no connection is taken before it is fulfilled, and `frames` may change
  * @property {PartReader} [part] serves the plain reads
  */
 /**
@@ -26,8 +26,8 @@ const { readStatement } = require("./statement.cjs");
  * @property {object} store
  * @property {any} client the driver's connection
  * @property {() => boolean} isActive the request is the next one of the part, and its handler has not begun
- * @property {(send: () => PromiseLike<any>) => Promise<{ result: any } | undefined>} read gives nothing if the
- *   statement needs a real connection
+ * @property {(send: () => PromiseLike<any>, sql: string) => Promise<{ result: any } | undefined>} read gives
+ *   nothing if the statement needs a real connection
  * @property {() => void} warn of a read on another connection
  */
 
@@ -125,7 +125,7 @@ const beforeResponse = (response, log) => ({
 const beforeHandler = (part) => ({
   part,
   isActive: part.isActive,
-  check: ({ effect }) => void (effect === "unknown" && part.warn()),
+  check: ({ effect }) => void ((effect === "unknown" || effect === "locks") && part.warn()),
   frames: undefined,
   explain: (error) => error,
 });
@@ -136,16 +136,24 @@ const beforeHandler = (part) => ({
  * @param {Promise<boolean>} hasCommitted
  * @returns {Watch}
  */
-const inBackground = (hasCommitted) => ({
-  ready: hasCommitted,
-  isActive: () => true,
-  async check({ effect }) {
-    if (!(await hasCommitted) && effect === "writes") throw new Error(NOT_COMMITTED);
-    return undefined;
-  },
-  frames: undefined,
-  explain: (error) => error,
-});
+function inBackground(hasCommitted) {
+  const refuse = () => {
+    throw new Error(NOT_COMMITTED);
+  };
+  /** @type {Watch} */
+  const watch = {
+    // Only the database knows whether a function or a procedure writes.
+    ready: hasCommitted.then((has) => (watch.frames = has ? undefined : READ_ONLY)),
+    isActive: () => true,
+    async check({ effect }) {
+      await watch.ready;
+      return watch.frames && effect === "writes" ? refuse() : undefined;
+    },
+    frames: undefined,
+    explain: (error) => (watch.frames ? explainReadOnly(error, refuse) : error),
+  };
+  return watch;
+}
 
 /**
  * Returns the watch for a connection that the running code takes from a pool.
@@ -196,8 +204,8 @@ class WatchedLine {
   async #run({ sql, send, isCursor }) {
     const [statement, isActive] = [readStatement(sql, this.#dialect), this.#watch.isActive()];
     const { control, effect } = statement;
-    const frame = isActive ? this.#watch.frames?.[this.#dialect] : undefined;
     const verdict = isActive ? await this.#watch.check(statement, this.#connection.database) : undefined;
+    const frame = isActive ? this.#watch.frames?.[this.#dialect] : undefined;
     if (isCursor) verdict?.();
     const isWrapped =
       frame && !this.#isInTransaction && effect !== "none" && (control !== "begin" || statement.hasWork);

@@ -1,8 +1,8 @@
 // Stands between the work and its connection. No statement passes that would end the transaction, or that comes after
 // the function has ended.
-const { Pending } = require("../waiting.cjs");
+const { Pending, settlesWithin } = require("../waiting.cjs");
 
-const MOST_ROUNDS = 1000;
+const [IDLE_WAIT, BUSY_PAUSE] = [5000, 10];
 
 class Guard {
   /** A statement came after the end of the function. */
@@ -72,13 +72,19 @@ class Guard {
     return query;
   }
 
-  /** Waits for a pause between statements, so that close() does not cut an operation that nobody awaits in two. */
-  async idle() {
-    for (let seen = -1, round = 0; seen !== this.statements && round < MOST_ROUNDS; round += 1) {
-      seen = this.statements;
-      await this.#underWay.drained();
-      await new Promise((resolve) => setImmediate(resolve));
-    }
+  /**
+   * Waits up to 5 s for a pause between statements, so that close() does not cut an unawaited operation in two.
+   * @param {() => boolean} isBusy tells whether a transaction of the application is open
+   */
+  async idle(isBusy) {
+    const wait = async () => {
+      for (let seen = -1; !this.#isClosed && !this.#violation && (seen !== this.statements || isBusy());) {
+        seen = this.statements;
+        await this.#underWay.drained();
+        await new Promise((resolve) => (isBusy() ? setTimeout(resolve, BUSY_PAUSE) : setImmediate(resolve)));
+      }
+    };
+    await settlesWithin(wait(), IDLE_WAIT);
   }
 
   /**
