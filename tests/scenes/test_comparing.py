@@ -27,7 +27,7 @@ from handlers import (
     WITH_CACHES,
 )
 from retries import succeeds
-from stack import call, free_ports
+from stack import call, free_ports, wait_until
 from test_joining_callee import receipts, rejection, request
 from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
 
@@ -241,6 +241,10 @@ def test_a_request_after_an_independent_write_is_a_doubt(play_both, node):
             assert (doubts(service, "unseen-write") > before, node.commit(xid, steps)) == (True, "committed")
 
 
+def wait_for_value(service, action, value):
+    wait_until(lambda: request(service, None, action, path="/handler").member("value") == value, f"it reads {value}")
+
+
 def test_a_cache_follows_the_outcome(play_both, node, peer):
     """An ordinary request fills the cache again while the transaction waits for its decision."""
 
@@ -257,7 +261,7 @@ def test_a_cache_follows_the_outcome(play_both, node, peer):
                 assert node.commit(xid, steps) == "committed"
             else:
                 node.abort(xid)
-            assert request(service, None, cached, path="/handler").member("value") == ("90" if commits else "100")
+            wait_for_value(service, cached, "90" if commits else "100")
 
 
 def test_a_callback_runs_after_the_commit_and_outside_the_transaction(play_both, node, peer):

@@ -9,7 +9,9 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 
 import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
+import com.zaxxer.hikari.metrics.IMetricsTracker;
 
+import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
 import concordat.http.JdkRoutes;
@@ -24,8 +26,10 @@ import org.springframework.cache.annotation.EnableCaching;
 import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
 import org.springframework.cache.transaction.TransactionAwareCacheManagerProxy;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 
+import store.Databases;
 import store.NeedsDatabase;
 import store.NeedsNode;
 
@@ -34,8 +38,11 @@ import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
 
 /** Filters, caches, callbacks and background tasks, beyond the comparing suite. */
@@ -43,6 +50,8 @@ import java.util.function.IntSupplier;
 @NeedsNode
 class SurroundingsTest extends PurseApplication {
     private CompletableFuture<Void> task;
+    private final Semaphore gate = new Semaphore(0);
+    private volatile Thread taskThread;
 
     @EnableCaching
     static class Caching {}
@@ -51,6 +60,11 @@ class SurroundingsTest extends PurseApplication {
         @Cacheable(cacheNames = "money", key = "0", sync = true)
         public int get(IntSupplier loader) {
             return loader.getAsInt();
+        }
+
+        @Cacheable(cacheNames = "money", key = "1")
+        public int other(int money) {
+            return money;
         }
 
         @CachePut(cacheNames = "money", key = "0")
@@ -85,8 +99,34 @@ class SurroundingsTest extends PurseApplication {
         beans.getBean(Cached.class).evict();
     }
 
+    /** The task waits at a gate, because a slow handler would otherwise seem to wait for it. */
     private void start(Runnable code) {
-        task = CompletableFuture.runAsync(code, beans.getBean(SimpleAsyncTaskExecutor.class));
+        Runnable gated =
+                () -> {
+                    gate.acquireUninterruptibly();
+                    taskThread = Thread.currentThread();
+                    code.run();
+                };
+        task = CompletableFuture.runAsync(gated, beans.getBean(SimpleAsyncTaskExecutor.class));
+    }
+
+    private void finishTask() {
+        gate.release();
+        task.orTimeout(1, TimeUnit.MINUTES).join();
+    }
+
+    private void runTaskUntilItWaits() {
+        gate.release();
+        await().atMost(Duration.ofMinutes(1))
+                .until(
+                        () ->
+                                taskThread != null
+                                        && Arrays.toString(taskThread.getStackTrace())
+                                                .contains("PendingOutcome.await"));
+    }
+
+    private HikariDataSource hikari() {
+        return (HikariDataSource) sql.getDataSource();
     }
 
     private static void callListedService() {
@@ -95,23 +135,28 @@ class SurroundingsTest extends PurseApplication {
 
     @Test
     void aFilterLoadsAnEntityWithoutASecondConnection() throws IOException {
-        Runnable load =
-                () -> {
-                    heard.add(entity().money);
-                    heard.add(
-                            ((HikariDataSource) sql.getDataSource())
-                                    .getHikariPoolMXBean()
-                                    .getActiveConnections());
+        Runnable load = () -> heard.add(entity().money);
+        Thread own = Thread.currentThread();
+        IMetricsTracker tracker =
+                new IMetricsTracker() {
+                    @Override
+                    public void recordConnectionAcquiredNanos(long nanos) {
+                        if (Thread.currentThread() == own) {
+                            heard.add("connection");
+                        }
+                    }
                 };
         run(
                 withJpa(service()),
                 () -> {
                     request(this::debit);
+                    hikari().setMetricsTrackerFactory((name, statistics) -> tracker);
                     assertThat(request(() -> transact(PROPAGATION_REQUIRED, load), this::debit))
                             .isEmpty();
+                    assertThat(heard).containsExactly(99);
                     rehearsal.commit(xid);
-                    assertThat(heard).containsExactly(99, 1);
                     assertThat(money()).isEqualTo(98);
+                    assertThat(heard).contains("connection");
                 });
     }
 
@@ -173,8 +218,12 @@ class SurroundingsTest extends PurseApplication {
                                                                             .put(1))))
                             .hasMessage("no");
                     assertThat(cached()).isEqualTo(97);
-                    call(() -> beans.getBean(Cached.class).put(2));
-                    assertThat(cached()).isEqualTo(2);
+                    call(
+                            () -> {
+                                beans.getBean(Cached.class).put(96);
+                                debit();
+                            });
+                    assertThat(cached()).isEqualTo(96);
                 });
     }
 
@@ -275,22 +324,94 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
-    void aTaskThatReadsAndWritesKeepsTheHandlersChange() throws IOException {
+    void aBranchHitsTheCacheButStoresNothing() throws IOException {
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    call(() -> heard.add(cache.get(() -> 1) + cache.other(1)));
+                    heard.add(cache.get(() -> 2) + cache.other(2));
+                    call(() -> heard.add(cache.get(() -> 3) + cache.other(3)));
+                    assertThat(heard).containsExactly(2, 4, 4);
+                });
+    }
+
+    @Test
+    void aTaskMissesOnlyWhatItsTransactionHasEvicted() throws IOException {
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(this::debitThroughCache);
+                    assertThat(List.of(cached(), cache.other(1))).containsExactly(100, 1);
+                    request(
+                            () ->
+                                    start(
+                                            () ->
+                                                    heard.addAll(
+                                                            List.of(
+                                                                    cache.get(() -> 2),
+                                                                    cache.other(2)))));
+                    finishTask();
+                    rehearsal.commit(xid);
+                    assertThat(heard).containsExactly(2, 1);
+                });
+    }
+
+    private void debitAndStart(Runnable code) throws Exception {
+        Runnable handler =
+                () -> {
+                    debit();
+                    start(code);
+                };
+        assertThat(request(handler)).isEmpty();
+    }
+
+    @Test
+    void aTaskWaitsWithoutAConnectionAndKeepsTheHandlersChange() throws IOException {
         Runnable change =
                 () -> sql.update("UPDATE purse SET money = ? WHERE id = ?", money() - 10, id);
         run(
                 service(),
                 () -> {
-                    assertThat(
-                                    request(
-                                            () -> {
-                                                debit();
-                                                start(() -> transact(PROPAGATION_REQUIRED, change));
-                                            }))
-                            .isEmpty();
+                    debitAndStart(() -> transact(PROPAGATION_REQUIRED, change));
+                    runTaskUntilItWaits();
+                    var pool = hikari().getHikariPoolMXBean();
+                    await().atMost(Duration.ofMinutes(1))
+                            .until(() -> pool.getActiveConnections() == 1);
                     rehearsal.commit(xid);
                     task.join();
                     assertThat(money()).isEqualTo(89);
+                });
+    }
+
+    @Test
+    void aTaskReadsAnotherDatabaseBeforeTheDecision() throws IOException {
+        var other = new JdbcTemplate(new JoiningDataSource(Databases.empty()));
+        run(
+                service(),
+                () -> {
+                    debitAndStart(() -> heard.add(other.queryForObject("SELECT 1", int.class)));
+                    finishTask();
+                    rehearsal.commit(xid);
+                    assertThat(heard).containsExactly(1);
+                });
+    }
+
+    @Test
+    void aFurtherRequestMayWaitForATaskThatReadsButNotForOneThatWrites() throws IOException {
+        Runnable handler =
+                () -> assertThatThrownBy(this::finishTask).hasMessageContaining("bypass:");
+        run(
+                service(),
+                () -> {
+                    debitAndStart(() -> sql.execute("SELECT 1"));
+                    assertThat(request(this::finishTask)).isEmpty();
+                    rehearsal.commit(xid);
+                    begin();
+                    debitAndStart(this::audit);
+                    assertThat(request(handler)).contains("request's thread");
+                    assertThat(List.of(money(), audits())).containsExactly(99, 0);
                 });
     }
 
@@ -300,10 +421,12 @@ class SurroundingsTest extends PurseApplication {
                 service(),
                 () -> {
                     request(() -> start(this::debit));
+                    runTaskUntilItWaits();
                     rehearsal.abort(xid);
                     assertThatThrownBy(task::join).hasStackTraceContaining("has aborted");
                     begin();
                     request(() -> start(this::debit));
+                    runTaskUntilItWaits();
                     rehearsal.commit(xid);
                     task.join();
                     assertThat(money()).isEqualTo(99);
@@ -317,7 +440,7 @@ class SurroundingsTest extends PurseApplication {
                 () -> {
                     rehearsal.close();
                     call(() -> start(this::debit));
-                    task.join();
+                    finishTask();
                     assertThat(money()).isEqualTo(99);
                 });
     }
@@ -329,7 +452,7 @@ class SurroundingsTest extends PurseApplication {
                 () -> {
                     xid = null;
                     request(() -> start(SurroundingsTest::callListedService));
-                    assertThatCode(task::join).doesNotThrowAnyException();
+                    assertThatCode(this::finishTask).doesNotThrowAnyException();
                 });
     }
 }

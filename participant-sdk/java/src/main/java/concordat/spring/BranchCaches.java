@@ -18,16 +18,18 @@ import org.springframework.cache.interceptor.CachePutOperation;
 import org.springframework.cache.interceptor.CacheResolver;
 
 import java.lang.reflect.Method;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.Callable;
-import java.util.function.Consumer;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 
 /**
- * Keeps uncommitted values out of the caches of Spring's annotations. A branch that has written
- * always misses, and stores nothing. Its evictions are repeated at the decision, because until then
- * other requests read the old rows and cache them again.
+ * Keeps uncommitted values out of the caches of Spring's annotations. A branch stores nothing,
+ * because a value may be an entity whose change is not flushed yet. Once it has written, it always
+ * misses. Its evictions are repeated at the decision, because until then other requests read the
+ * old rows and cache them again.
  */
 final class BranchCaches implements SmartInitializingSingleton {
     private static final Set<String> AWARE =
@@ -49,7 +51,9 @@ final class BranchCaches implements SmartInitializingSingleton {
                     call -> {
                         Collection<? extends Cache> caches = usual.resolveCaches(call);
                         boolean isUpdate = call.getOperation() instanceof CachePutOperation;
-                        return Branch.find().isEmpty() && !isInFurtherFilter()
+                        return Branch.find().isEmpty()
+                                        && !isInFurtherFilter()
+                                        && evictedBeforeTask().isEmpty()
                                 ? caches
                                 : caches.stream().map(one -> follow(one, isUpdate)).toList();
                     });
@@ -59,6 +63,20 @@ final class BranchCaches implements SmartInitializingSingleton {
     /** The filters of a further request read what the open part has written. */
     private static boolean isInFurtherFilter() {
         return Scopes.current() instanceof Scopes.Request request && request.isFurther();
+    }
+
+    /** A background task must miss these entries, or it would compute its write from old values. */
+    private static Set<Object> evictedBeforeTask() {
+        return Scopes.current() instanceof Scopes.Beside task
+                        && task.outcome() != null
+                        && task.outcome().isPending()
+                ? task.outcome().evicted()
+                : Set.of();
+    }
+
+    /** Identifies the key of a call, or the whole cache if the call has no arguments. */
+    private static Object entry(Cache cache, Object[] arguments) {
+        return Arrays.asList(cache.getName(), arguments == null ? null : arguments[0]);
     }
 
     /** An eviction counts too, because an ORM may not have sent the write that goes with it. */
@@ -78,7 +96,10 @@ final class BranchCaches implements SmartInitializingSingleton {
                     if (Branch.find().isPresent()) {
                         return inBranch(cache, isUpdate, method, arguments);
                     }
+                    Set<Object> evicted = evictedBeforeTask();
                     return isInFurtherFilter()
+                                    || evicted.contains(entry(cache, null))
+                                    || evicted.contains(entry(cache, arguments))
                             ? bypass(cache, isUpdate, method, arguments)
                             : Proxies.forward(cache, method, arguments);
                 });
@@ -93,33 +114,23 @@ final class BranchCaches implements SmartInitializingSingleton {
                         : given;
         Attempt work = Attempt.current();
         String name = method.getName();
-        boolean isPut = name.startsWith("put");
-        if (name.equals("clear") || name.equals("invalidate")) {
-            work.deferEviction(new AtDecision(outcome -> cache.clear()));
-        } else if (name.startsWith("evict") || (isPut && isUpdate && hasWritten())) {
-            work.deferEviction(new AtDecision(outcome -> cache.evict(arguments[0])));
+        boolean clears = name.equals("clear") || name.equals("invalidate");
+        if (clears || name.startsWith("evict") || (isUpdate && name.startsWith("put"))) {
+            work.outcome().evicted().add(entry(cache, arguments));
+            work.deferEviction(
+                    new AtDecision(clears ? cache::clear : () -> cache.evict(arguments[0])));
+        } else if ((name.equals("get") || name.equals("retrieve")) && !hasWritten()) {
+            if (arguments.length == 1) {
+                return Proxies.forward(cache, method, arguments);
+            }
+            Cache.ValueWrapper hit = cache.get(arguments[0]); // with a loader the cache would store
+            if (hit != null) {
+                return name.equals("get")
+                        ? hit.get()
+                        : CompletableFuture.completedFuture(hit.get());
+            }
         }
-        if (hasWritten()) {
-            return bypass(cache, isUpdate, method, arguments);
-        } else if (isPut && (isUpdate || cache != given)) {
-            // The value may be an entity whose change is not flushed yet.
-            Consumer<AtDecision> defer = isUpdate ? work::deferEviction : work::defer;
-            defer.accept(new AtDecision(outcome -> putIfCommitted(cache, arguments, outcome)));
-            return null;
-        }
-        Object result = Proxies.forward(cache, method, arguments);
-        if (name.equals("get") && hasWritten()) { // the loader of sync = true has written
-            cache.evict(arguments[0]);
-        }
-        return result;
-    }
-
-    private static void putIfCommitted(Cache cache, Object[] entry, Outcome outcome) {
-        if (outcome == Outcome.COMMITTED) {
-            cache.put(entry[0], entry[1]);
-        } else if (outcome == Outcome.UNKNOWN) {
-            cache.evict(entry[0]);
-        }
+        return bypass(cache, isUpdate, method, arguments);
     }
 
     private static Object bypass(Cache cache, boolean isUpdate, Method method, Object[] arguments)
@@ -145,10 +156,10 @@ final class BranchCaches implements SmartInitializingSingleton {
     }
 
     /** Changes a cache before the decision is answered. That is no reason for a step. */
-    private record AtDecision(Consumer<Outcome> change) implements Transactions.Completion {
+    private record AtDecision(Runnable change) implements Transactions.Completion {
         @Override
         public void updateCaches(Outcome outcome) {
-            change.accept(outcome);
+            change.run();
         }
 
         @Override

@@ -16,6 +16,7 @@ import concordat.internal.inner.InnerTransactions.Owner;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.Hooks;
+import concordat.internal.participant.OtherConnection;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.participant.WorkTransaction.Need;
 import concordat.internal.shared.Doubts.Kind;
@@ -125,6 +126,9 @@ final class JoinedWork implements Attempt.Steps {
                         .newAttempt(
                                 part.asCall(member.name()), transaction, part.doubts(), routing);
         attempt.setCaller(part.callerHooks());
+        if (isContinued) {
+            open.admit(attempt);
+        }
     }
 
     private Seat newSeat(boolean isPooled) {
@@ -290,6 +294,7 @@ final class JoinedWork implements Attempt.Steps {
         if (isContinued && !isLent) {
             throw Routing.refusal();
         } else if (isContinued) {
+            part.databases().add(OtherConnection.databaseOf(connection));
             return true;
         } else if (loan != null && !isLent && commitInSession == null) {
             store.noteMissedLoan();
@@ -303,6 +308,7 @@ final class JoinedWork implements Attempt.Steps {
     }
 
     private boolean join(Connection connection) throws SQLException {
+        part.databases().add(OtherConnection.databaseOf(connection));
         JsonNode opened = transaction.join(connection, attempt.call(), access);
         if (opened != null && opened.path("misses_write").asBoolean()) {
             part.doubts()

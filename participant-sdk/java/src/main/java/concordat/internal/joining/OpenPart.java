@@ -184,6 +184,11 @@ final class OpenPart {
         return member.store().openParts().sign(xid(), id(), count());
     }
 
+    /** A further request may wait for the background tasks of earlier ones. */
+    void admit(Attempt request) {
+        first.outcome().shareWith(request.outcome());
+    }
+
     /** The hooks of a further request follow the outcome of the part. */
     void absorb(Attempt request) {
         if (request != first) {

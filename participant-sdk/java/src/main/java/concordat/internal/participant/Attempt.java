@@ -223,6 +223,7 @@ public final class Attempt implements Transactions.Context {
 
     private void startWork(Connection connection) throws SQLException {
         state = new BranchState();
+        outcome.setRunning(doubts);
         branch = newBranch.apply(guard(connection), state);
         steps.start(guard.inners());
     }
@@ -246,7 +247,7 @@ public final class Attempt implements Transactions.Context {
             steps.afterWork();
             guard.close();
             state.end();
-            outcome.endWork();
+            outcome.setRunning(null);
         }
         checkDoubts();
         guard.checkTransaction();

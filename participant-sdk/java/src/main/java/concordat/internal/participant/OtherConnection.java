@@ -136,6 +136,7 @@ public final class OtherConnection {
         PendingOutcome outcome =
                 doubts != null
                                 && doubts.isStrict()
+                                && !isMisrouted
                                 && Scopes.current() instanceof Scopes.Beside task
                         ? task.outcome()
                         : null;
@@ -143,6 +144,14 @@ public final class OtherConnection {
                 () -> { // the pool may have watched pools below it
                     Connection connection = source.get();
                     try {
+                        if (outcome != null
+                                && outcome.isPending()
+                                && mayReadOldRows(part, connection)) {
+                            // Any statement would wait, and waiting tasks must not drain the pool.
+                            connection.close();
+                            outcome.awaitBranch(handler -> {});
+                            connection = source.get();
+                        }
                         return InnerTransactions.of(connection).isPresent()
                                 ? connection
                                 : new OtherConnection(
@@ -225,7 +234,7 @@ public final class OtherConnection {
             // Until now the statement could prove to be a write.
             if (text.effect() != SqlText.Effect.NONE
                     && text.effect() != SqlText.Effect.WRITES
-                    && missesWrite()) {
+                    && missesWrite(part, target)) {
                 doubts.raise(Kind.UNSEEN_WRITE, MISSES_WRITE);
             }
             return result;
@@ -248,8 +257,8 @@ public final class OtherConnection {
         }
         if (text.effect() != SqlText.Effect.WRITES) {
             // A task that read the old row would later overwrite the transaction's change.
-            if (part != null && (missesWrite() || !part.isRunning())) {
-                outcome.awaitBranch(() -> doubts.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK));
+            if (mayReadOldRows(part, target)) {
+                outcome.awaitBranch(this::doubtRead);
             }
             try {
                 return tryAsRead(statement);
@@ -259,7 +268,8 @@ public final class OtherConnection {
                 }
             }
         }
-        Outcome decided = outcome.awaitDecision(() -> doubts.raise(Kind.BYPASS, WAITS_FOR_TASK));
+        Outcome decided =
+                outcome.awaitDecision(handler -> handler.raise(Kind.BYPASS, WAITS_FOR_TASK));
         if (decided != Outcome.COMMITTED) {
             throw new SQLException(
                     "this task cannot write, because the transaction that has started it "
@@ -308,17 +318,36 @@ public final class OtherConnection {
         doubts.raise(Kind.BYPASS, WRITES);
     }
 
-    private boolean missesWrite() {
-        return part != null && part.connections().values().stream().anyMatch(this::missesWriteOf);
+    /** A further request may wait for a task that only reads, so that read must go on. */
+    private void doubtRead(Doubts handler) {
+        if (part.isRunning()) {
+            handler.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
+        } else {
+            handler.warn(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
+        }
     }
 
-    private boolean missesWriteOf(Connection own) {
+    private static boolean mayReadOldRows(Part part, Connection target) throws SQLException {
+        String name = databaseOf(target);
+        return missesWrite(part, target)
+                || (part != null
+                        && !part.isRunning()
+                        && part.databases().stream().anyMatch(own -> mayBeSame(name, own)));
+    }
+
+    private static boolean missesWrite(Part part, Connection target) {
+        return part != null
+                && part.connections().values().stream()
+                        .anyMatch(own -> missesWriteOf(part, own, target));
+    }
+
+    private static boolean missesWriteOf(Part part, Connection own, Connection target) {
         InnerTransactions inners = InnerTransactions.of(own).orElse(null);
         try {
             return inners != null
                     && part.isRunning()
                     && inners.mayHaveWritten()
-                    && mayBeSame(target, own)
+                    && mayBeSame(databaseOf(target), databaseOf(own))
                     && inners.hidesWrite();
         } catch (SQLException cannotTell) {
             return part.isRunning();
@@ -326,14 +355,12 @@ public final class OtherConnection {
     }
 
     /** Databases with equal names may be one, or a primary and its replica. */
-    private static boolean mayBeSame(Connection one, Connection other) throws SQLException {
-        String name = databaseOf(one);
-        String otherName = databaseOf(other);
+    private static boolean mayBeSame(String name, String otherName) {
         return name.equals(otherName) || name.isEmpty() || otherName.isEmpty();
     }
 
     /** Reads the URL, because getCatalog() may send a query. The result may be empty. */
-    private static String databaseOf(Connection connection) throws SQLException {
+    public static String databaseOf(Connection connection) throws SQLException {
         String address = String.valueOf(connection.getMetaData().getURL()).split("\\?", 2)[0];
         int slash = address.lastIndexOf('/');
         return address.substring((slash < 0 ? address.lastIndexOf(':') : slash) + 1);

@@ -18,6 +18,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -74,6 +75,7 @@ public final class Part implements Scopes.Scope {
     private boolean hasEnded;
     private Map<String, Ticket> tickets; // by their ids. Null below a caller that knows none
     private final Map<Object, Connection> connections = new HashMap<>();
+    private final Set<String> databases = ConcurrentHashMap.newKeySet();
     private volatile Connection connection;
     private volatile Pooled pooled; // or null
     private volatile Object rehearsal; // or null
@@ -138,6 +140,11 @@ public final class Part implements Scopes.Scope {
 
     public synchronized void removeConnection(Object store) {
         connections.remove(store);
+    }
+
+    /** Returns the names of the databases that have joined, also after the work has ended. */
+    public Set<String> databases() {
+        return databases;
     }
 
     /** Returns null unless the databases join at their pools. */

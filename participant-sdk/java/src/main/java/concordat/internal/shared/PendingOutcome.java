@@ -4,10 +4,13 @@ import concordat.Transactions.Outcome;
 
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** The outcome of a branch, for which its background tasks wait. Thread-safe. */
@@ -20,10 +23,33 @@ public final class PendingOutcome {
 
     private final CompletableFuture<Outcome> local = new CompletableFuture<>();
     private volatile Supplier<Outcome> coordinators; // or null
-    private boolean hasWorkEnded;
+    private volatile Shared shared = new Shared();
 
-    public synchronized void endWork() {
-        hasWorkEnded = true;
+    /** What all requests of an open part have in common. A request is known by its doubts. */
+    private static final class Shared {
+        final Set<Object> evicted = ConcurrentHashMap.newKeySet();
+        Doubts running; // or null
+        Doubts overdue; // or null
+    }
+
+    public void shareWith(PendingOutcome further) {
+        further.shared = shared;
+    }
+
+    /** `work` is null once the handler has returned. */
+    public void setRunning(Doubts work) {
+        synchronized (shared) {
+            shared.running = work;
+        }
+    }
+
+    public boolean isPending() {
+        return !local.isDone();
+    }
+
+    /** Returns the cache entries that may be outdated while the outcome is pending. */
+    public Set<Object> evicted() {
+        return shared.evicted;
     }
 
     public void complete(Outcome outcome) {
@@ -41,21 +67,34 @@ public final class PendingOutcome {
     }
 
     /**
-     * Waits until the branch has ended in its database. If the handler does not return in time,
-     * `failWork` runs while it can still prevent the commit.
+     * Waits until the branch has ended in its database. If one of its handlers does not return in
+     * time, the wait ends. `ifOverdue` then gets its doubts while they can still prevent the
+     * commit.
      */
-    public Outcome awaitBranch(Runnable failWork) throws SQLException {
-        await(HANDLER_LIMIT);
-        synchronized (this) {
-            if (!hasWorkEnded) {
-                failWork.run();
+    public Outcome awaitBranch(Consumer<Doubts> ifOverdue) throws SQLException {
+        long start = System.nanoTime();
+        long since = start;
+        Doubts handler = null;
+        while (isPending() && System.nanoTime() - start < DECISION_LIMIT.toNanos()) {
+            synchronized (shared) {
+                if (handler != shared.running) {
+                    handler = shared.running;
+                    since = System.nanoTime();
+                }
+                boolean isLate = System.nanoTime() - since > HANDLER_LIMIT.toNanos();
+                if (handler != null && (isLate || handler == shared.overdue)) {
+                    shared.overdue = handler;
+                    ifOverdue.accept(handler);
+                    break;
+                }
             }
+            await(POLL_INTERVAL);
         }
-        return await(DECISION_LIMIT);
+        return local.getNow(Outcome.UNKNOWN);
     }
 
     /** Does the same, and returns the outcome of the whole transaction. */
-    public Outcome awaitDecision(Runnable failWork) throws SQLException {
+    public Outcome awaitDecision(Consumer<Doubts> failWork) throws SQLException {
         Outcome ofBranch = awaitBranch(failWork);
         if (coordinators == null) {
             return ofBranch;
