@@ -491,6 +491,24 @@ await test("a handler may read after its guard, whose functions and variables st
   assert.match(log.lines.join(), /unseen-write.*old-snapshot/);
 });
 
+await test("after a lock, a handler does not read the snapshot of its guard", async (t) => {
+  const id = randomUUID();
+  const { joining, call } = await replica(t, store, { log: recorder(), guard: () => items(id) });
+  let refusal: unknown;
+  const aborted = transaction([joining], async () => {
+    await call(() => pool.query(insert(id)));
+    await call(async () => {
+      const connection = await pool.getConnection();
+      await connection.beginTransaction();
+      await connection.query(`SELECT 1 FROM item WHERE id = '${id}' FOR UPDATE`);
+      refusal = await connection.query("SELECT count(*) FROM item").catch((error: unknown) => error);
+      await connection.commit().finally(() => connection.release());
+    });
+  });
+  await assert.rejects(aborted);
+  assert.match(String(refusal), /old-snapshot/);
+});
+
 await test("a connection without a transaction is refused", async (t) => {
   const connection = await pool.getConnection();
   t.after(() => connection.destroy());

@@ -19,6 +19,7 @@ const ONE_TRANSACTION = "put both into one transaction, and use only its handle"
 const NESTED = `a statement runs on a second connection inside a transaction that has written: ${ONE_TRANSACTION}`;
 const WAITED = `a statement has waited 5 s for another transaction of the same work: ${ONE_TRANSACTION}`;
 const RETURNED = `a reader has lost its snapshot to another transaction of the same work: ${ONE_TRANSACTION}`;
+const GUARDS_SNAPSHOT = "the handler reads the snapshot that a guard has taken: use READ COMMITTED";
 const OLD_SNAPSHOT = "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare `isolation`";
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
 const EARLY_UNLOCK = "a session lock ends before the writes under it commit: lock a row with FOR UPDATE instead";
@@ -382,9 +383,11 @@ class Lender {
     const hasOtherReader = this.#reader !== undefined && this.#reader !== reader;
     const isOld = (locksTable && (hasOtherReader || !this.isOne)) || (hasOtherReader && !isSafe);
     if (held >= REPEATABLE_READ && isOld && !inner.hasRead) this.doubts?.raise("old-snapshot", OLD_SNAPSHOT);
-    // A guard has taken the snapshot. That is usually harmless, so it only causes a warning.
-    if (held === REPEATABLE_READ && !this.#reader && this.real.dialect === "mysql" && this.real.hasEarlyRead)
-      this.doubts?.report("old-snapshot", "the handler reads the snapshot that a guard has taken: use READ COMMITTED");
+    // A guard has taken the snapshot. That is usually harmless, but a read after a lock must see its last holder's work.
+    if (held === REPEATABLE_READ && !this.#reader && this.real.dialect === "mysql" && this.real.hasEarlyRead) {
+      if (inner.hasLocked) this.doubts?.raise("old-snapshot", GUARDS_SNAPSHOT);
+      else this.doubts?.report("old-snapshot", GUARDS_SNAPSHOT);
+    }
     this.#reader ??= reader;
   }
 
