@@ -63,7 +63,7 @@ class KafkaClient {
   constructor(options) {
     if (kafka.clientSoftwareVersion.localeCompare(OLDEST_VERSION, "en", { numeric: true }) < 0)
       throw new Error(
-        `the consumer needs @platformatic/kafka ${OLDEST_VERSION}, but has ${kafka.clientSoftwareVersion}`,
+        `the consumer needs @platformatic/kafka >= ${OLDEST_VERSION}, but has ${kafka.clientSoftwareVersion}`,
       );
     const isolationLevel = kafka.FetchIsolationLevels.READ_COMMITTED;
     const settings = { ...options, isolationLevel, groupProtocol: /** @type {const} */ ("classic") };
