@@ -174,7 +174,7 @@ class Pytest:
 
 def fetch_broker(console: Console) -> Result:
     """Fetches Kafka's jars and makes the archive of its classes, so that the brokers of the tests start quickly."""
-    script = "import kafka; kafka.class_archive(kafka.broker_jars())"
+    script = "import kafka; kafka.class_archive(kafka.broker_jars()); kafka.broker_jars(kafka.KAFKA_3)"
     succeeded = console.run([PYTHON, "-c", script], _environment(console, PYTHONPATH=str(HARNESS)))
     return Result().ended(succeeded, "fetching Kafka")
 

@@ -112,6 +112,7 @@ def a_record_that_times_out_is_shown_and_discarded(scenes):
 
 def a_parked_record_is_applied_from_its_row(scenes, offset):
     scenes.ship("behind the parked one")
+    scenes.wait(lambda: scenes.shop.committed()[0] > offset, "the group's offset passes the parked record")
     scenes.delete_through(offset)
     progress = (
         "SELECT run, c.next_offset, skipped FROM concordat_inbox_cursor c "
@@ -188,7 +189,8 @@ def leave_an_empty_batch(scenes, partition):
 
         def is_removed():
             reader.assign([TopicPartition(TOPIC, partition, removed)])
-            return reader.poll(PATIENCE).offset() > removed
+            offset = reader.poll(PATIENCE).offset()  # an error event has no offset
+            return offset is not None and offset > removed
 
         scenes.wait(is_removed, "Kafka compacts the partition")
 
