@@ -475,7 +475,11 @@ await test("a handler may read after its guard, whose functions and variables st
     `CREATE FUNCTION Audit() RETURNS int BEGIN UPDATE item SET quantity = 1 WHERE id = '${id}'; RETURN 1; END`,
   );
   let guard: Task = () => {};
-  const { joining, call } = await replica(t, store, { log, guard: () => guard() });
+  const { joining, call } = await replica(t, store, {
+    log,
+    guard: () => guard(),
+    endpoint: { isolation: "read committed" },
+  });
   const aborted = transaction([joining], async () => {
     await call(() => pool.query(insert(`${id}a`)));
     guard = async () => {
@@ -488,25 +492,23 @@ await test("a handler may read after its guard, whose functions and variables st
   });
   await assert.rejects(aborted, /regret/);
   assert.deepEqual(await column(`SELECT quantity FROM item WHERE id LIKE '${id}%'`), [1]);
-  assert.match(log.lines.join(), /unseen-write.*old-snapshot/);
+  assert.match(log.lines.join(), /unseen-write/);
 });
 
-await test("after a lock, a handler does not read the snapshot of its guard", async (t) => {
-  const id = randomUUID();
-  const { joining, call } = await replica(t, store, { log: recorder(), guard: () => items(id) });
-  let refusal: unknown;
-  const aborted = transaction([joining], async () => {
-    await call(() => pool.query(insert(id)));
-    await call(async () => {
-      const connection = await pool.getConnection();
-      await connection.beginTransaction();
-      await connection.query(`SELECT 1 FROM item WHERE id = '${id}' FOR UPDATE`);
-      refusal = await connection.query("SELECT count(*) FROM item").catch((error: unknown) => error);
-      await connection.commit().finally(() => connection.release());
-    });
+await test("at REPEATABLE READ a guard gets a warning, and leaves the snapshot to the handler", async (t) => {
+  const [id, log] = [randomUUID(), recorder()];
+  let guard: Task = () => {};
+  const { joining, call } = await replica(t, store, { log, guard: () => guard() });
+  await transaction([joining], async () => {
+    await call(() => pool.query(insert(`${id}a`)));
+    guard = async () => {
+      assert.deepEqual(await items(id), []);
+      await pool.query(insert(`${id}b`));
+    };
+    assert.deepEqual(await call(() => items(id)), ["a", "b"]);
   });
-  await assert.rejects(aborted);
-  assert.match(String(refusal), /old-snapshot/);
+  assert.deepEqual(await items(id), ["a", "b"]);
+  assert.match(log.lines.join(), /unseen-write.*READ COMMITTED/);
 });
 
 await test("a connection without a transaction is refused", async (t) => {

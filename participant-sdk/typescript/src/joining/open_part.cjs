@@ -15,7 +15,7 @@ const { Rejection } = require("./part.cjs");
 const LONGEST_TIMER = 2 ** 31 - 1;
 const UNSEEN =
   "a read before the handler runs on a connection of its own, and misses the transaction's earlier writes: " +
-  "if it needs them, move it into the handler";
+  "if it needs them, use READ COMMITTED and read before any write or lock, or move it into the handler";
 
 class OpenPart {
   /** The requests that it has begun. */
@@ -110,7 +110,7 @@ class OpenPart {
       isActive,
       read: async (send, sql) => {
         if (!isActive() || this.attempt.hasLostConnection) return undefined;
-        const read = this.#reads.then(() => lender.latest.real.readOnly(send, sql));
+        const read = this.#reads.then(() => lender.latest.readBeforeRequest(send, sql));
         this.#reads = read.catch(ignore);
         return read;
       },

@@ -17,8 +17,6 @@ class MysqlReal {
   dialect = /** @type {const} */ ("mysql");
   lowestRank = 0;
   hasHiddenSetting = false;
-  /** Code before a handler has read in the transaction. */
-  hasEarlyRead = false;
   /** @type {string[] | undefined} */
   #writingFunctions;
   /** What concordat_open_part() has returned. @type {Opened | undefined} */
@@ -75,7 +73,6 @@ class MysqlReal {
    * @param {string} sql
    */
   async readOnly(send, sql) {
-    this.hasEarlyRead = true;
     for (const name of tokensOf(sql, "mysql").flatMap((tokens) => tokens.filter((_, at) => tokens[at + 1] === "("))) {
       this.#writingFunctions ??= (await this.#transaction.rows(WRITING_FUNCTIONS)).map(String);
       if (this.#writingFunctions.includes(name.replaceAll("`", "").toLowerCase())) return undefined;

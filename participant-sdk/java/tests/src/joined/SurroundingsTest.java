@@ -11,12 +11,14 @@ import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
 import com.zaxxer.hikari.metrics.IMetricsTracker;
 
+import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
 import concordat.http.JdkRoutes;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.cache.CacheManager;
 import org.springframework.cache.annotation.CacheEvict;
@@ -28,6 +30,8 @@ import org.springframework.cache.transaction.TransactionAwareCacheManagerProxy;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 import store.Databases;
 import store.NeedsDatabase;
@@ -157,6 +161,92 @@ class SurroundingsTest extends PurseApplication {
                     rehearsal.commit(xid);
                     assertThat(money()).isEqualTo(98);
                     assertThat(heard).contains("connection");
+                });
+    }
+
+    @Test
+    void atRepeatableReadAFilterReadsOnItsOwnConnectionWithAWarning() throws IOException {
+        run(
+                service(),
+                () -> {
+                    var template =
+                            new TransactionTemplate(
+                                    beans.getBean(PlatformTransactionManager.class));
+                    template.setIsolationLevel(TransactionTemplate.ISOLATION_REPEATABLE_READ);
+                    request(() -> template.executeWithoutResult(status -> debit()));
+                    assertThat(request(() -> heard.add(money()), () -> {})).isEmpty();
+                    rehearsal.commit(xid);
+                    assertThat(heard).containsExactly(100);
+                    assertThat(money()).isEqualTo(99);
+                    assertThat(beans.getBean(Participants.class).metrics())
+                            .contains("kind=\"unseen-write\"} 1");
+                });
+    }
+
+    @Test
+    void aCacheThatIsTheOnlyStoreKeepsItsLastCommittedValue() throws IOException {
+        Executable test =
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(() -> cache.put(1));
+                    rehearsal.commit(xid);
+                    assertThatThrownBy(() -> call(failingAfter(() -> cache.put(2))))
+                            .hasMessage("no");
+                    begin();
+                    request(
+                            () -> {
+                                debit();
+                                cache.put(3);
+                            });
+                    assertThat(cached()).isEqualTo(1);
+                    rehearsal.commit(xid);
+                    assertThat(cached()).isEqualTo(3);
+                };
+        run(service(), test);
+        run(
+                application(true)
+                        .withUserConfiguration(Caching.class, Cached.class)
+                        .withBean(CacheManager.class, () -> new ConcurrentMapCacheManager()),
+                test);
+    }
+
+    @Test
+    void aTransactionAwareCacheDropsTheUpdateOfANestedRollback() throws IOException {
+        Runnable update = failingAfter(() -> beans.getBean(Cached.class).put(1));
+        run(
+                service(),
+                () -> {
+                    request(
+                            () -> {
+                                debit();
+                                assertThatThrownBy(() -> transact(PROPAGATION_NESTED, update))
+                                        .hasMessage("no");
+                            });
+                    rehearsal.commit(xid);
+                    assertThat(cached()).isEqualTo(99);
+                });
+    }
+
+    @Test
+    void aFilterReadsAndThenWritesInWithConnection() throws IOException {
+        Joining.Work<Void, RuntimeException> work =
+                connection -> {
+                    heard.add(money());
+                    audit();
+                    return null;
+                };
+        Runnable filter =
+                () ->
+                        assertThatCode(() -> beans.getBean(Joining.class).withConnection(work))
+                                .doesNotThrowAnyException();
+        run(
+                service(),
+                () -> {
+                    request(this::debit);
+                    assertThat(request(filter, this::debit)).isEmpty();
+                    rehearsal.abort(xid);
+                    assertThat(heard).containsExactly(99);
+                    assertThat(List.of(money(), audits())).containsExactly(100, 1);
                 });
     }
 
@@ -405,9 +495,20 @@ class SurroundingsTest extends PurseApplication {
         run(
                 service(),
                 () -> {
-                    debitAndStart(() -> sql.execute("SELECT 1"));
-                    assertThat(request(this::finishTask)).isEmpty();
+                    var read = new CompletableFuture<Integer>();
+                    debitAndStart(
+                            () -> {
+                                read.complete(money());
+                                gate.acquireUninterruptibly();
+                                sql.update(
+                                        "UPDATE purse SET money = ? WHERE id = ?",
+                                        read.join() - 10,
+                                        id);
+                            });
+                    gate.release();
+                    assertThat(request(() -> read.orTimeout(1, TimeUnit.MINUTES).join())).isEmpty();
                     rehearsal.commit(xid);
+                    assertThatThrownBy(this::finishTask).hasStackTraceContaining("could overwrite");
                     begin();
                     debitAndStart(this::audit);
                     assertThat(request(handler)).contains("request's thread");

@@ -19,7 +19,6 @@ const ONE_TRANSACTION = "put both into one transaction, and use only its handle"
 const NESTED = `a statement runs on a second connection inside a transaction that has written: ${ONE_TRANSACTION}`;
 const WAITED = `a statement has waited 5 s for another transaction of the same work: ${ONE_TRANSACTION}`;
 const RETURNED = `a reader has lost its snapshot to another transaction of the same work: ${ONE_TRANSACTION}`;
-const GUARDS_SNAPSHOT = "the handler reads the snapshot that a guard has taken: use READ COMMITTED";
 const OLD_SNAPSHOT = "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare `isolation`";
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
 const EARLY_UNLOCK = "a session lock ends before the writes under it commit: lock a row with FOR UPDATE instead";
@@ -115,6 +114,16 @@ class Lender {
   async endRequest(milliseconds) {
     for (const reader of this.#entered.toReversed()) await this.real.suspend(reader);
     await this.real.endRequest(milliseconds);
+  }
+
+  /**
+   * Runs a guard's read. Above READ COMMITTED it returns nothing, because the read would take or share the snapshot.
+   * @param {() => PromiseLike<unknown>} send
+   * @param {string} sql
+   */
+  async readBeforeRequest(send, sql) {
+    const level = this.#level ?? (await this.real.level());
+    return rankOf(level) > READ_COMMITTED ? undefined : this.real.readOnly(send, sql);
   }
 
   /** A transaction is open that must not be cut off. A reader without a callback may never end. */
@@ -383,11 +392,6 @@ class Lender {
     const hasOtherReader = this.#reader !== undefined && this.#reader !== reader;
     const isOld = (locksTable && (hasOtherReader || !this.isOne)) || (hasOtherReader && !isSafe);
     if (held >= REPEATABLE_READ && isOld && !inner.hasRead) this.doubts?.raise("old-snapshot", OLD_SNAPSHOT);
-    // A guard has taken the snapshot. That is usually harmless, but a read after a lock must see its last holder's work.
-    if (held === REPEATABLE_READ && !this.#reader && this.real.dialect === "mysql" && this.real.hasEarlyRead) {
-      if (inner.hasLocked) this.doubts?.raise("old-snapshot", GUARDS_SNAPSHOT);
-      else this.doubts?.report("old-snapshot", GUARDS_SNAPSHOT);
-    }
     this.#reader ??= reader;
   }
 

@@ -16,6 +16,8 @@ import org.springframework.cache.Cache;
 import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.cache.interceptor.CachePutOperation;
 import org.springframework.cache.interceptor.CacheResolver;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 import java.lang.reflect.Method;
 import java.util.Arrays;
@@ -23,13 +25,14 @@ import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Keeps uncommitted values out of the caches of Spring's annotations. A branch stores nothing,
- * because a value may be an entity whose change is not flushed yet. Once it has written, it always
- * misses. Its evictions are repeated at the decision, because until then other requests read the
- * old rows and cache them again.
+ * Keeps uncommitted values out of the caches of Spring's annotations. A miss in a branch stores
+ * nothing, because a value may be an entity whose change is not flushed yet. An update is stored
+ * after the commit. Once a branch has written, it always misses. Its evictions are repeated at the
+ * decision, because until then other requests read the old rows and cache them again.
  */
 final class BranchCaches implements SmartInitializingSingleton {
     private static final Set<String> AWARE =
@@ -115,10 +118,21 @@ final class BranchCaches implements SmartInitializingSingleton {
         Attempt work = Attempt.current();
         String name = method.getName();
         boolean clears = name.equals("clear") || name.equals("invalidate");
-        if (clears || name.startsWith("evict") || (isUpdate && name.startsWith("put"))) {
+        if (isUpdate && name.startsWith("put")) {
+            Update update = new Update(cache, arguments[0], arguments[1]);
+            // The value may be the cached object itself, which the work has changed with its row.
+            update.mayBeCached = cache == given && work.hasWritten();
+            if (cache != given && TransactionSynchronizationManager.isSynchronizationActive()) {
+                TransactionSynchronizationManager.registerSynchronization(update);
+            }
+            work.outcome().evicted().add(entry(cache, arguments));
+            work.deferEviction(new AtDecision(update::apply));
+            return null;
+        } else if (clears || name.startsWith("evict")) {
             work.outcome().evicted().add(entry(cache, arguments));
             work.deferEviction(
-                    new AtDecision(clears ? cache::clear : () -> cache.evict(arguments[0])));
+                    new AtDecision(
+                            clears ? any -> cache.clear() : any -> cache.evict(arguments[0])));
         } else if ((name.equals("get") || name.equals("retrieve")) && !hasWritten()) {
             if (arguments.length == 1) {
                 return Proxies.forward(cache, method, arguments);
@@ -146,20 +160,50 @@ final class BranchCaches implements SmartInitializingSingleton {
             case "retrieve":
                 return loader instanceof Supplier<?> load ? load.get() : null;
             case "put", "putIfAbsent":
-                if (isUpdate) {
-                    cache.evict(arguments[0]);
-                }
-                return null;
+                return isUpdate ? Proxies.forward(cache, method, arguments) : null;
             default:
                 return Proxies.forward(cache, method, arguments);
         }
     }
 
+    /**
+     * The value of a `@CachePut`. An abort keeps the old value if it can, because that may be
+     * stored nowhere else. A transaction-aware cache also drops the update when its inner
+     * transaction rolls back.
+     */
+    private static final class Update implements TransactionSynchronization {
+        private final Cache cache;
+        private final Object key;
+        private final Object value;
+        private volatile boolean isRolledBack;
+        private volatile boolean mayBeCached; // work in several databases ends once in each
+
+        Update(Cache cache, Object key, Object value) {
+            this.cache = cache;
+            this.key = key;
+            this.value = value;
+        }
+
+        @Override
+        public void afterCompletion(int status) {
+            isRolledBack = status == STATUS_ROLLED_BACK;
+        }
+
+        void apply(Outcome outcome) {
+            if (outcome == Outcome.COMMITTED && !isRolledBack) {
+                mayBeCached = true;
+                cache.put(key, value);
+            } else if (outcome == Outcome.UNKNOWN || mayBeCached) {
+                cache.evict(key);
+            }
+        }
+    }
+
     /** Changes a cache before the decision is answered. That is no reason for a step. */
-    private record AtDecision(Runnable change) implements Transactions.Completion {
+    private record AtDecision(Consumer<Outcome> change) implements Transactions.Completion {
         @Override
         public void updateCaches(Outcome outcome) {
-            change.run();
+            change.accept(outcome);
         }
 
         @Override

@@ -15,6 +15,7 @@ import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.util.ReflectionUtils;
 
 import java.lang.reflect.Field;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
@@ -76,12 +77,19 @@ final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
     private static Scopes.Scope scopeOfNewTask() {
         Scopes.Scope scope = Scopes.current();
         Doubts doubts = OtherConnection.currentDoubts();
-        if (scope instanceof Scopes.Beside) {
-            return scope;
+        if (scope instanceof Scopes.Beside parent) {
+            return new Scopes.Beside(
+                    parent.doubts(),
+                    parent.part(),
+                    parent.outcome(),
+                    new AtomicBoolean(parent.hasReadOldRows().get()));
         } else if (doubts != null) {
             Attempt work = Attempt.current();
             return new Scopes.Beside(
-                    doubts, OtherConnection.currentPart(), work == null ? null : work.outcome());
+                    doubts,
+                    OtherConnection.currentPart(),
+                    work == null ? null : work.outcome(),
+                    new AtomicBoolean());
         }
         boolean isInNoTransaction =
                 scope instanceof Scopes.Outside

@@ -157,6 +157,10 @@ public final class InnerTransactions {
         return owner != Owner.ENDPOINT;
     }
 
+    public boolean isAboveReadCommitted() throws SQLException {
+        return Levels.isAboveReadCommitted(levels.realLevel());
+    }
+
     /** Begins the work on this thread. Only a part can declare a level. */
     public void start(Owner work, Isolation declared) throws SQLException {
         start(work, declared, null);

@@ -18,14 +18,19 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * The connection that a filter gets before the handler of a further request. Its queries run in the
- * open part, so they see the earlier requests' writes and need no second connection. The first
- * other statement takes an ordinary connection, because an audit row must survive an abort. All
- * later statements use that one. One thread uses it at a time.
+ * The connection that a filter gets before the handler of a further request. At READ COMMITTED its
+ * queries run in the open part, so they see the earlier requests' writes and need no second
+ * connection. The first other statement takes an ordinary connection, because an audit row must
+ * survive an abort. All later statements use that one. One thread uses it at a time.
  */
 final class FilterConnection implements InvocationHandler {
     private static final Pattern QUERY =
             Pattern.compile("(?is)(?:[\\s(]|/\\*.*?\\*/|--[^\\n]*)*+(?:select|with)\\b");
+
+    /** On MySQL, `withConnection` puts such a savepoint around its work to notice a deadlock. */
+    private static final Pattern OWN_SAVEPOINT =
+            Pattern.compile("(RELEASE )?SAVEPOINT `[-0-9a-f]{36}`");
+
     private static final Set<String> STATELESS =
             Set.of(
                     "getMetaData",
@@ -52,12 +57,20 @@ final class FilterConnection implements InvocationHandler {
     private final int count; // of the request's ticket
     private final LazyConnection ordinary;
     private final Connection proxy;
+    private final List<String> savepoints = new ArrayList<>(); // they wait for `ordinary`
 
     FilterConnection(OpenPart part, int count, Lending.Source pool, boolean autoCommit) {
         this.part = part;
         this.count = count;
-        this.ordinary = new LazyConnection(pool, autoCommit, first -> null);
+        this.ordinary = new LazyConnection(pool, autoCommit, this::sendSavepoints);
         this.proxy = Proxies.of(this, Connection.class, this);
+    }
+
+    private Void sendSavepoints(Connection taken) throws SQLException {
+        for (String sql : savepoints) {
+            Database.execute(taken, sql);
+        }
+        return null;
     }
 
     Connection proxy() {
@@ -116,7 +129,10 @@ final class FilterConnection implements InvocationHandler {
 
         private Object execute(Invocation call) throws Exception {
             String sql = call.sql() == null ? creation.sql() : call.sql();
-            if (QUERY.matcher(sql).lookingAt()) {
+            if (ordinary.isUnused() && OWN_SAVEPOINT.matcher(sql).matches()) {
+                savepoints.add(sql);
+                return false;
+            } else if (QUERY.matcher(sql).lookingAt()) {
                 Optional<Object> result = inPart(kept -> query(kept, sql, call));
                 if (result.isPresent()) {
                     return result.get();

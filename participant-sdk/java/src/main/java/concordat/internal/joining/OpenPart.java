@@ -154,7 +154,8 @@ final class OpenPart {
 
     /**
      * Gives a filter the turn for one use of the connection. The count stays, because the filter
-     * may still reject its request. Returns nothing if that request is not the next one.
+     * may still reject its request. Returns nothing if that request is not the next one, or above
+     * READ COMMITTED, where a query would take or share the handlers' snapshot.
      */
     <T> Optional<T> useBeforeRequest(int shown, Database.Use<T> use) throws Exception {
         synchronized (this) {
@@ -164,6 +165,9 @@ final class OpenPart {
             state = State.RUNNING;
         }
         try {
+            if (latest.isAboveReadCommitted()) {
+                return Optional.empty();
+            }
             seat.loan().restoreNames();
             return Optional.ofNullable(use.of(seat.loan().kept()));
         } finally {
@@ -176,7 +180,7 @@ final class OpenPart {
             origin.doubts()
                     .warn(
                             Doubts.Kind.UNSEEN_WRITE,
-                            "a filter that has written, locked or changed a setting reads on its own connection, and misses this transaction's writes: read first, or read in the handler");
+                            "a filter reads on its own connection, and misses this transaction's writes: if it needs them, use READ COMMITTED and read before any write, lock or setting, or read in the handler");
         }
     }
 

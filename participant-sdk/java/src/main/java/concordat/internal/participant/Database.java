@@ -8,6 +8,7 @@ import concordat.internal.adapters.Pools;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Scopes;
 
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
@@ -144,7 +145,10 @@ public final class Database implements Transactions {
     @Override
     public void run(boolean isPrepared, Body body) throws Exception {
         Lending.Source pool = () -> PoolWait.connect((Lending.Source) source::getConnection);
-        Connection lent = Lending.borrow(source, pool);
+        // PoolWait leaves the request's scope, which a filter needs below a wrapper of the pool.
+        boolean needsScope =
+                Scopes.current() instanceof Scopes.Request && Pools.wrapsWatched(source);
+        Connection lent = Lending.borrow(source, needsScope ? source::getConnection : pool);
         try (Connection connection = lent == null ? pool.get() : lent) {
             inMode(connection, false, same -> transact(same, body));
         }

@@ -14,7 +14,6 @@ import concordat.internal.shared.Guards;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
-import concordat.internal.shared.PendingOutcome;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Scopes;
 
@@ -48,6 +47,10 @@ public final class OtherConnection {
             "SQL of a background task waits for the outcome, but the work has not ended within 5 s: "
                     + "run that SQL on the request's thread, start the task after the commit, or start it in TransactionContext.runOutside()";
 
+    private static final String HAS_READ_OLD_ROWS =
+            "this task cannot write, because it has read before its transaction committed, and could overwrite that transaction's changes: "
+                    + "start the task after the commit, or run its SQL on the request's thread";
+
     /** The SQL that restricts a transaction on PostgreSQL, or the session on MySQL. */
     private record Restriction(String postgres, String mysql, String mysqlUndo) {}
 
@@ -70,18 +73,14 @@ public final class OtherConnection {
     private final boolean isMisrouted;
     private final boolean isMysql;
     private final boolean isPostgres;
-    private final PendingOutcome outcome; // null except in a background task with `strict`
+    private final Scopes.Beside task; // null except in a background task with `strict`
     private boolean isSessionRestricted;
     private boolean isCommitted;
 
     private OtherConnection(
-            Connection target,
-            Doubts doubts,
-            Part part,
-            boolean isMisrouted,
-            PendingOutcome outcome)
+            Connection target, Doubts doubts, Part part, boolean isMisrouted, Scopes.Beside task)
             throws SQLException {
-        this.outcome = outcome;
+        this.task = task;
         this.isMisrouted = isMisrouted;
         this.part = part;
         this.target = target;
@@ -133,23 +132,24 @@ public final class OtherConnection {
             return source.get();
         }
         Part part = doubts == null ? null : currentPart();
-        PendingOutcome outcome =
+        Scopes.Beside task =
                 doubts != null
                                 && doubts.isStrict()
                                 && !isMisrouted
-                                && Scopes.current() instanceof Scopes.Beside task
-                        ? task.outcome()
+                                && Scopes.current() instanceof Scopes.Beside beside
+                                && beside.outcome() != null
+                        ? beside
                         : null;
         return TransactionContext.callOutside(
                 () -> { // the pool may have watched pools below it
                     Connection connection = source.get();
                     try {
-                        if (outcome != null
-                                && outcome.isPending()
+                        if (task != null
+                                && task.outcome().isPending()
                                 && mayReadOldRows(part, connection)) {
                             // Any statement would wait, and waiting tasks must not drain the pool.
                             connection.close();
-                            outcome.awaitBranch(handler -> {});
+                            task.outcome().awaitBranch(handler -> {});
                             connection = source.get();
                         }
                         return InnerTransactions.of(connection).isPresent()
@@ -159,7 +159,7 @@ public final class OtherConnection {
                                                 doubts,
                                                 part,
                                                 isMisrouted && doubts != null,
-                                                outcome)
+                                                task)
                                         .proxy;
                     } catch (SQLException | RuntimeException e) {
                         connection.close();
@@ -202,7 +202,7 @@ public final class OtherConnection {
         String name = method.getName();
         SqlText text = texts == null ? null : texts.sentBy(name, arguments);
         if (text != null) {
-            return outcome == null
+            return task == null
                     ? send(text, object, method, arguments)
                     : sendForTask(text, () -> Proxies.forward(object, method, arguments));
         } else if (name.equals("getConnection")) {
@@ -258,7 +258,7 @@ public final class OtherConnection {
         if (text.effect() != SqlText.Effect.WRITES) {
             // A task that read the old row would later overwrite the transaction's change.
             if (mayReadOldRows(part, target)) {
-                outcome.awaitBranch(this::doubtRead);
+                task.outcome().awaitBranch(this::doubtRead);
             }
             try {
                 return tryAsRead(statement);
@@ -269,7 +269,7 @@ public final class OtherConnection {
             }
         }
         Outcome decided =
-                outcome.awaitDecision(handler -> handler.raise(Kind.BYPASS, WAITS_FOR_TASK));
+                task.outcome().awaitDecision(handler -> handler.raise(Kind.BYPASS, WAITS_FOR_TASK));
         if (decided != Outcome.COMMITTED) {
             throw new SQLException(
                     "this task cannot write, because the transaction that has started it "
@@ -277,6 +277,9 @@ public final class OtherConnection {
                                     ? "has aborted"
                                     : "has an unknown outcome"),
                     "25000");
+        }
+        if (task.hasReadOldRows().get()) {
+            throw new SQLException(HAS_READ_OLD_ROWS, "25000");
         }
         isCommitted = true;
         if (isSessionRestricted) {
@@ -323,6 +326,7 @@ public final class OtherConnection {
         if (part.isRunning()) {
             handler.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
         } else {
+            task.hasReadOldRows().set(true);
             handler.warn(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
         }
     }

@@ -24,7 +24,9 @@ public final class Scopes {
      * A task that the work of a branch has given to an executor. For calls it has no context. A
      * function has no `part`. `outcome` is null if the thread that gave the task had no branch.
      */
-    public record Beside(Doubts doubts, Part part, PendingOutcome outcome) implements Scope {}
+    public record Beside(
+            Doubts doubts, Part part, PendingOutcome outcome, AtomicBoolean hasReadOldRows)
+            implements Scope {}
 
     private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
