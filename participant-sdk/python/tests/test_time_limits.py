@@ -57,7 +57,7 @@ def answer_once(monkeypatch, state):
 
 def part_of(service):
     entry = Entry("x", "POST /orders")
-    return DatabasePart(entry, "orders", service._runtime, None)
+    return DatabasePart(entry, "orders", service._runtime, SimpleNamespace(_exchange=None))
 
 
 def test_a_submission_leaves_a_silent_node_after_7_seconds(clock, monkeypatch):
