@@ -69,7 +69,7 @@ def replace_facts(store, which):
         found = list(re.finditer(pattern, SCHEMA.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL))
         original, body = found[-1][0], f"BEGIN WHILE {is_silent} DO DO SLEEP(0.5); END WHILE; {failing}; END"
         silent = f"CREATE PROCEDURE {found[-1][1]}(a int, b text, c text) {body}"
-        store.sql(*(f"DROP PROCEDURE IF EXISTS {one[1]}" for one in found))
+        store.dialect.sql(*(f"DROP PROCEDURE IF EXISTS {one[1]}" for one in found))
     if which != "missing":
         store.sql(original if which == "original" else silent)
 
