@@ -49,9 +49,12 @@ function onNode(joining: Joining, { handle, load }: Handlers, independent: boole
 
 function onExpress(joining: Joining, { handle, load }: Handlers, independent: boolean): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
-  // Express answers with an error's stack, and the stacks of Sequelize lack the message.
+  // Express answers with an error's stack. Those of Sequelize lack the message, and Drizzle keeps it in a cause.
   const withMessage = (cause: unknown) => {
-    if (cause instanceof Error) cause.stack = `${cause.message}\n${cause.stack}`;
+    if (cause instanceof Error) {
+      const inner = cause.cause instanceof Error ? cause.cause.message : "";
+      cause.stack = `${cause.message}\n${inner}\n${cause.stack}`;
+    }
     throw cause;
   };
   const bare = async (request: Request, response: Response) =>
