@@ -13,7 +13,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 
 def main() -> int:
     parser = argparse.ArgumentParser("scripts/generate-sql", description="See migrations/README.md.")
-    parser.add_argument("name", nargs="?", default="corrections", help="the name of a new migration")
+    parser.add_argument("name", nargs="?", default="functions", help="the name of the migration")
     parser.add_argument("--check", action="store_true", help="write nothing, and fail if a file is out of date")
     options = parser.parse_args()
     if not re.fullmatch(r"[a-z0-9_]+", options.name):

@@ -27,9 +27,9 @@ class CorrectedSql:
         bug.plant(self.root)
         return self
 
-    def generate(self):
-        """Returns the texts of the new migrations: up, then down."""
-        files = outdated(self.root, "corrections")
+    def generate(self, name=None):
+        """Returns the texts of the new migrations: up, then down. By default each call adds a migration."""
+        files = outdated(self.root, name or f"corrections_{len(list(self.folder.glob('*/*.up.sql')))}")
         for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text, encoding="utf-8")

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from corrected_sql import CorrectedSql
 from sql_generator.files import Refusal
-from sql_generator.outputs import outdated
+from sql_generator.outputs import LAST_RELEASED, outdated
 
 
 @pytest.fixture
@@ -15,7 +15,7 @@ def sources(tmp_path):
 
 
 def test_the_generated_files_are_current():
-    assert list(outdated(Path(__file__).resolve().parents[2], "NAME")) == [], "run scripts/generate-sql NAME"
+    assert list(outdated(Path(__file__).resolve().parents[2], "functions")) == [], "run scripts/generate-sql"
 
 
 def test_a_corrected_function_ships_alone(sources):
@@ -32,6 +32,22 @@ def test_a_corrected_procedure_ships_before_its_callers(sources):
         assert (re.findall(r"EXISTS (\w+)", up), re.findall(r"EXISTS (\w+)", down)) == (added, added[::-1])
         assert f"CALL {added[0]}(" in up
     assert sources.generate() == []
+
+
+@pytest.mark.parametrize(("kind", "folder"), [("postgresql", "participant"), ("mysql", "participant-mysql")])
+def test_a_migration_is_rewritten_until_it_is_released(sources, monkeypatch, kind, folder):
+    def correct(old, new):
+        sources.edit(f"{kind}/ballots.sql", f" {old} *", f" {new} *").generate("turns")
+        return sorted(sources.folder.glob(f"{folder}/*_turns.up.sql"))
+
+    (first,) = correct(1000, 900)
+    with pytest.raises(Refusal, match="delete both its files"):
+        correct(900, 1000)
+    assert correct(1000, 800) == [first]
+    monkeypatch.setitem(LAST_RELEASED, folder, int(first.name[:6]))
+    released, added = (path.read_text(encoding="utf-8") for path in correct(800, 700))
+    assert " 800 *" in released
+    assert " 700 *" in added
 
 
 def test_line_ends_and_comments_between_definitions_change_nothing(sources):

@@ -2,6 +2,7 @@
 
 import pytest
 import released
+from sql_generator.outputs import LAST_RELEASED
 from stack import SOURCE
 
 # Version 0.3.0 has released these statements again, as one statement.
@@ -14,3 +15,6 @@ def test_released_migrations_are_unchanged(commit):
     assert paths
     changed = [path for path in paths if (SOURCE / path).read_text(encoding="utf-8") != released.text(commit, path)]
     assert changed == REPLACED.get(commit, [])
+    files = [SOURCE / path for path in paths]
+    rewritable = [file.name for file in files if int(file.name[:6]) > LAST_RELEASED[file.parent.name]]
+    assert rewritable == [], "raise LAST_RELEASED, or scripts/generate-sql may rewrite these"
