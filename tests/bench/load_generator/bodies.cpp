@@ -1,5 +1,8 @@
 #include "tests/bench/load_generator/bodies.hpp"
 
+#include <fmt/format.h>
+
+#include <random>
 #include <string_view>
 
 namespace concordat::bench {
@@ -40,7 +43,8 @@ std::string body_of(const Options& options) {
                 branch.substr(equals + 1) + "}";
         ++number;
     }
-    return body + "]}";
+    return body +
+           (options.lock.empty() ? "]}" : R"(],"locks":[{"name":")" + options.lock + R"("}]})");
 }
 
 } // namespace
@@ -65,6 +69,15 @@ std::string Bodies::next() {
         }
     }
     return body;
+}
+
+std::string random_xid() {
+    thread_local std::mt19937_64 random = [] {
+        std::random_device device;
+        std::seed_seq seed{device(), device()};
+        return std::mt19937_64(seed);
+    }();
+    return fmt::format("{:016x}{:016x}", random(), random());
 }
 
 } // namespace concordat::bench

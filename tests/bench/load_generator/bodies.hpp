@@ -1,4 +1,4 @@
-// The bodies of the transactions that the driver submits.
+// The xids and bodies of the transactions that the driver submits.
 //
 // Threading: next() from any thread.
 #pragma once
@@ -22,5 +22,9 @@ private:
     const std::size_t rows_;
     std::atomic<std::size_t> row_{0};
 };
+
+// Real clients name their transactions, which costs the participants more than the leader's own
+// xids do. Like UUIDs, these are scattered over the databases' indexes.
+[[nodiscard]] std::string random_xid();
 
 } // namespace concordat::bench

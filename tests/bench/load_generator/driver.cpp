@@ -148,9 +148,16 @@ void Driver::pace_until(Clock::time_point end, double& due_seconds, Clock::time_
 void Driver::start_transaction(std::shared_ptr<Attempt> attempt) {
     transport::OutboundRequest request;
     request.target = target_;
+    request.idempotent = options_.own_request.empty(); // a service would run its request twice
+    if (request.idempotent) {
+        request.method = "PUT";
+        request.target += random_xid();
+    }
+    if (!options_.token.empty()) {
+        request.headers.set("Authorization", "Bearer " + options_.token);
+    }
     request.body = bodies_.next();
     request.timeout = options_.request_timeout;
-    request.idempotent = false; // the coordinator makes the xid: sent twice it would run twice
     const transport::Origin& origin = origins_[attempt->origin % origins_.size()];
     client_.send(origin, std::move(request),
                  [this, attempt = std::move(attempt)](transport::Client::Result result) {

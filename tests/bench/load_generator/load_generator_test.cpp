@@ -140,6 +140,15 @@ TEST(Bodies, may_be_those_of_another_service) {
     EXPECT_EQ(Bodies(options).next(), R"({"customer":0})");
 }
 
+TEST(Bodies, name_the_lock_of_their_row) {
+    Options options;
+    options.own_branches = {"stock={row}"};
+    options.lock = "sku:{row}";
+    EXPECT_EQ(Bodies(options).next(),
+              R"({"protocol":"2pc","branches":[{"participant":"stock","payload":0}],)"
+              R"("locks":[{"name":"sku:0"}]})");
+}
+
 // One transaction's number is the same everywhere in it, and another one in the next.
 TEST(Bodies, number_the_rows_in_turn) {
     Options options;

@@ -6,6 +6,7 @@
 // --json. Exit code: 0 when every transaction committed, 1 when some did not, 2 on wrong usage, 3
 // when the coordinator cannot be reached.
 #include "participant-sdk/base/command_line/command_line.hpp"
+#include "participant-sdk/base/transport/secrets.hpp"
 #include "tests/bench/load_generator/driver.hpp"
 #include "tests/bench/load_generator/observation.hpp"
 #include "tests/bench/load_generator/options.hpp"
@@ -94,6 +95,10 @@ void add_flags(CLI::App& app, Options& options) {
     app.add_option("--request", options.own_request,
                    "body of a POST to --url, with its path, at a service that begins the "
                    "transactions itself; any 2xx is a commit; {row} as above");
+    app.add_option("--lock", options.lock, "a lock that each transaction holds; {row} as above");
+    app.add_option("--token-file", options.token_file,
+                   "with --branch: the file with the client's token")
+        ->needs("--branch");
     app.add_option("--rows", options.rows, "how many numbers {row} takes, in turn");
     app.add_option("--threads", options.threads, "io threads of this program");
     app.add_flag("!--no-batch", options.batch, "participants take single operations only");
@@ -134,7 +139,15 @@ transport::ClientOptions client_options(const Options& options,
     return client;
 }
 
-int run(const Options& options) {
+int run(Options options) {
+    if (!options.token_file.empty()) {
+        const auto token = transport::read_secret(options.token_file);
+        if (!token) {
+            std::cerr << "concordat_load: --token-file: " << token.error() << '\n';
+            return 2;
+        }
+        options.token = *token;
+    }
     const auto origins = validate(options);
     if (!origins) {
         std::cerr << "concordat_load: " << origins.error() << '\n';

@@ -54,7 +54,7 @@ std::expected<std::vector<transport::Origin>, std::string> validate(const Option
 
 std::string target_of(const Options& options) {
     if (options.own_request.empty()) {
-        return "/v1/transactions";
+        return "/v1/transactions/";
     }
     const std::string path = transport::parse_base_url(options.urls.front())->base_path;
     return path.empty() ? "/" : path;

@@ -33,6 +33,9 @@ struct Options {
     // Instead: the body of a POST to a service that begins the transactions itself, at the path of
     // the URLs. Any 2xx answer is a commit.
     std::string own_request;
+    std::string lock;          // the lock that each transaction holds, with "{row}" as above
+    std::string token_file;    // for nodes that have an access file
+    std::string token;         // its content
     std::size_t rows = 10'000; // as many numbers as that
     std::size_t threads = 1;   // io threads of this process, participants included
     bool batch = true;         // participants announce the batched exchange
@@ -47,7 +50,7 @@ struct Options {
 [[nodiscard]] std::expected<std::vector<transport::Origin>, std::string>
 validate(const Options& options);
 
-// Where the transactions of valid options are submitted.
+// Where the transactions of valid options are submitted. At a coordinator, the xid follows.
 [[nodiscard]] std::string target_of(const Options& options);
 
 } // namespace concordat::bench
