@@ -2,6 +2,7 @@
 // commits at once and participants that answer at once: the cost of the protocol itself.
 
 #include "coordinator/core/coordinator.hpp"
+#include "tests/bench/core/client_xid.hpp"
 
 #include <benchmark/benchmark.h>
 
@@ -14,7 +15,7 @@ class Driver {
 public:
     explicit Driver(Protocol protocol) : core_(options()), protocol_(protocol) {
         core_.advance(now_, {});
-        core_.became_leader();
+        core_.became_leader({.draws_group_id = true, .draws_stamp = true});
         turn();
         for (const char* name : {"orders", "inventory"}) {
             core_.request(RequestToken{++token_},
@@ -31,6 +32,7 @@ public:
         core_.advance(now_, {});
         for (std::size_t i = 0; i < clients; ++i) {
             BeginRequest begin;
+            begin.xid = bench::client_xid(token_);
             begin.protocol = protocol_;
             begin.digest = std::string(32, 'd');
             begin.branches.push_back({orders_, payload_, std::nullopt});
@@ -96,7 +98,7 @@ void captures(benchmark::State& state) {
     const SharedBytes payload = std::make_shared<const std::string>(200, 'p');
     std::uint64_t index = 0;
     for (std::int64_t i = 0; i < state.range(0); ++i) {
-        const Xid xid = make_server_xid(0, Epoch{1}, static_cast<std::uint64_t>(i));
+        const Xid xid = bench::client_xid(static_cast<std::uint64_t>(i));
         Begin begin;
         begin.xid = xid;
         begin.digest = std::string(32, 'd');

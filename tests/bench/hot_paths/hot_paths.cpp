@@ -15,6 +15,7 @@
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "coordinator/log/encoding/command_codec.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
+#include "tests/bench/core/client_xid.hpp"
 
 #include <valgrind/callgrind.h>
 
@@ -54,8 +55,9 @@ struct Arrivals {
     std::vector<core::CallResult> results;
 };
 
-[[gnu::noinline]] core::BeginRequest read_request(const std::string& body) {
+[[gnu::noinline]] core::BeginRequest read_request(core::Xid&& xid, const std::string& body) {
     core::BeginRequest request = http::decode_begin(body).value();
+    request.xid = std::move(xid);
     request.digest = http::digest_of(request);
     return request;
 }
@@ -94,6 +96,8 @@ struct Arrivals {
     wire::BranchAnswer answer;
     if (call.operation == core::Operation::prepare) {
         answer.vote = Vote::yes;
+        answer.use = call.use;
+        answer.state = BranchState::prepared;
     }
     return wire::encode(answer);
 }
@@ -102,7 +106,9 @@ struct Arrivals {
     transport::Response response;
     response.body = std::move(body);
     const core::Operation operation = key.operation;
-    return {std::move(key), http::answer_from(operation, response)};
+    std::optional<core::FirstUse> use;
+    http::CallAnswer answer = http::answer_from(operation, response, &use);
+    return {.key = std::move(key), .answer = std::move(answer), .first_use = use};
 }
 
 [[gnu::noinline]] transport::Response write_reply(const core::Reply& reply) {
@@ -141,7 +147,8 @@ public:
     std::size_t serve_clients(const std::string& body) {
         stages::Arrivals arrivals;
         for (std::size_t i = 0; i < clients; ++i) {
-            arrivals.requests.push_back(stages::read_request(body));
+            arrivals.requests.push_back(
+                stages::read_request(bench::client_xid(++submitted_), body));
         }
         return go_on(std::move(arrivals));
     }
@@ -180,6 +187,7 @@ private:
     }
 
     core::Coordinator core_;
+    std::uint64_t submitted_ = 0;
 };
 
 int run(const std::string& protocol, std::size_t transactions, std::size_t remembered) {
