@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <span>
+#include <unordered_map>
 
 namespace concordat::http::plain {
 namespace {
@@ -21,6 +22,8 @@ using Roots = std::span<const std::string_view>;
 
 constexpr std::size_t largest_function = 8UL << 10;
 constexpr std::size_t most_pointers = 64;
+/// The limit of each thread's cache, in which a replaced registration leaves its functions behind.
+constexpr std::size_t most_cached_functions = 256;
 constexpr core::Duration shortest_lingers = std::chrono::milliseconds{100};
 constexpr core::Duration longest_lingers = std::chrono::hours{24};
 
@@ -419,8 +422,17 @@ std::shared_ptr<const core::PlainService> read_service(JsonReader& reader, std::
 }
 
 Function function_of(const core::PlainFunction& registered) {
+    // Every submission and every call needs the parsed form. The key is the whole text, so no entry
+    // can be stale, and each thread has its own cache, so none needs a lock.
+    thread_local std::unordered_map<std::string, Function> cache;
+    if (const auto found = cache.find(registered.text); found != cache.end()) {
+        return found->second;
+    }
+    if (cache.size() >= most_cached_functions) {
+        cache.clear();
+    }
     JsonReader reader(registered.text);
-    return FunctionReader(reader, {}).read();
+    return cache.emplace(registered.text, FunctionReader(reader, {}).read()).first->second;
 }
 
 } // namespace concordat::http::plain

@@ -18,6 +18,7 @@ namespace concordat::http::plain {
 namespace {
 
 constexpr std::size_t longest_header_value = 4096;
+constexpr std::size_t uuid_bytes = 16;
 
 std::string json_string(std::string_view text) {
     std::string out;
@@ -38,11 +39,13 @@ std::string key_of(const core::ParticipantCall& call, std::string_view cluster_n
     if (call.group != core::GroupId{}) {
         append_field(content, core::to_text(call.group));
     }
-    std::string hex = wire::to_hex(transport::sha256(content));
+    std::string hex = wire::to_hex(transport::sha256(content).substr(0, uuid_bytes));
     hex[12] = '8';
     hex[16] = '8';
-    return hex.substr(0, 8) + '-' + hex.substr(8, 4) + '-' + hex.substr(12, 4) + '-' +
-           hex.substr(16, 4) + '-' + hex.substr(20, 12);
+    for (const std::size_t dash : {8U, 13U, 18U, 23U}) {
+        hex.insert(dash, 1, '-');
+    }
+    return hex;
 }
 
 std::string hook_of(const core::ParticipantCall& call) {
@@ -53,7 +56,8 @@ std::string hook_of(const core::ParticipantCall& call) {
 }
 
 Values values_of(const std::string& payload, const core::Metadata& metadata) {
-    Values values{{"payload", payload}};
+    Values values;
+    values.emplace("payload", payload);
     append_metadata(values["metadata"], metadata);
     return values;
 }
@@ -61,10 +65,10 @@ Values values_of(const std::string& payload, const core::Metadata& metadata) {
 /// Results that are null are left out: no request is made of them.
 Values values_of(const core::ParticipantCall& call, const std::string& key) {
     Values values = values_of(*call.payload, call.metadata);
-    values["xid"] = json_string(call.key.xid.value());
-    values["step"] = json_string(call.plain->step);
-    values["key"] = json_string(key);
-    values["hook"] = json_string(hook_of(call));
+    values.emplace("xid", json_string(call.key.xid.value()));
+    values.emplace("step", json_string(call.plain->step));
+    values.emplace("key", json_string(key));
+    values.emplace("hook", json_string(hook_of(call)));
     if (const auto* undo = std::get_if<core::UndoInput>(&call.input);
         undo != nullptr && undo->result) {
         values["result"] = *undo->result;
@@ -235,18 +239,19 @@ std::string objection_to_payload(const core::PlainFunction& registered, const st
             return why;
         }
     }
-    if (std::string why = objection_to_texts(function.body.value_or("null"), values);
-        !why.empty()) {
+    if (!function.body) {
+        const Filled form = function.is_form && function.sends_body() ? as_form(payload) : Filled{};
+        return form ? std::string() : form.error();
+    }
+    if (std::string why = objection_to_texts(*function.body, values); !why.empty()) {
         return why;
     }
-    for (const std::string& pointer : pointers_in_json(function.body.value_or("null"))) {
+    for (const std::string& pointer : pointers_in_json(*function.body)) {
         if (is_from_client(pointer) && !find_value(values, pointer)) {
             return "finds nothing at " + pointer;
         }
     }
-    const bool sends_payload_as_form = function.is_form && !function.body && function.sends_body();
-    const Filled form = sends_payload_as_form ? as_form(payload) : Filled{};
-    return form ? std::string() : form.error();
+    return {};
 }
 
 std::string result_validation_error(const core::PlainFunction& undo, const std::string& result) {

@@ -38,13 +38,15 @@ std::vector<TextPiece> pieces_of(std::string_view text) {
 std::optional<std::string_view> only_member(std::string_view json, std::string_view name) {
     wire::JsonReader reader(json);
     std::size_t members = 0;
-    if (reader.next() == '{') {
-        reader.lenient_object([&](std::string_view) {
-            ++members;
-            reader.raw();
-        });
-    }
-    return members == 1 ? find_value(json, '/' + std::string(name)) : std::nullopt;
+    bool has_name = false;
+    std::optional<std::string_view> value;
+    const auto take = [&](std::string_view key) {
+        ++members;
+        has_name = key == name;
+        value = reader.raw();
+    };
+    const bool is_object = reader.next() == '{' && reader.lenient_object(take);
+    return is_object && members == 1 && has_name ? value : std::nullopt;
 }
 
 } // namespace

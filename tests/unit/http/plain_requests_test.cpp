@@ -54,6 +54,20 @@ TEST(PlainRequests, have_the_media_types_of_their_function) {
     EXPECT_TRUE(complaint_with(R"("headers":{"content-type":"a/b"})").contains("content_type"));
 }
 
+// With another key, a service would run a call again that a leader repeats after an upgrade.
+TEST(PlainRequests, have_the_same_key_in_every_version) {
+    const auto request = request_with(R"("repeats":"Idempotency-Key")");
+    EXPECT_EQ(request.headers.find("Idempotency-Key"), "584399b0-5fc5-875f-8519-df430d0077de");
+}
+
+TEST(PlainRequests, follow_their_own_function_among_more_than_are_cached) {
+    for (int number = 0; number < 300; ++number) {
+        for (const std::string& body : {std::to_string(number), std::to_string(number / 2)}) {
+            ASSERT_EQ(request_with(R"("body":)" + body).body, body);
+        }
+    }
+}
+
 TEST(PlainRequests, fill_values_into_texts) {
     const std::string body =
         R"("body":[{"$":{"text":"{Order} {/xid}: {/payload/a}{/payload/n}."}}])";
