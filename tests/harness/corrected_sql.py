@@ -62,5 +62,5 @@ def under_load(transact):
             wait_for_more()
         finally:
             stop.set()
-    for thread in threads:
-        thread.result()
+            for thread in threads:  # A failed thread may have left a prepared branch, for which the block has waited.
+                thread.result()

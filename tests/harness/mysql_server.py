@@ -33,6 +33,7 @@ SCHEMA = SOURCE / "migrations/participant-mysql.sql"
 USER = "shop"
 PASSWORD = "for-tests"
 START_SECONDS = 300
+ANSWER_SECONDS = 300  # A statement waits a year for a metadata lock, and pytest cannot interrupt a thread.
 
 _AS_ROOT = ["--user=root"] if os.geteuid() == 0 else []
 _SMALL = {"mariadb": ["--innodb-log-file-size=16M", "--innodb-buffer-pool-size=32M"],
@@ -138,7 +139,7 @@ class MysqlServer(Program):
         self.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def connect(self, database: str | None, client_flag: int = 0, read_timeout: float | None = None) -> pymysql.Connection:
+    def connect(self, database: str | None, client_flag: int = 0, read_timeout: float = ANSWER_SECONDS) -> pymysql.Connection:
         return pymysql.connect(unix_socket=str(self.socket), user="root", database=database, autocommit=True, connect_timeout=60,
                                ssl_disabled=True, client_flag=client_flag, read_timeout=read_timeout)
 
@@ -147,6 +148,8 @@ class MysqlServer(Program):
         with self.connect(database) as connection, connection.cursor() as cursor:
             for statement in statements:
                 cursor.execute(statement)
+            if any(one.startswith("XA PREPARE") for one in statements):
+                connection.ping(reconnect=False)  # While the server still lists that statement, the branch counts as busy.
             return list(cursor.fetchall())
 
     @contextlib.contextmanager

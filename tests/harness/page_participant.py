@@ -86,6 +86,9 @@ class Participant:
         try:
             with self.server.connect(self.database) as connection:
                 self._transact(connection.cursor(), kind, values, payload)
+                # MySQL lists XA PREPARE for a moment after answering it. The vote would then be a 503, which only a
+                # coordinator retries. Once the session has answered another command, that moment is over.
+                connection.ping(reconnect=False)
         except Refused as refusal:
             failure = {"why": str(refusal)}
         except pymysql.MySQLError as error:

@@ -3,7 +3,6 @@
 import re
 import subprocess
 
-import pymysql
 import pytest
 import released
 from mysql_branches import new_name, work
@@ -29,9 +28,8 @@ def installed(database):
 
 def run_whole(database, text):
     """As Prisma and golang-migrate send a file. It must fit MariaDB's default packet, not that of these servers."""
-    login = {"unix_socket": str(database.server.socket), "user": "root", "ssl_disabled": True, "autocommit": True}
     with database.server.packets_of(16 << 20):
-        connection = pymysql.connect(**login, database=database.name, client_flag=CLIENT.MULTI_STATEMENTS)
+        connection = database.server.connect(database.name, CLIENT.MULTI_STATEMENTS)
     with connection, connection.cursor() as cursor:
         cursor.execute(text)
 
