@@ -61,6 +61,47 @@ BEGIN
         'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_has_identity() RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN has_table_privilege('concordat_identity', 'SELECT') AND has_table_privilege('concordat_identity', 'INSERT')
+       AND has_table_privilege('concordat_use', 'SELECT') AND has_table_privilege('concordat_use', 'INSERT')
+       AND has_table_privilege('concordat_use', 'UPDATE') AND has_table_privilege('concordat_use', 'DELETE');
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_stored_use(the_xid text, the_branch integer) RETURNS text
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN (SELECT u.first_use FROM concordat_use u WHERE (u.xid, u.branch) = (the_xid, the_branch));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_claim_call(the_xid text, the_branch integer, call text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    body    jsonb := call;
+    is_step boolean := concordat_is_one_phase(call);
+    its_use text := concordat_use_of(call);
+    ending  text := concordat_claim(the_xid, the_branch, is_step);
+BEGIN
+    IF ending IS NULL THEN
+        RETURN NULL;
+    END IF;
+    IF body ->> 'undoes' IS NOT NULL AND (body ->> 'step_age')::numeric < 604800 THEN
+        PERFORM FROM concordat_outcome step
+          WHERE (step.xid, step.branch) = (the_xid, (body ->> 'undoes')::integer) AND step.outcome <> 'aborted';
+        IF NOT FOUND THEN
+            RETURN '{"refusal": "this database has no record of the step, so there is nothing to undo"}';
+        END IF;
+    END IF;
+    IF its_use IS NOT NULL AND is_step THEN -- an earlier row is that of a prepare whose work was never done
+        INSERT INTO concordat_use (xid, branch, first_use) VALUES (the_xid, the_branch, its_use)
+        ON CONFLICT (xid, branch) DO UPDATE SET first_use = excluded.first_use;
+    ELSIF its_use IS NOT NULL THEN
+        its_use := concordat_stored_use(the_xid, the_branch);
+    END IF;
+    RETURN jsonb_build_object('ending', ending, 'use', its_use);
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_receive(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea DEFAULT NULL, source bytea DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8, origin_topic text DEFAULT NULL, origin_partition integer DEFAULT NULL, origin_offset bigint DEFAULT NULL, origin_ms bigint DEFAULT NULL, legacy_id bytea DEFAULT NULL, legacy_source bytea DEFAULT NULL, moves boolean DEFAULT true) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -168,6 +209,66 @@ DECLARE
     age integer := (now() AT TIME ZONE 'UTC')::date - day;
 BEGIN
     RETURN day > DATE '1970-01-01' AND (age > keep_days OR age > 0 AND to_regclass('concordat_inbox_' || to_char(day, 'YYYYMMDD')) IS NULL);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_enter(the_xid text, the_branch integer, call text, payload text, work text DEFAULT NULL) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    body    jsonb := call;
+    wanted  bigint := body ->> 'epoch';
+    here    text := concordat_digest(payload);
+    told    text := body || jsonb_build_object('digest', here);
+    its_use text := CASE WHEN body ->> 'use' IS NOT NULL THEN concordat_use_of(call) END;
+    stored  text;
+    branch  concordat_branch;
+    is_same boolean;
+    known   record;
+    ignored text;
+BEGIN
+    INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+    VALUES (the_xid, the_branch, wanted, told, coalesce(work, here)) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        IF its_use IS NULL OR concordat_begin_use(the_xid, the_branch, its_use) THEN
+            ignored := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+            RETURN NULL;
+        END IF;
+    END IF;
+    SELECT * INTO branch FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) FOR UPDATE;
+    IF NOT FOUND THEN -- concordat_forget() has just removed it
+        RETURN concordat_later();
+    END IF;
+    is_same := branch.payload IS NULL OR branch.payload IN (work, here) OR coalesce(branch.context::jsonb ->> 'digest' = here, false);
+    IF branch.payload IS NOT NULL AND concordat_is_one_phase(call) <> concordat_is_one_phase(branch.context) THEN
+        -- The C++ SDK of 0.5.0 stores a commit in one phase as a prepare without a capability.
+        is_same := is_same AND concordat_is_one_phase(call) AND coalesce(branch.context::jsonb ->> 'capability', '') = '';
+    END IF;
+    known := concordat_state(the_xid, the_branch);
+    IF its_use IS NOT NULL THEN
+        stored := CASE WHEN branch.context IS NULL THEN concordat_keep_use(the_xid, the_branch, its_use)
+                       ELSE concordat_stored_use(the_xid, the_branch) END;
+        told := concordat_next_context(coalesce(branch.context, told), told, stored);
+    END IF;
+    IF right(stored, 16) <> right(its_use, 16) THEN -- nothing of this call is kept; a step that was done repeats its outcome
+        is_same := is_same AND concordat_is_one_phase(call) AND known.state <> 'unknown';
+        SELECT branch.context, NULL, NULL INTO told, work, here;
+    END IF;
+    UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
+        context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
+     WHERE (b.xid, b.branch) = (the_xid, the_branch);
+    IF branch.epoch > wanted THEN
+        RETURN concordat_with_use('{"status": 409, "reason": "a later epoch has been seen"}', the_xid, the_branch, call);
+    END IF;
+    IF known.state = 'unknown' AND is_same THEN
+        RETURN NULL;
+    ELSIF is_same OR known.state = 'aborted' THEN
+        RETURN concordat_answer_call('prepare', the_xid, the_branch, NULL, '', call);
+    ELSIF known.state = 'unknown' THEN
+        RETURN concordat_answer_call('prepare', the_xid, the_branch,
+            'another payload was submitted under this xid before: begin a new transaction', '', call);
+    END IF;
+    RETURN concordat_with_use((
+        '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}'::jsonb
+        || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END)::text, the_xid, the_branch, call);
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_forget(keep_days integer DEFAULT 30) RETURNS integer

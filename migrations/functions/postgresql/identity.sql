@@ -9,10 +9,13 @@
 -- A role that has only the rights which version 0.5.0 needed works without ids and uses.
 CREATE OR REPLACE FUNCTION concordat_has_identity() RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
+DECLARE -- the plan keeps these, whereas a name would be looked up for each privilege
+    ids  regclass := 'concordat_identity'::regclass;
+    uses regclass := 'concordat_use'::regclass;
 BEGIN
-    RETURN has_table_privilege('concordat_identity', 'SELECT') AND has_table_privilege('concordat_identity', 'INSERT')
-       AND has_table_privilege('concordat_use', 'SELECT') AND has_table_privilege('concordat_use', 'INSERT')
-       AND has_table_privilege('concordat_use', 'UPDATE') AND has_table_privilege('concordat_use', 'DELETE');
+    RETURN has_table_privilege(ids, 'SELECT') AND has_table_privilege(ids, 'INSERT')
+       AND has_table_privilege(uses, 'SELECT') AND has_table_privilege(uses, 'INSERT')
+       AND has_table_privilege(uses, 'UPDATE') AND has_table_privilege(uses, 'DELETE');
 END $$;
 
 -- Returns the ids, sorted and joined by commas. An empty table gets the first id of `earlier`, which is the caller's
@@ -40,8 +43,11 @@ END $$;
 
 CREATE OR REPLACE FUNCTION concordat_stored_use(the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql AS $$
+DECLARE
+    stored text;
 BEGIN
-    RETURN (SELECT u.first_use FROM concordat_use u WHERE (u.xid, u.branch) = (the_xid, the_branch));
+    SELECT u.first_use INTO stored FROM concordat_use u WHERE (u.xid, u.branch) = (the_xid, the_branch);
+    RETURN stored;
 END $$;
 
 -- Stores the use of a branch that gets its first context, unless the branch has ended. Returns the stored use.
@@ -104,9 +110,9 @@ END $$;
 CREATE OR REPLACE FUNCTION concordat_claim_call(the_xid text, the_branch integer, call text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
-    body    jsonb := call;
-    is_step boolean := concordat_is_one_phase(call);
-    its_use text := concordat_use_of(call);
+    body    jsonb := call; -- parsing is the dearest part, so it happens once
+    is_step boolean := coalesce(body ->> 'operation' = 'commit-one-phase', false);
+    its_use text := CASE WHEN body ->> 'use' IS NOT NULL AND concordat_has_identity() THEN body ->> 'use' END;
     ending  text := concordat_claim(the_xid, the_branch, is_step);
 BEGIN
     IF ending IS NULL THEN
@@ -125,7 +131,7 @@ BEGIN
     ELSIF its_use IS NOT NULL THEN
         its_use := concordat_stored_use(the_xid, the_branch);
     END IF;
-    RETURN jsonb_build_object('ending', ending, 'use', its_use);
+    RETURN format('{"use": %s, "ending": %s}', coalesce(to_json(its_use), 'null'), to_json(ending));
 END $$;
 
 -- Precedes an abort that has a use, in a transaction of its own. NULL: abort as usual. Else the answer.

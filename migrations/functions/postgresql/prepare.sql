@@ -30,7 +30,7 @@ DECLARE
     wanted  bigint := body ->> 'epoch';
     here    text := concordat_digest(payload);
     told    text := body || jsonb_build_object('digest', here);
-    its_use text := CASE WHEN body ->> 'use' IS NOT NULL THEN concordat_use_of(call) END;
+    its_use text := CASE WHEN body ->> 'use' IS NOT NULL AND concordat_has_identity() THEN body ->> 'use' END;
     stored  text;
     branch  concordat_branch;
     is_same boolean;

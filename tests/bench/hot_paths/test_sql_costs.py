@@ -17,6 +17,7 @@ CALL = json.dumps(
         "participants": [{"branch": 1, "participant": "orders", "base_url": "http://orders:8080"}],
         "capability": "4f2a" * 8,
         "coordinators": ["http://coordinator:8700"],
+        "use": "{0}-{0}.{0}.{0}".format("4f2a" * 4),  # the client has named the xid
     }
 )
 PAYLOAD, DIGEST, BATCH = '{"sku": "lamp", "quantity": 1}', "0d91347dbb9845f5", 8
@@ -24,7 +25,7 @@ SET_UP = (
     "PREPARE work (text) AS INSERT INTO item VALUES ($1)",
     "PREPARE enter (text, text, text, text) AS SELECT concordat_enter($1, 0, $2, $3, $4)",
     "PREPARE enter_all (text) AS SELECT concordat_enter_all($1)",
-    "PREPARE claim (text, boolean) AS SELECT concordat_claim($1, 0, $2)",
+    "PREPARE claim (text, text) AS SELECT concordat_claim_call($1, 0, $2)",
 )
 
 
@@ -44,9 +45,12 @@ def test_a_branch_needs_no_more_instructions_of_postgresql():
         def batch(xid):
             return json.dumps([[f"{xid}-{number}", 0, CALL, PAYLOAD, DIGEST] for number in range(BATCH)])
 
+        def claim(xid):
+            return [f"EXECUTE claim('{xid}', '{CALL}')"]
+
         ways = {
             "bare": lambda xid: branch(xid, [], f"PREPARE TRANSACTION 'concordat:{xid}:0'"),
-            "claim to commit": lambda xid: branch(xid, [f"EXECUTE claim('{xid}', false)"], ending.replace("XID", xid)),
+            "claim to commit": lambda xid: branch(xid, claim(xid), ending.replace("XID", xid)),
             "record": lambda xid: [f"EXECUTE enter('{xid}', '{CALL}', '{PAYLOAD}', '{DIGEST}')"],
             "records of eight": lambda xid: [f"EXECUTE enter_all('{batch(xid)}')"],
         }
