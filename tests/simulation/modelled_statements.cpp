@@ -44,8 +44,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) VALUES (?, ?, ?, ?, ?) "
      "RETURNING set_config('synchronous_commit', 'off', true)"},
     {Shape::insert_new_branches,
-     "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT * FROM "
-     "unnest(?, ?, ?, ?, ?)"},
+     "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT "
+     "unnest(?), unnest(?), unnest(?), unnest(?), unnest(?)"},
     {Shape::insert_asynchronously,
      "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) VALUES (?, ?, ?, ?, ?) "
      "RETURNING set_config('synchronous_commit', 'off', false)"},
@@ -160,6 +160,11 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::insert_use,
      "INSERT INTO concordat_use (xid, branch, first_use) VALUES (?, ?, "
      "(SELECT ? WHERE NOT EXISTS (SELECT FROM concordat_outcome WHERE (xid, branch) = (?, ?))))"},
+    {Shape::insert_uses,
+     "INSERT INTO concordat_use (xid, branch, first_use) SELECT xid, branch, CASE WHEN "
+     "(SELECT true FROM concordat_outcome o WHERE (o.xid, o.branch) = (k.xid, k.branch)) "
+     "IS NULL THEN first_use END FROM (SELECT unnest((SELECT ?)), "
+     "unnest(?), unnest(?)) k (xid, branch, first_use)"},
     {Shape::keep_use, "SELECT concordat_keep_use(?, ?, ?) FROM concordat_branch "
                       "WHERE (xid, branch) = (?, ?) AND context IS NULL"},
     {Shape::replace_use, "INSERT INTO concordat_use (xid, branch, first_use) VALUES (?, ?, ?) "

@@ -67,6 +67,7 @@ enum class Shape : std::uint8_t {
     settle_reservation,   ///< xid, branch
     identify,             ///< also the question whether that function exists
     insert_use,           ///< xid, branch, use; an error on conflict and after an outcome
+    insert_uses,          ///< the same, with an array of each column
     keep_use,             ///< xid, branch, use; only with the first context
     replace_use,          ///< xid, branch, use
     read_use,             ///< xid, branch

@@ -35,6 +35,19 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
     case Shape::keep_use:
     case Shape::replace_use:
         return store_use(backend, statement);
+    case Shape::insert_uses: {
+        const auto xids = elements_of(statement.text(0));
+        const auto branches = elements_of(statement.text(1));
+        const auto uses = elements_of(statement.text(2));
+        for (std::size_t at = 0; at < xids.size(); ++at) {
+            const Statement one{.shape = Shape::insert_use,
+                                .values = {xids[at], branches.at(at), uses.at(at)}};
+            if (auto done = store_use(backend, one); !done) {
+                return done;
+            }
+        }
+        return tagged("INSERT 0 " + std::to_string(xids.size()));
+    }
     case Shape::read_use: {
         const auto* row = std::get_if<UseRow>(visible(transaction, row_of('u', statement)));
         return row != nullptr ? one_row({row->first_use}) : tagged("SELECT 0");

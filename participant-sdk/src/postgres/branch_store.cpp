@@ -28,6 +28,21 @@ Values row_of(const PrepareOrder& order, const std::string& work,
             work.empty() ? std::nullopt : std::optional(readable(work))};
 }
 
+// Returns an array for each column of the rows, which have no NULL.
+Values arrays_of(std::span<const Values> rows) {
+    Values columns;
+    for (const Values& row : rows) {
+        columns.resize(row.size(), std::string());
+        for (std::size_t column = 0; column < columns.size(); ++column) {
+            add_element(*columns[column], *row[column]);
+        }
+    }
+    for (auto& column : columns) {
+        *column += '}';
+    }
+    return columns;
+}
+
 Command commit_unflushed() {
     return {"SET LOCAL synchronous_commit = off"};
 }
@@ -170,26 +185,23 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     for (const PrepareOrder& order : orders) {
         sorted.emplace(order.key, &order);
     }
-    Values columns(5, std::string());
+    std::vector<Values> branches;
+    std::vector<Values> uses;
     for (const auto& [key, order] : sorted) {
-        const Values row = row_of(*order, wire::digest_of_value(order->payload));
-        for (std::size_t column = 0; column < columns.size(); ++column) {
-            add_element(*columns[column], *row[column]);
+        branches.push_back(row_of(*order, wire::digest_of_value(order->payload)));
+        if (!order->context.use.empty()) {
+            uses.push_back(row_of_use(*order));
         }
     }
-    for (auto& column : columns) {
-        *column += '}';
-    }
-    Commands commands{
-        {"BEGIN"},
-        commit_unflushed(),
-        {"INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT * FROM "
-         "unnest($1::text[], $2::integer[], $3::bigint[], $4::text[], $5::text[])",
-         std::move(columns)}};
-    for (const PrepareOrder& order : orders) {
-        if (!order.context.use.empty()) {
-            commands.push_back(insert_use(order));
-        }
+    // In FROM, unnest() would first copy each array into a temporary table.
+    Commands commands{{"BEGIN"},
+                      commit_unflushed(),
+                      {"INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT "
+                       "unnest($1::text[]), unnest($2::integer[]), unnest($3::bigint[]), "
+                       "unnest($4::text[]), unnest($5::text[])",
+                       arrays_of(branches)}};
+    if (!uses.empty()) {
+        commands.push_back(insert_uses(arrays_of(uses)));
     }
     commands.push_back({"COMMIT"});
     return commands;
@@ -261,10 +273,6 @@ Command BranchStore::begin() const {
         return {"BEGIN ISOLATION LEVEL SERIALIZABLE"};
     }
     return {"BEGIN"};
-}
-
-std::string BranchStore::sql_try_lock(const BranchKey& key) const {
-    return fmt::format("pg_try_advisory_xact_lock(hashtextextended('{}', 0))", gid(key));
 }
 
 Commands BranchStore::enter(const BranchKey& key) const {

@@ -105,8 +105,6 @@ public:
     /// Undoes the service's work and nothing else: the transaction goes on with its claim. Fails
     /// when somebody else has got hold of the branch meanwhile.
     [[nodiscard]] Commands undo_work(const Connection& connection, const BranchKey& key) const;
-    /// SQL expression: the branch's advisory lock is taken, or not, without waiting.
-    [[nodiscard]] std::string sql_try_lock(const BranchKey& key) const;
 
     /// Ends the prepared transaction with `command`, "COMMIT" or "ROLLBACK". Only its owner and
     /// superusers may: where the session's login is another one and a member of the owner's role,
@@ -253,6 +251,10 @@ inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_wo
 /// Stores the use of a new branch. It violates a constraint if the branch has a use or an outcome:
 /// both outlive the row in concordat_branch.
 [[nodiscard]] Command insert_use(const PrepareOrder& order);
+/// The same for a batch, with an array for each column of row_of_use().
+[[nodiscard]] Command insert_uses(Values arrays);
+/// The xid, the branch and the use.
+[[nodiscard]] Values row_of_use(const PrepareOrder& order);
 /// BranchStore::upsert() for an order with a use. `row` has the values for concordat_branch.
 [[nodiscard]] Commands upsert_with_use(const PrepareOrder& order, Values row);
 /// The first use in the answer of BranchStore::upsert().

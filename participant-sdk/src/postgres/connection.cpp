@@ -93,12 +93,12 @@ constexpr std::string_view no_row = "concordat: no row changed, ";
 } // namespace
 
 // No command raises an error by itself, but a text that is no number does, and the server's log
-// quotes it. It hangs on the count, so that no plan can try it before.
+// quotes it. The cast depends on the rows, so that no plan can try it before. PostgreSQL runs the
+// statement to its end, although EXISTS reads only one row.
 Command must_change_a_row(Command statement, std::string refusal) {
     statement.values.emplace_back(readable(fmt::format("{}{}", no_row, refusal)));
-    statement.sql = fmt::format("WITH changed AS ({} RETURNING 1) SELECT CASE count(*) WHEN 0 "
-                                "THEN (${}::text || left('', count(*)::integer))::integer END "
-                                "FROM changed",
+    statement.sql = fmt::format("WITH changed AS ({} RETURNING 1) SELECT (CASE WHEN NOT EXISTS "
+                                "(SELECT FROM changed) THEN ${}::text END)::integer",
                                 statement.sql, statement.values.size());
     statement.refusal = std::move(refusal);
     return statement;

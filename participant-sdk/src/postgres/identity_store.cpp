@@ -11,15 +11,11 @@
 
 namespace concordat::postgres {
 
-namespace {
-
 Values row_of_use(const PrepareOrder& order) {
     Values row = name_of_branch(order.key);
     row.emplace_back(order.context.use);
     return row;
 }
-
-} // namespace
 
 // The first question spares the log of a server without the migration an error each second.
 std::expected<DatabaseIds, NotDone> BranchStore::database_ids(const std::string& earlier) {
@@ -86,6 +82,15 @@ Command insert_use(const PrepareOrder& order) {
             "(SELECT $3::text WHERE NOT EXISTS (SELECT FROM concordat_outcome "
             "WHERE (xid, branch) = ($1::text, $2::integer))))",
             row_of_use(order)};
+}
+
+// The subquery hides the number of rows. PostgreSQL would otherwise plan each small batch anew.
+Command insert_uses(Values arrays) {
+    return {"INSERT INTO concordat_use (xid, branch, first_use) SELECT xid, branch, CASE WHEN "
+            "(SELECT true FROM concordat_outcome o WHERE (o.xid, o.branch) = (k.xid, k.branch)) "
+            "IS NULL THEN first_use END FROM (SELECT unnest((SELECT $1::text[])), "
+            "unnest($2::integer[]), unnest($3::text[])) k (xid, branch, first_use)",
+            std::move(arrays)};
 }
 
 // An earlier row is that of a prepare whose work was never done.

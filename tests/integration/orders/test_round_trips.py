@@ -10,6 +10,7 @@ from round_trips import RoundTrips
 from shop import Order, Shop
 from stack import Cluster, call, wait_until
 
+USE = "{0}-{0}.{0}.{0}".format("4f2a" * 4)
 ENTER = ["BEGIN", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT AND CHAIN", "INSERT INTO concordat_outcome"]
 LEAVE = ["SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT pg_advisory_unlock_all()",
          "PREPARE TRANSACTION"]
@@ -75,7 +76,7 @@ def test_branches_of_a_batch_share_round_trips(heard: RoundTrips, shop: Shop) ->
 
     def ask(operation: str) -> bool:
         orders = [{"xid": f"of-{sku}", "branch": 1, "operation": operation, "epoch": 1, "attempt": 1,
-                   "payload": {"sku": sku, "quantity": 1}} for sku in goods]
+                   "payload": {"sku": sku, "quantity": 1}, "use": USE} for sku in goods]
         answer = call("POST", f"{shop.inventory_url}/v1/branches:batch", {"operations": orders})
         return all(one["status"] == 200 for one in answer.json["answers"])
 
@@ -85,7 +86,7 @@ def test_branches_of_a_batch_share_round_trips(heard: RoundTrips, shop: Shop) ->
     heard.trips.clear()
     wait_until(lambda: ask("prepare"), "all have voted")
     assert trips_with("INSERT INTO concordat_branch (")[0] == [
-        "BEGIN", "SET LOCAL synchronous_commit = off", "INSERT INTO concordat_branch", "COMMIT"]
+        "BEGIN", "SET LOCAL synchronous_commit = off", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT"]
     wait_until(lambda: ask("pre-commit"), "all have accepted the decision of quorum 3PC")
     assert trips_with("UPDATE concordat_branch") == [
         ["BEGIN", "SET LOCAL enable_seqscan = off", "UPDATE concordat_branch SET", "COMMIT"]]

@@ -123,6 +123,14 @@ def test_what_must_change_a_row_says_why_it_is_a_no(database: Database, style: s
     assert database.execute("SELECT * FROM item") == [("lamp", 1)]
 
 
+def test_what_must_change_a_row_changes_all_that_match(database: Database) -> None:
+    database.execute("INSERT INTO item VALUES ('lamp', 3), ('desk', 3), ('sofa', 3)")
+    service = database.service(connections=1)
+    assert run(service, "x", "yes", {"require": "UPDATE item SET value = 0", "reason": "empty"}).vote == "yes"
+    service.commit("x")
+    assert database.execute("SELECT value FROM item") == [(0,)] * 3
+
+
 def test_other_errors_of_what_must_change_a_row_keep_their_names(database: Database) -> None:
     service = database.service(connections=1)
     refused = service.prepare("x", TAKE | {"values": ["concordat: no row changed, x", "many"]})
