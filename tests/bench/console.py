@@ -28,6 +28,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from statistics import median
+from uuid import uuid4
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
@@ -228,7 +229,7 @@ def begin_sagas(url: str, count: int, **step: str) -> None:
     def send(share: range) -> None:
         with closing(HTTPConnection(url.removeprefix("http://"))) as connection:
             for _ in share:
-                connection.request("POST", "/v1/transactions", body.encode(), {"Content-Type": "application/json", "Prefer": "respond-async"})
+                connection.request("PUT", f"/v1/transactions/{uuid4()}", body.encode(), {"Content-Type": "application/json", "Prefer": "respond-async"})
                 answer = connection.getresponse()
                 text = answer.read()
                 assert answer.status == 202, text

@@ -23,7 +23,7 @@ from stack import metric, program, wait_until
 
 def held_ms(bench: Bench) -> float:
     """Takes one cut. The time includes attempts that were broken or refused."""
-    [node] = bench.shop.cluster.urls
+    node = bench.leader().url
     urls = {
         Shop.ORDER_PARTICIPANT: bench.postgres.url(Shop.ORDERS),
         Shop.INVENTORY_PARTICIPANT: bench.postgres.url(Shop.INVENTORY),
@@ -36,7 +36,7 @@ def held_ms(bench: Bench) -> float:
 
 
 def orders_with_cuts(bench: Bench, clients: int, holds: list[float]) -> dict:
-    bench.shop.wait_until_settled()
+    bench.wait_until_settled()
     with ThreadPoolExecutor(1) as pool:
         load = pool.submit(bench.orders, clients, "2pc")
         wait_until(lambda: load.done() or bench.postgres.prepared_transactions(), "the load begins")
@@ -47,6 +47,18 @@ def orders_with_cuts(bench: Bench, clients: int, holds: list[float]) -> dict:
         return load.result()
 
 
+def measure(bench: Bench, clients: int, rounds: int) -> tuple[list[float], list[float], list[float]]:
+    """Returns the time of each hold, and for each round the lost share of the rate and the p99 without cuts."""
+    holds, costs, tails = [], [], []
+    for _ in range(rounds):
+        plain, cut = bench.orders(clients, "2pc"), orders_with_cuts(bench, clients, holds)
+        costs.append(1 - cut["per_second"] / plain["per_second"])
+        tails.append(plain["latency_ms"]["p99"])
+        for title, run in (("without cuts", plain), ("with cuts", cut)):
+            print(f"{title:<12} {run['per_second']:6.0f} orders/s, p99 {run['latency_ms']['p99']:.1f} ms", flush=True)
+    return holds, costs, tails
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--clients", type=int, default=32)
@@ -54,16 +66,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     chosen = parser.parse_args()
     print(f"machine: {machine()}", flush=True)
-    holds, costs, tails = [], [], []
     with started(chosen.seconds) as bench:
-        for _ in range(chosen.rounds):
-            plain, cut = bench.orders(chosen.clients, "2pc"), orders_with_cuts(bench, chosen.clients, holds)
-            costs.append(1 - cut["per_second"] / plain["per_second"])
-            tails.append(plain["latency_ms"]["p99"])
-            for title, run in (("without cuts", plain), ("with cuts", cut)):
-                print(
-                    f"{title:<12} {run['per_second']:6.0f} orders/s, p99 {run['latency_ms']['p99']:.1f} ms", flush=True
-                )
+        holds, costs, tails = measure(bench, chosen.clients, chosen.rounds)
     print(f"{len(holds)} cuts held commits for {median(holds):.1f} ms (median), and {max(holds):.1f} ms at most")
     print(f"the longest hold is {max(holds) / median(tails):.2f} times an order's p99")
     print(f"one cut a second costs {median(costs):.1%} of the rate (median; {min(costs):.1%} to {max(costs):.1%})")

@@ -16,6 +16,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from uuid import uuid4
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
@@ -30,7 +31,7 @@ def say(line: str) -> None:
 
 def decide(url: str) -> bool:
     """Opens a transaction without branches and commits it."""
-    opened = call("POST", f"{url}/v1/transactions", {"mode": "interactive", "timeout": "30s"}, timeout=10)
+    opened = call("PUT", f"{url}/v1/transactions/{uuid4()}", {"mode": "interactive", "timeout": "30s"}, timeout=10)
     if opened.status != 201:
         return False
     return call("POST", f"{url}/v1/transactions/{opened.member('xid')}/commit", {}, timeout=10).status == 200

@@ -87,17 +87,17 @@ class Runs:
             raise StackFailure(f"{name} failed with code {done.returncode}:\n{done.stdout}")
         return json.loads(done.stdout)
 
-    def measure(self, count: int) -> None:
+    def measure(self, count: int, *options) -> None:
         for clients, batch in LOADS:
-            rounds = [self.one_round(count, clients, batch) for _ in range(self.rounds)]
+            rounds = [self.one_round(count, clients, batch, *options) for _ in range(self.rounds)]
             row = sorted(rounds, key=lambda each: each.ratio)[len(rounds) // 2]
             self.rows.append(row)
             print(table_row(row), flush=True)
 
-    def one_round(self, count: int, clients: int, batch: bool) -> Row:
+    def one_round(self, count: int, clients: int, batch: bool, *options) -> Row:
         """The load between two measurements of the ceiling, whose mean is the ceiling of the round."""
         before = self.ceiling(clients)
-        load = self.load(count, clients, batch)
+        load = self.load(count, clients, batch, *options)
         return Row(count, clients, batch, load, (before + self.ceiling(clients)) / 2)
 
     def load(self, count: int, clients: int, batch: bool, *options) -> dict:
@@ -233,7 +233,7 @@ def machine() -> str:
         if line.startswith("model name"):
             model = line.split(":", 1)[1].strip()
             break
-    return f"{os.cpu_count()} x {model}, Linux {os.uname().release}"
+    return f"{os.cpu_count()} x {model}, Linux {os.uname().release.partition('-')[0]}"
 
 
 def main() -> int:

@@ -21,6 +21,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from uuid import uuid4
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
@@ -44,11 +45,17 @@ class Client:
         self.session = ""
         self.claims = 0
 
+    def submit(self, body: dict) -> dict | None:
+        return self.request("PUT", f"/v1/transactions/{uuid4()}", body)
+
     def post(self, path: str, body: dict) -> dict | None:
+        return self.request("POST", path, body)
+
+    def request(self, method: str, path: str, body: dict) -> dict | None:
         """None when the budget is full. A request that another limit refuses is sent again."""
         while True:
             self.connection.request(
-                "POST", path, json.dumps(body), {"Content-Type": "application/json", "Prefer": "respond-async"}
+                method, path, json.dumps(body), {"Content-Type": "application/json", "Prefer": "respond-async"}
             )
             response = self.connection.getresponse()
             text = response.read()
@@ -71,7 +78,7 @@ def saga(steps: int, participant: str = "away", delays: dict[int, str] | None = 
 
 
 def transactions(body: dict):
-    return lambda client, _: client.post("/v1/transactions", body)
+    return lambda client, _: client.submit(body)
 
 
 def metadata(letter: str) -> dict:
@@ -95,7 +102,7 @@ def sessions(client: Client, number: int) -> dict | None:
 
 
 def finished(client: Client, _: int) -> dict | None:
-    begun = client.post("/v1/transactions", saga(64))
+    begun = client.submit(saga(64))
     return begun and client.post(f"/v1/transactions/{begun['xid']}/abort", {})
 
 

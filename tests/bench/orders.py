@@ -1,13 +1,14 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--peer-url http://127.0.0.1:9000/orders] [--before BUILD]
+        [--peer-url http://127.0.0.1:9000/orders] [--before BUILD] [--production]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. The ceiling sends
 the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run in turns; the
 round with the median share counts. --peer-url names another coordinator's service that runs already, with databases of its own: it gets
 each order as a POST, like the order service's own `POST /orders`, and is measured in turns with both. Build concordat_load, orders_ceiling, concordatd and both services first.
 --before compares with the node and the services of another build directory instead, in turns.
+--production uses the settings of `concordat init`: three nodes, TLS, tokens and `strict`. It also needs the program concordat.
 """
 
 from __future__ import annotations
@@ -15,20 +16,29 @@ from __future__ import annotations
 import argparse
 import json
 import subprocess
+import sys
 import tempfile
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
-from load_generator_runs import compared, machine, programs_of  # also finds the harness
+from load_generator_runs import SOURCE, compared, machine, programs_of  # also finds the harness
 from postgres import PostgresCluster
 from shop import Shop
-from stack import Cluster, program
+from stack import Cluster, Program, program, wait_until
+
+sys.path.append(str(SOURCE / "tests" / "integration" / "orders"))
+
+from running_site import Site
 
 ROWS = 10_000  # accounts and articles, taken in turn: an order hardly ever waits for another one
 ORDER = '{"customer":"customer-{row}","sku":"sku-{row}","quantity":1,"amount":1}'
 GOODS = '{"sku":"sku-{row}","quantity":1}'
-PROCESSES = ("PostgreSQL", "node", "order", "inventory")
+PROCESSES = ("PostgreSQL", "leader", "order", "inventory")
+LIMITS = {"max_connections": 400, "max_prepared_transactions": 400}
+ORDER_TABLES = ("customer_order", "concordat_outbox")
+BRANCH_TABLES = ("concordat_branch", "concordat_outcome", "concordat_use")
 
 
 def figures_of(name: str, *arguments: object) -> dict:
@@ -38,36 +48,45 @@ def figures_of(name: str, *arguments: object) -> dict:
     return json.loads(done.stdout)
 
 
+@dataclass
 class Bench:
-    def __init__(self, shop: Shop, seconds: float) -> None:
-        self.shop = shop
-        self.seconds = seconds
-        self.postgres = shop.postgres
+    postgres: PostgresCluster
+    leader: Callable[[], Program]
+    services: Sequence[Program]
+    seconds: float
+    warm_up: float = 2
+    credentials: Sequence[object] = ()  # options of the load generator
+    emptied_tables: Sequence[str] = ORDER_TABLES + BRANCH_TABLES
 
     def fill(self) -> None:
         for database, table, name in ((Shop.ORDERS, "customer_balance", "customer"), (Shop.INVENTORY, "stock", "sku")):
             self.postgres.execute(
                 database, f"INSERT INTO {table} SELECT '{name}-' || n, 1000000000 FROM generate_series(0, {ROWS - 1}) n")
 
+    def wait_until_settled(self) -> None:
+        wait_until(lambda: not self.postgres.prepared_transactions(), "no prepared transaction is left")
+
     def empty(self) -> None:
         """So that no run pays for the rows of those before it."""
-        self.shop.wait_until_settled()
-        self.postgres.execute(Shop.ORDERS, "TRUNCATE concordat_outbox, customer_order, concordat_branch, concordat_outcome")
-        self.postgres.execute(Shop.INVENTORY, "TRUNCATE concordat_branch, concordat_outcome")
+        self.wait_until_settled()
+        for database in (Shop.ORDERS, Shop.INVENTORY):
+            for table, in self.postgres.execute(database, "SELECT tablename FROM pg_tables"):
+                if table in self.emptied_tables:
+                    self.postgres.execute(database, f"TRUNCATE {table}")
         self.postgres.execute("postgres", "CHECKPOINT")
 
     def alone(self, clients: int) -> dict:
         self.empty()
         return figures_of("orders_ceiling", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
-                          "--pid", self.postgres.pid(), "--orders", self.postgres.url(Shop.ORDERS),
+                          "--warm-up", self.warm_up, "--pid", self.postgres.pid(), "--orders", self.postgres.url(Shop.ORDERS),
                           "--inventory", self.postgres.url(Shop.INVENTORY))
 
     def orders(self, clients: int, protocol: str) -> dict:
         self.empty()
-        node, = self.shop.cluster.nodes
-        processes = [self.postgres.pid(), node.pid, self.shop.orders.pid, self.shop.inventory.pid]
+        node = self.leader()
+        processes = [self.postgres.pid(), node.pid, *(service.pid for service in self.services)]
         return figures_of("concordat_load", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
-                          "--protocol", protocol, "--url", node.url, "--json", "-",
+                          "--warm-up", self.warm_up, "--protocol", protocol, "--url", node.url, "--json", "-", *self.credentials,
                           "--branch", f"{Shop.ORDER_PARTICIPANT}={ORDER}", "--branch", f"{Shop.INVENTORY_PARTICIPANT}={GOODS}",
                           *(word for process in processes for word in ("--pid", process)))
 
@@ -76,9 +95,13 @@ class Bench:
                              "--url", url, "--json", "-", "--request", ORDER)
         return f"{clients:>7} {'peer':>8} {figures['per_second']:>8.0f} {'':>12} {figures['latency_ms']['p50']:>7.1f} {'':>6} {figures['latency_ms']['p99']:>7.1f}"
 
-    def row(self, clients: int, protocol: str, rounds: int) -> str:
+    def median_round(self, clients: int, protocol: str, rounds: int) -> tuple[dict, dict]:
+        """Returns the figures of the databases alone and of the orders, from the round with the median share."""
         pairs = [(self.alone(clients), self.orders(clients, protocol)) for _ in range(rounds)]
-        alone, orders = sorted(pairs, key=lambda pair: pair[1]["per_second"] / pair[0]["per_second"])[rounds // 2]
+        return sorted(pairs, key=lambda pair: pair[1]["per_second"] / pair[0]["per_second"])[rounds // 2]
+
+    def row(self, clients: int, protocol: str, rounds: int) -> str:
+        alone, orders = self.median_round(clients, protocol, rounds)
         cost = orders["cpu_ms_per_transaction"]
         return (f"{clients:>7} {protocol:>8} {orders['per_second']:>8.0f} {alone['per_second']:>6.0f} "
                 f"{orders['per_second'] / alone['per_second']:>5.0%} "
@@ -89,17 +112,28 @@ class Bench:
 
 @contextmanager
 def started(seconds: float, build: Path | None = None) -> Iterator[Bench]:
-    settings = {"max_connections": 400, "max_prepared_transactions": 400}
-    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**settings) as postgres:
+    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres:
         with programs_of(build):
             cluster = Cluster(1, Path(folder))
             shop = Shop(cluster, postgres, Path(folder), in_a_hurry=False)
         with cluster, closing(shop):
             cluster.start()
             shop.start()
-            bench = Bench(shop, seconds)
+            bench = Bench(postgres, cluster.wait_for_leader, shop.services, seconds)
             bench.fill()
             yield bench
+
+
+@contextmanager
+def started_for_production(seconds: float) -> Iterator[Bench]:
+    """The records of branches are kept here, because the nodes' spot checks would report a missing one as a lost commit."""
+    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres, ExitStack() as stack:
+        site = Site(stack, Path(folder), postgres=postgres)
+        client = site.files / "services" / "order"
+        credentials = ("--ca", client / "ca.crt", "--token-file", client / "token")
+        bench = Bench(postgres, site.leader, [site.order, site.inventory], seconds, credentials=credentials, emptied_tables=ORDER_TABLES)
+        bench.fill()
+        yield bench
 
 
 def main() -> None:
@@ -109,11 +143,14 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=8, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--peer-url", help="another coordinator's service, for comparison")
-    parser.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
+    set_up = parser.add_mutually_exclusive_group()
+    set_up.add_argument("--production", action="store_true", help="three nodes, TLS, tokens and strict services")
+    set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
     chosen = parser.parse_args()
     loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]
     print(f"machine: {machine()}", flush=True)
-    with started(chosen.seconds) as bench:
+    start = started_for_production if chosen.production else started
+    with start(chosen.seconds) as bench:
         if chosen.before:
             with started(chosen.seconds, chosen.before) as before:
                 for load in loads:

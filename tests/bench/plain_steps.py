@@ -19,12 +19,14 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from uuid import uuid4
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from plain_service import PlainService
 from stack import Cluster, call, metric, register_participant, wait_until
 
+SUBMIT = ("PUT", "/v1/transactions/{xid}")
 KEY = {"path": "/do", "repeats": "Idempotency-Key"}
 
 
@@ -33,12 +35,13 @@ def saga(participant: str, steps: int, **members: str) -> dict[str, object]:
         {"name": f"s{n}", "participant": participant, "payload": {}, "compensation": None, **members} for n in range(steps)]}
 
 
-def median_ms(url: str, path: str, body: object, count: int) -> float:
+def median_ms(url: str, method: str, path: str, body: object, count: int) -> float:
+    """Each request gets a new xid in place of `{xid}` in the path."""
     connection = http.client.HTTPConnection(url.removeprefix("http://"))
     took = []
     for _ in range(count):
         began = time.perf_counter()
-        connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
+        connection.request(method, path.format(xid=uuid4()), json.dumps(body), {"Content-Type": "application/json"})
         answer = connection.getresponse()
         answer.read()
         took.append(1000 * (time.perf_counter() - began))
@@ -48,13 +51,13 @@ def median_ms(url: str, path: str, body: object, count: int) -> float:
 
 def one_more_step(url: str, service: PlainService, count: int) -> str:
     def entries() -> int:
-        return int(call("POST", f"{url}/v1/transactions", saga("quick", 1)).json["log_index"])
+        return int(call("PUT", f"{url}/v1/transactions/{uuid4()}", saga("quick", 1)).json["log_index"])
 
-    own = median_ms(service.url, "/do", {}, count)
+    own = median_ms(service.url, "POST", "/do", {}, count)
     measured = []
     for steps in (1, 9):
         before = entries()
-        measured.append((median_ms(url, "/v1/transactions", saga("quick", steps), count), (entries() - before) / count))
+        measured.append((median_ms(url, *SUBMIT, saga("quick", steps), count), (entries() - before) / count))
     (short, few), (long, many) = measured
     return (f"a saga of one step: {short:.2f} ms, {few:.1f} entries; each further step: {(long - short) / 8:.2f} ms, {(many - few) / 8:.2f} entries; "
             f"the service alone: {own:.2f} ms")
@@ -62,7 +65,7 @@ def one_more_step(url: str, service: PlainService, count: int) -> str:
 
 def begin_all(url: str, body: object, count: int) -> None:
     with ThreadPoolExecutor(8) as pool:
-        assert set(pool.map(lambda _: call("POST", f"{url}/v1/transactions", body, headers={"Prefer": "respond-async"}).status, range(count))) == {202}
+        assert set(pool.map(lambda _: call("PUT", f"{url}/v1/transactions/{uuid4()}", body, headers={"Prefer": "respond-async"}).status, range(count))) == {202}
 
 
 def processor_seconds(pid: int) -> float:
@@ -104,7 +107,7 @@ def main() -> None:
             print(one_more_step(url, quick, chosen.sagas), flush=True)
             silent.script(*["held"] * 40)
             begin_all(url, saga("silent", 1), 40)
-            print(f"a saga of one step beside 40 silent calls: {median_ms(url, '/v1/transactions', saga('quick', 1), chosen.sagas):.2f} ms", flush=True)
+            print(f"a saga of one step beside 40 silent calls: {median_ms(url, *SUBMIT, saga('quick', 1), chosen.sagas):.2f} ms", flush=True)
         for number, how in enumerate(("delay", "hook", "Retry-After: 60") if chosen.waiting else ()):
             (Path(folder) / str(number)).mkdir()
             print(f"{chosen.waiting} sagas that wait ({how}): {waiting(Path(folder) / str(number), how, chosen.waiting, chosen.seconds)}", flush=True)

@@ -15,6 +15,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from uuid import uuid4
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
@@ -33,7 +34,7 @@ def times(url: str, count: int, prepare=lambda: None) -> str:
     for _ in range(count):
         prepare()
         began = time.perf_counter()
-        assert call("POST", f"{url}/v1/transactions", saga("one", "two")).json["outcome"] == "committed"
+        assert call("PUT", f"{url}/v1/transactions/{uuid4()}", saga("one", "two")).json["outcome"] == "committed"
         took.append(1000 * (time.perf_counter() - began))
     return f"p50 {statistics.median(took):.1f} ms, at most {max(took):.1f} ms"
 
@@ -58,7 +59,7 @@ def main() -> None:
             before = len(participant.calls)
             name = "stuck" if participant is stuck else "two"
             for _ in range(chosen.hanging):
-                pool.submit(call, "POST", f"{url}/v1/transactions", saga(name) | {"wait_for": "begun"})
+                pool.submit(call, "PUT", f"{url}/v1/transactions/{uuid4()}", saga(name) | {"wait_for": "begun"})
             wait_until(lambda calls=participant.calls, all_of_them=before + chosen.hanging: len(calls) >= all_of_them, "they hang")
             print(f"beside {chosen.hanging} that hang at {where}:", times(url, chosen.sagas), flush=True)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures concordat-relay and prints tables: everything that docs/performance.md says about it, in four minutes.
+"""Measures concordat-relay and prints tables, in four minutes.
 
     build/venv/bin/python tests/bench/relay/run.py [--only drain|latency|poll|handover|missing] [--rows 1000000]
         [--seconds 15] [--json FILE] [--build build/release]
@@ -43,6 +43,7 @@ FILL = ("INSERT INTO concordat_outbox (topic, key, type, payload) SELECT 'bench'
         "FROM generate_series(1, {}) i")
 LATENCY_TARGETS_MS = {1000: 10, 20_000: 25}
 DEADLINE_SECONDS = 900
+POSTGRES_SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "4GB"}
 
 
 class Run:
@@ -224,6 +225,7 @@ def measure_latency(bench, kafka):
         for rate, target in LATENCY_TARGETS_MS.items():
             shares, reached = latency(bench, relay, rate)
             p50, p99 = percentile(shares, 0.5), percentile(shares, 0.99)
+            bench.note("latency", f"reached at {rate}", reached)
             bench.note("latency", f"p50 ms at {rate}", p50)
             words = bench.note("latency", f"p99 ms at {rate}", p99, ("<=", target))
             within = next(share for bound, share in shares if bound == target)
@@ -327,8 +329,7 @@ def main():
     from postgres import PostgresCluster
 
     started = time.monotonic()
-    settings = {"shared_buffers": "1GB", "max_wal_size": "4GB"}
-    with PostgresCluster(settings=settings) as postgres, tempfile.TemporaryDirectory() as folder:
+    with PostgresCluster(settings=POSTGRES_SETTINGS) as postgres, tempfile.TemporaryDirectory() as folder:
         bench = Bench(postgres, Path(folder), chosen)
         if "handover" in parts:
             measure_handover(bench)

@@ -22,10 +22,10 @@ PATIENCE = 180
 class Site:
     """`clusters` has the number of nodes of each cluster. The shop uses the first. `stack` ends everything."""
 
-    def __init__(self, stack, folder, clusters=(3,), standby=False, settings=()):
+    def __init__(self, stack, folder, clusters=(3,), standby=False, settings=(), postgres=None):
         self.settings = [f"--set={setting}" for setting in settings]
         self.stack, self.folder, self.files = stack, folder, folder / "site"
-        self.postgres = stack.enter_context(PostgresCluster(settings=UNSYNCED | {"wal_level": "logical"}))
+        self.postgres = postgres or stack.enter_context(PostgresCluster(settings=UNSYNCED | {"wal_level": "logical"}))
         self.servers = f"127.0.0.1:{self.postgres.port}"
         if standby:
             self.standby = stack.enter_context(Standby(self.postgres))
