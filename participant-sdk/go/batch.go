@@ -80,7 +80,7 @@ func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *ht
 	for position, one := range requests {
 		calls[position] = p.readBatched(one)
 	}
-	p.shareStatements(calls)
+	p.announcePrepares(calls)
 	answers, ended := make([]string, len(calls)), make(chan placedAnswer, len(calls))
 	for position, c := range calls {
 		if answers[position] = stillRunning; c.err == nil && c.Operation == shared.Prepare {
@@ -122,20 +122,15 @@ func (p *Participants[Tx]) readBatched(request batchedRequest) batchedCall {
 	return batchedCall{c, err}
 }
 
-// shareStatements lets one statement record all prepares, and several commits share a round trip.
-func (p *Participants[Tx]) shareStatements(calls []batchedCall) {
-	var prepares, commits []*participant.Call
+// announcePrepares lets one statement record all prepares of a batch.
+func (p *Participants[Tx]) announcePrepares(calls []batchedCall) {
+	var prepares []*participant.Call
 	for _, c := range calls {
-		switch {
-		case c.err != nil:
-		case p.needsPlace(c.Call) && p.protocol.canShareEntry(c.Call):
+		if c.err == nil && p.needsPlace(c.Call) && p.protocol.canShareEntry(c.Call) {
 			prepares = append(prepares, c.Call)
-		case c.Operation == shared.Commit && !p.protocol.isReservation(c.Call):
-			commits = append(commits, c.Call)
 		}
 	}
 	p.protocol.entries.Announce(prepares...)
-	participant.GroupCommits(commits)
 }
 
 // answerBatched gives the call a context of its own, so that calls share nothing that middleware has made.

@@ -86,7 +86,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		}
 	} else {
 		p.protocol.db = &postgres.Database{
-			Decide: p.decisions.Query, DecideAll: p.decisions.Pipeline,
+			Decide: p.decisions.Query,
 			Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
 		}
 	}

@@ -209,11 +209,8 @@ func TestOpenRowsRefuseABareTransaction(t *testing.T) {
 	contains(t, err, "rows of a query open")
 }
 
-func TestABatchSharesItsRecordAndItsCommits(t *testing.T) {
-	db, xid, messages := database(t), rand.Text(), &logBuffer{}
-	pool := openTapped(t, nil, func(message string) {
-		_, _ = fmt.Fprintf(messages, "%d commits;", strings.Count(message, "COMMIT PREPARED"))
-	})
+func TestABatchSharesItsRecord(t *testing.T) {
+	db, xid, pool := database(t), rand.Text(), openTapped(t, nil, func(string) {})
 	work := concordat.Work(func(ctx context.Context, tx pgx.Tx, _ any) error { return insertPgx(ctx, tx, rand.Text()) })
 	service := newService(concordat.Pgx(pool), concordat.Options{Batches: true}).On("p", work).Start()
 	defer service.Stop()
@@ -232,6 +229,5 @@ func TestABatchSharesItsRecordAndItsCommits(t *testing.T) {
 	post("prepare", `"yes"`)
 	equal(t, len(column(t, db, "SELECT DISTINCT xmin::text FROM concordat_branch WHERE xid = '"+xid+"'")), 1)
 	post("commit", `"committed"`)
-	equal(t, min(messages.count("4 commits"), messages.count("2 commits")) > 0, true)
 	equal(t, len(placed(t, db)), 6)
 }

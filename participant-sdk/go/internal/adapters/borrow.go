@@ -20,10 +20,9 @@ const (
 
 // connection is a connection that the application cannot take.
 type connection struct {
-	query    QueryFunc
-	pipeline PipelineFunc
-	release  func(isLost bool)
-	takenAt  time.Time
+	query   QueryFunc
+	release func(isLost bool)
+	takenAt time.Time
 }
 
 // Lender gives connections of the application's pool to the DecisionPool.
@@ -51,12 +50,7 @@ func lenderOfSQL(db *sql.DB) *Lender {
 				keepsIdle.Store(true)
 			}
 		}
-		pipeline := func(ctx context.Context, statements []string) error {
-			return conn.Raw(func(driverConn any) error {
-				return sendUnprepared(ctx, pgxBeneath(driverConn), statements)
-			})
-		}
-		return &connection{querySQL(conn), pipeline, release, time.Now()}, nil
+		return &connection{querySQL(conn), release, time.Now()}, nil
 	}
 	spare := func() int {
 		if !keepsIdle.Load() || IsTooSmallToPin(db.Stats().MaxOpenConnections) {
@@ -84,10 +78,7 @@ func lenderOfPgx(pool reflect.Value) *Lender {
 			return nil, err
 		}
 		conn := shared.CallGetter(results[0].MethodByName("Hijack"))
-		pipeline := func(ctx context.Context, statements []string) error {
-			return sendUnprepared(ctx, conn, statements)
-		}
-		return &connection{queryPgxConn(conn), pipeline, func(bool) { closePgxConn(pool, conn) }, time.Now()}, nil
+		return &connection{queryPgxConn(conn), func(bool) { closePgxConn(pool, conn) }, time.Now()}, nil
 	}
 	return &Lender{borrow: borrow, Spare: func() int { return DecisionConnections }}
 }

@@ -2,7 +2,6 @@ package adapters
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -55,34 +54,15 @@ func (p *DecisionPool) Close() {
 	}
 }
 
+// Query repeats the statement if its connection is lost.
 func (p *DecisionPool) Query(ctx context.Context, to any, statement string, values ...any) error {
-	return p.use(ctx, func(ctx context.Context, conn *connection) error {
-		if conn == nil {
-			return p.Fallback(ctx, to, statement, values...)
-		}
-		return conn.query(ctx, to, statement, values...)
-	})
-}
-
-// Pipeline is a PipelineFunc.
-func (p *DecisionPool) Pipeline(ctx context.Context, statements []string) error {
-	return p.use(ctx, func(ctx context.Context, conn *connection) error {
-		if conn == nil {
-			return errors.ErrUnsupported
-		}
-		return conn.pipeline(ctx, statements)
-	})
-}
-
-// use repeats the function if its connection is lost. The connection is nil if the pool has no lender.
-func (p *DecisionPool) use(ctx context.Context, send func(context.Context, *connection) error) error {
 	ctx, cancel := context.WithTimeout(ctx, DecisionTimeout)
 	defer cancel()
 	p.mutex.Lock()
 	lender := p.lender
 	p.mutex.Unlock()
 	if lender == nil {
-		return send(ctx, nil)
+		return p.Fallback(ctx, to, statement, values...)
 	}
 	patient, stop := WithCancelDelay(ctx)
 	defer stop()
@@ -91,7 +71,7 @@ func (p *DecisionPool) use(ctx context.Context, send func(context.Context, *conn
 		if err != nil {
 			return err
 		}
-		if err = send(patient, conn); !shared.IsConnectionLost(err) {
+		if err = conn.query(patient, to, statement, values...); !shared.IsConnectionLost(err) {
 			p.putBack(conn)
 			return err
 		}

@@ -97,3 +97,7 @@ func checkGORM[DB GORMDB[DB]](db DB) error {
 	}
 	return nil
 }
+
+func hasType(value reflect.Value, name string) bool {
+	return value.IsValid() && value.Type().String() == name
+}

@@ -273,3 +273,8 @@ func (t *sqlTransaction) execute(ctx context.Context, statement string) error {
 	})
 	return err
 }
+
+// pgxBeneath returns the *pgx.Conn of a connection of database/sql, or the zero Value.
+func pgxBeneath(driverConn any) reflect.Value {
+	return shared.CallGetter(reflect.ValueOf(unwrapped(driverConn)).MethodByName("Conn"))
+}

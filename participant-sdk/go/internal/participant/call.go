@@ -26,7 +26,6 @@ type Call struct {
 
 	isAnnounced bool        // guarded by the mutex of Entries
 	group       *entryGroup // likewise
-	commits     *commitGroup
 
 	encodeOnce     sync.Once
 	withoutPayload string

@@ -38,7 +38,6 @@ type Database struct {
 	participant.LastCheck
 	Schema      string
 	Decide      adapters.QueryFunc
-	DecideAll   adapters.PipelineFunc
 	MaxPrepares int // 0 if prepared transactions are switched off
 	Log         *slog.Logger
 	warnOnce    sync.Once
@@ -249,19 +248,8 @@ func (db *Database) decision(operation string, key participant.BranchKey) string
 	return fmt.Sprintf("%s PREPARED '%s:%s:%d'", verb, db.Known().Prefix, key.XID, key.Branch)
 }
 
-func (db *Database) commitAll(ctx context.Context, keys []participant.BranchKey) error {
-	statements := make([]string, len(keys))
-	for i, key := range keys {
-		statements[i] = db.decision(shared.Commit, key)
-	}
-	return db.DecideAll(ctx, statements)
-}
-
 func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
-	var err error
-	if !c.CommitWithGroup(func(keys []participant.BranchKey) error { return db.commitAll(ctx, keys) }) {
-		err = db.Decide(ctx, nil, db.decision(c.Operation, c.BranchKey))
-	}
+	err := db.Decide(ctx, nil, db.decision(c.Operation, c.BranchKey))
 	switch {
 	case err == nil && c.Operation == shared.Commit && !db.Known().Confirm:
 		return participant.CommittedAnswer(nil), nil
