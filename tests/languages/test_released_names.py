@@ -23,5 +23,6 @@ def test_the_list_keeps_every_released_name(commit, name):
     path = f"participant-sdk/{name}/public-names.txt"
     listed = (SOURCE / path).read_text(encoding="utf-8").splitlines()
     if name == "python":
+        listed += (SOURCE / path).with_name("compatibility-names.txt").read_text(encoding="utf-8").splitlines()
         listed = [form for line in listed for form in earlier_forms(line)]
     assert set(released.text(commit, path).splitlines()) - set(listed) == set()
