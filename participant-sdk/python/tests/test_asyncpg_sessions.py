@@ -1,4 +1,4 @@
-"""asyncpg sends BEGIN with the claim, and the pool's reset with the ending. Neither may change what a branch does."""
+"""asyncpg sends the pool's reset with the ending of a prepare. That must not change what a branch does."""
 
 import asyncio
 import json
@@ -90,21 +90,6 @@ def test_the_reset_of_the_application_runs_after_each_prepare(url, has_subclass)
     assert (run(url, insert, twice, **options), resets) == (["yes", "yes"], [False, False])
 
 
-def test_claims_go_on_in_sessions_that_lose_their_statements(url, database):
-    """A pooler has the same effect."""
-
-    async def work(connection, xid):
-        await connection.execute(f"INSERT INTO orders VALUES ('{xid}', 1)")
-        for (name,) in await connection.fetch("SELECT name FROM pg_prepared_statements WHERE from_sql"):
-            dropped.append(await connection.execute(f"DEALLOCATE {name}"))
-
-    async def scene(order, pool):
-        return await twice(order, pool) + await twice(order, pool)
-
-    dropped = []
-    assert (run(url, work, scene), len(dropped), len(rows(database))) == (["yes"] * 4, 1, 4)
-
-
 @pytest.mark.parametrize("failing", ["SELECT 1 / 0", "SELECT pg_cancel_backend(pg_backend_pid())"])
 def test_a_failed_reset_is_no_refusal(url, database, monkeypatch, failing):
     """The branch is prepared by then, so its hooks must hear of the commit."""
@@ -148,5 +133,5 @@ def test_the_text_of_a_claim_has_no_capability(url):
         return [(await order(use=use, capability="sesame"))["vote"] for _ in range(2)]
 
     assert run(url, insert, scene, init=log_queries) == ["yes", "yes"]
-    (claim,) = (query for query in queries if query.startswith("BEGIN; SELECT"))
-    assert (b"sesame".hex() in claim, use.encode().hex() in claim) == (False, True)
+    assert sum("concordat_claim_call($1, $2, $3)" in query for query in queries) == 2
+    assert [query for query in queries if "sesame" in query or b"sesame".hex() in query] == []

@@ -9,7 +9,6 @@ import asyncpg
 import psycopg
 import pytest
 from concordat_sdk import AsyncParticipants, Participants, schema_sql
-from concordat_sdk._internal import pipelines
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
 from support import ORDER, orders_on, rows, send
@@ -94,15 +93,13 @@ def test_one_commit_records_the_prepares_of_a_batch(url, database, is_async):
 
 
 @pytest.mark.usefixtures("patient_batches")
-def test_commits_share_round_trips_and_one_error_changes_no_other_answer(stored, database, monkeypatch):  # noqa: F811
+def test_one_failed_commit_changes_no_other_answer(stored, database):  # noqa: F811
     service, execute = Participants(stored[0]._store._store, batches=True), stored[1]
     service.on("orders")(lambda tx, order: execute(tx, f"INSERT INTO orders VALUES ('{order['order']}', 1)") and None)
-    xids, sent, send_all = sorted(uuid.uuid4().hex for _ in range(7)), [], pipelines._in_pipeline
-    monkeypatch.setattr(pipelines, "_in_pipeline", lambda *values: sent.append(ended := send_all(*values)) or ended)
+    xids = sorted(uuid.uuid4().hex for _ in range(7))
     service.serve(*batch_of("prepare", xids))
     send(service, "abort", xids[1])
     assert members(service.serve(*batch_of("commit", xids)), "status") == [200, 409, 200, 200, 200, 200, 200]
-    assert sorted(sent) == [[True, False, False, False], [True, True, True]]
     assert [order for order, _ in rows(database)] == [xids[0], *xids[2:]]
     assert 'outcomes_total{outcome="committed"} 6' in service.metrics()
 
@@ -116,7 +113,7 @@ def test_a_database_without_blockers_gets_no_prepares_in_batches(empty_url):
 
 
 @pytest.mark.usefixtures("patient_batches")
-def test_asynchronous_commits_share_a_connection_and_one_error_changes_no_other_answer(url, database):
+def test_one_failed_asynchronous_commit_changes_no_other_answer(url, database):
     xids = sorted(uuid.uuid4().hex for _ in range(9))
 
     async def main():

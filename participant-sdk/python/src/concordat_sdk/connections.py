@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from concordat_sdk._internal import own_rows, pipelines
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.work_state import beside_work
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Unavailable, is_connection_lost, message
@@ -32,7 +32,6 @@ class DecisionConnections:
         self._scheduler = scheduler
         self._slots = scheduler.semaphore(MAX_CONNECTIONS)
         self._uses_pool = False  # the store opens no connections itself
-        self._has_pipelines = False
         self._idle: list[DecisionConnection] = []
 
     async def query(self, sql: str, values: Sequence[Value]) -> Any:
@@ -86,7 +85,6 @@ class DecisionConnections:
                 raise Unavailable(NO_CONNECTIONS)
             self._uses_pool = True
             return await job(_OnPool(self._store))
-        self._has_pipelines = pipelines.driver_of(connection) is not None
         return await self._run(connection, job)
 
     async def _open(self, failure: type[Exception]) -> DecisionConnection | None:

@@ -169,14 +169,6 @@ class Database(ABC):
         """Asks which prepared transactions keep others waiting."""
         return Answer()
 
-    def _groups_of(self, commits: list[Call]) -> list[list[Call]]:
-        """Returns those commits of a batch that gain by `_commit_together`."""
-        return []
-
-    async def _commit_together(self, calls: Sequence[Call]) -> list[bool]:
-        """Commits on one connection. Returns which branches that has ended. The others need `end_prepared`."""
-        return [False] * len(calls)
-
     async def check(self) -> str | None:
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""
         problem = await self._read_info()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import functools
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Unpack
@@ -15,9 +14,9 @@ from concordat_sdk._internal import forks
 from concordat_sdk._internal.call_threads import CallThreads
 from concordat_sdk._internal.facts import asks_for_facts
 from concordat_sdk._internal.inner.statements import checked_level
-from concordat_sdk.batches import INTERRUPTED, Batches
+from concordat_sdk.batches import Batches
 from concordat_sdk.calls import Call, Reply
-from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
+from concordat_sdk.concurrency import Blocking, Tasks, run, uninterrupted
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.options import Options, Settings
 from concordat_sdk.recovery import Recovery
@@ -43,7 +42,7 @@ class Participants(Service[Tx]):
     def _reset(self) -> None:
         super()._reset()
         runtime = self._runtime
-        self._threads = CallThreads(runtime, self._serve_admitted, self._commit_together)
+        self._threads = CallThreads(runtime, self._serve_admitted)
 
         def start_all(calls: list[Call]) -> list[Future[Reply]]:
             return self._threads.start_all(calls, self._outside_requests)
@@ -182,13 +181,8 @@ class AsyncParticipants(Service[Tx]):
 
     def _start_all(self, calls: list[Call]) -> list[asyncio.Future[Reply]]:
         loop, outside = asyncio.get_running_loop(), self._outside_requests
-        shared: dict[int, asyncio.Future[Reply]] = {}
-        for group in self._runtime.protocol._groups_of_commits(calls):
-            replies = [shared.setdefault(id(call), loop.create_future()) for call in group]
-            task = detached(self._commit_together(group), outside.copy())
-            task.add_done_callback(functools.partial(_pass_on, replies))
         return [
-            shared.get(id(one.call)) or loop.create_task(self._serve_admitted(one), context=outside.copy())
+            loop.create_task(self._serve_admitted(one), context=outside.copy())
             for one in self._runtime._admissions.admit_all(calls)
         ]
 
@@ -250,9 +244,3 @@ class AsyncParticipants(Service[Tx]):
     async def asgi(self, scope: Mapping[str, Any], receive: web.Receive, send: web.Send) -> None:
         """Serves the routes as an ASGI application. Mount it at /v1/branches."""
         await web.serve_asgi(self.serve, self.reply_headers, scope, receive, send)
-
-
-def _pass_on(futures: list[asyncio.Future[Reply]], task: asyncio.Task[list[Reply]]) -> None:
-    has_failed = task.cancelled() or task.exception() is not None
-    for future, reply in zip(futures, [INTERRUPTED] * len(futures) if has_failed else task.result(), strict=True):
-        future.set_result(reply)

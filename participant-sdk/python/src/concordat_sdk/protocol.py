@@ -86,18 +86,7 @@ class Protocol:
 
     async def end_prepared(self, call: Call) -> Reply:
         """Commits or aborts a branch in any state, without the application's pool."""
-        return await self._follow_decision(call, *await self._database.end_prepared(call))
-
-    def _groups_of_commits(self, calls: list[Call]) -> list[list[Call]]:
-        commits = [call for call in calls if call.operation == "commit" and self._reservation(call) is None]
-        return self._database._groups_of(commits)
-
-    async def _commit_together(self, calls: list[Call]) -> list[Reply | None]:
-        """Returns None for each call that still needs `answer`."""
-        ended = zip(calls, await self._database._commit_together(calls), strict=True)
-        return [await self._follow_decision(call, True, COMMITTED) if has_ended else None for call, has_ended in ended]
-
-    async def _follow_decision(self, call: Call, has_ended: bool, reply: Reply | None) -> Reply:
+        has_ended, reply = await self._database.end_prepared(call)
         if has_ended:
             self._count_outcome(call)
         reply = await self._answer_decision(call, reply)

@@ -261,13 +261,6 @@ class Service(Generic[Tx]):
         elif self._settings.batches:
             self.reply_headers[_PREPARES] = "1"
 
-    async def _commit_together(self, calls: list[Call]) -> list[Reply]:
-        try:
-            known = await self._runtime.protocol._commit_together(calls)
-        except Exception as error:  # noqa: BLE001 - the coordinator must get an answer
-            return [self._count(self._failure(call, error)) for call in calls]
-        return [reply or await self._answer_and_count(call) for call, reply in zip(calls, known, strict=True)]
-
     async def _serve(self, call: Call) -> Reply:
         return await self._serve_admitted(self._runtime._admissions.admit(call))
 

@@ -154,9 +154,6 @@ class SessionWork:
                 self._root.__exit__(error and type(error), error, None)
             return
         self._take_connection()
-        if self.held and self.held._is_clean:
-            self.held._release(commits=error is None)
-            return
         with self.connection:
             if error is None:
                 self.connection.commit()
@@ -276,7 +273,6 @@ class DecisionConnection:
 
     def __init__(self, connection: sa.Connection, pool: sa.Pool) -> None:
         self._connection = connection
-        self._concordat_driver = connection.connection.driver_connection
         self._pool = pool
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:

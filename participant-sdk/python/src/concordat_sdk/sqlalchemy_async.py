@@ -125,7 +125,6 @@ class _InGreenlet:
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._takes_several = getattr(connection, "_takes_several", False)
-        self._note_clean = getattr(connection, "_note_clean", None)
 
     async def __aenter__(self) -> None:
         await greenlet_spawn(self._connection.__enter__)

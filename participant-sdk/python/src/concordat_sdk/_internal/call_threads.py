@@ -21,33 +21,28 @@ class CallThreads:
     No method waits, and their futures cannot be cancelled.
     """
 
-    def __init__(
-        self,
-        runtime: Runtime,
-        serve: Callable[[Admission], Coroutine[Any, Any, Reply]],
-        commit_together: Callable[[list[Call]], Coroutine[Any, Any, list[Reply]]],
-    ) -> None:
+    def __init__(self, runtime: Runtime, serve: Callable[[Admission], Coroutine[Any, Any, Reply]]) -> None:
         self.decisions = ThreadPoolExecutor(2 * MAX_CONNECTIONS, "concordat-decisions")
         work_threads = 2 * max(runtime.settings.max_prepares, 1) + runtime.max_queued
         self._work = ThreadPoolExecutor(work_threads, "concordat-work")
         self._runtime = runtime
         self._serve = serve
-        self._commit_together = commit_together
 
     def start_all(self, calls: list[Call], context: contextvars.Context) -> list[Future[Reply]]:
         """Starts the calls of a batch, each with a copy of the context."""
-        shared: dict[int, Future[Reply]] = {}
-        for group in self._runtime.protocol._groups_of_commits(calls):
-            shared.update(zip(map(id, group), self._start_commits(group, context.copy()), strict=True))
-        admissions = self._runtime._admissions.admit_all(calls)
-        return [shared.get(id(one.call)) or self.start(one, context.copy()) for one in admissions]
+        return [self.start(one, context.copy()) for one in self._runtime._admissions.admit_all(calls)]
 
     def start(self, admission: Admission, context: contextvars.Context) -> Future[Reply]:
         """Starts one call."""
         reply: Future[Reply] = self._runtime.scheduler._future()
 
         def serve() -> None:
-            _fulfil([reply], lambda: [run(self._serve(admission))])
+            try:
+                result = run(self._serve(admission))
+            except BaseException as error:  # noqa: BLE001 - the future raises it
+                reply.set_exception(error)
+            else:
+                reply.set_result(result)
 
         def begin(_waiting: object = None) -> None:
             threads = self._work if self._runtime.protocol.uses_pool(admission.call) else self.decisions
@@ -63,12 +58,6 @@ class CallThreads:
             admission.waiting.add_done_callback(begin)
         return reply
 
-    def _start_commits(self, calls: list[Call], context: contextvars.Context) -> list[Future[Reply]]:
-        replies = [self._runtime.scheduler._future() for _ in calls]
-        if not _submit(self.decisions, context, lambda: _fulfil(replies, lambda: run(self._commit_together(calls)))):
-            _fulfil(replies, lambda: [INTERRUPTED] * len(calls))
-        return replies
-
 
 def _submit(threads: ThreadPoolExecutor, context: contextvars.Context, job: Callable[[], None]) -> bool:
     try:
@@ -76,14 +65,3 @@ def _submit(threads: ThreadPoolExecutor, context: contextvars.Context, job: Call
     except RuntimeError:  # the interpreter is shutting down, and starts no threads
         return False
     return True
-
-
-def _fulfil(futures: list[Future[Reply]], serve: Callable[[], list[Reply]]) -> None:
-    try:
-        replies = serve()
-    except BaseException as error:  # noqa: BLE001 - the futures raise it
-        for future in futures:
-            future.set_exception(error)
-    else:
-        for future, reply in zip(futures, replies, strict=True):
-            future.set_result(reply)

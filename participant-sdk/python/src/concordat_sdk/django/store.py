@@ -187,7 +187,6 @@ class DjangoStore:
 class _DecisionConnection:
     def __init__(self, connection: Any) -> None:
         self._connection = connection
-        self._concordat_driver = connection.connection
         self.close = connection.close
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:

@@ -190,8 +190,6 @@ class MysqlAttempt(Attempt):
         except Exception as error:
             raise EffectUnknown(message(error)) from error
         self._has_ended = self._is_clean = True
-        if note_clean := getattr(self._link, "_note_clean", None):
-            note_clean()
 
     async def _clean_up(self, error: BaseException) -> None:
         """Rolls back, or else ends the session. A cancellation may have interrupted a statement."""

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NoReturn, Self
+from typing import NoReturn, Self
 
 import sqlalchemy as sa
 
-from concordat_sdk._internal.inner.proxies import Transparent
 from concordat_sdk.errors import Unavailable, WorkEnded
 from concordat_sdk.gate import ENDED
 from concordat_sdk.mysql.driver import DriverLink, Rows
@@ -33,18 +32,6 @@ class ConnectionLink(DriverLink):
         self._close()
 
 
-class _Idle(Transparent):
-    """A connection of the pool that has no open transaction, so ending one needs no round trip."""
-
-    __slots__ = ()
-
-    def commit(self) -> None:
-        pass
-
-    def rollback(self) -> None:
-        pass
-
-
 class HeldConnection(ConnectionLink):
     """The connection of the work.
 
@@ -56,7 +43,6 @@ class HeldConnection(ConnectionLink):
         super().__init__(connection, connection.invalidate)
         self._connection = connection
         self._has_ended = False
-        self._is_clean = False
 
     def is_in_transaction(self) -> bool:
         """Tells whether the session has left the transaction alone."""
@@ -72,19 +58,6 @@ class HeldConnection(ConnectionLink):
         finally:
             for name in methods:
                 delattr(self._connection, name)
-
-    def _note_clean(self) -> None:
-        """Hears that the work is prepared or committed, so that the session has no open transaction."""
-        self._is_clean = True
-
-    def _release(self, *, commits: bool) -> None:
-        """Ends the Connection's transaction for its listeners, and returns it to the pool."""
-        with self._connection as connection:  # after its own rollback, the pool sends no second one
-            if connection._dbapi_connection is not None:
-                idle: Any = _Idle(connection._dbapi_connection, None)  # type: ignore[arg-type]
-                connection._dbapi_connection = idle
-            if commits:
-                connection.commit()
 
     def _note_end(self) -> None:
         self._has_ended = True
