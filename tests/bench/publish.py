@@ -9,7 +9,6 @@ import argparse
 import os
 import platform
 import re
-import subprocess
 import sys
 import tempfile
 import time
@@ -103,10 +102,9 @@ def compared(load: Figures, base: Figures, title: str) -> Row:
 def describe_machine(_: argparse.Namespace, __: Path) -> Texts:
     with PostgresCluster() as postgres:
         version = postgres.execute("postgres", "SHOW server_version")[0][0].split()[0]
-    commit = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=HERE, text=True).strip()
     system = platform.freedesktop_os_release()["PRETTY_NAME"]
     return {
-        "machine": f"The run measured commit {commit} on {coordinator.machine()},\n"
+        "machine": f"The machine is {coordinator.machine()},\n"
         f"{system}, with PostgreSQL {version} and Kafka {KAFKA_VERSION}.",
         "cores": str(os.cpu_count()),
     }
