@@ -78,12 +78,12 @@ TEST_F(Server, writes_the_rows_of_several_branches_or_none) {
     run({[&] {
         const Session one = session();
         const auto remember_both = [](const std::string& first, const std::string& second) {
-            return "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT * "
-                   "FROM "
+            return "INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT "
                    "unnest('{\"" +
                    first + "\",\"" + second +
-                   "\"}'::text[], '{\"0\",\"0\"}'::integer[], '{\"1\",\"1\"}'::bigint[], "
-                   "'{\"{\\\"a\\\":1}\",\"c\"}'::text[], '{\"d\",\"e\"}'::text[])";
+                   R"sql("}'::text[]), unnest('{"0","0"}'::integer[]), )sql"
+                   R"sql(unnest('{"1","1"}'::bigint[]), unnest('{"{\"a\":1}","c"}'::text[]), )sql"
+                   R"sql(unnest('{"d","e"}'::text[]))sql";
         };
         EXPECT_EQ(tag_of(*one, remember_both("x", "y")), "INSERT 0 2");
         EXPECT_EQ(tag_of(*one, remember_both("w", "x")), "23505");

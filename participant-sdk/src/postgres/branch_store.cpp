@@ -186,11 +186,15 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
         sorted.emplace(order.key, &order);
     }
     std::vector<Values> branches;
-    std::vector<Values> uses;
+    branches.reserve(sorted.size());
     for (const auto& [key, order] : sorted) {
         branches.push_back(row_of(*order, wire::digest_of_value(order->payload)));
-        if (!order->context.use.empty()) {
-            uses.push_back(row_of_use(*order));
+    }
+    std::vector<Values>
+        uses; // Two prepares of one branch must fail, because their uses may differ.
+    for (const PrepareOrder& order : orders) {
+        if (!order.context.use.empty()) {
+            uses.push_back(row_of_use(order));
         }
     }
     // In FROM, unnest() would first copy each array into a temporary table.

@@ -37,7 +37,7 @@ class SchemaInfo:
     confirm: bool  # answers must wait for a synchronous standby
     refusal: str | None  # why the service prepares no transaction
     identity: bool = False  # the database keeps ids and uses
-    claim: tuple[str, ...] = ()  # the result of concordat_claim_statements()
+    claim: tuple[str, ...] = ()  # the result of concordat_claim_statements(), kept for compatibility
 
 
 class Attempt(ABC):
