@@ -56,7 +56,9 @@ void CoreLoop::enqueue(Item item) {
 void CoreLoop::wake() {
     {
         const std::lock_guard lock(mutex_);
-        if (!std::exchange(is_asleep_, false)) {
+        // An io thread calls this once for each item. The core may have taken them all after the
+        // first call, and each further call would then cost an empty turn and two thread switches.
+        if (queue_.empty() || !std::exchange(is_asleep_, false)) {
             return;
         }
     }
