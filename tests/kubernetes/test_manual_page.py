@@ -1,4 +1,4 @@
-"""Follows docs/operating/kubernetes.md on a cluster: both installations, a service, commands, and upgrades.
+"""Follows the two pages on Kubernetes on a cluster: both installations, a service, commands, and upgrades.
 
 The tests continue with one release, in their order. test_shop_recovery.py follows the restore.
 """
@@ -17,6 +17,7 @@ from installed_shop import EXAMPLES_IMAGE
 from stack import free_ports, wait_until
 
 PAGE = "docs/operating/kubernetes.md"
+OPERATIONS = "docs/operating/kubernetes-operations.md"
 UPGRADE = "helm upgrade shop helm/concordat --reset-then-reuse-values --wait"
 
 
@@ -96,7 +97,7 @@ def check_with_a_service(terminal: Terminal) -> str:
 def test_the_files_of_init_serve_nodes_and_services(tmp_path):
     terminal = Terminal(tmp_path)
     try:
-        assert re.search(r"only-known-callers +holds", terminal.follow(manual.block(PAGE, "access.initSecret")))
+        assert re.search(r"only-known-callers +holds", terminal.follow(manual.block(OPERATIONS, "access.initSecret")))
         assert "Participants: 1" in check_with_a_service(terminal)
     finally:
         terminal.remove()
@@ -122,7 +123,7 @@ def test_upgrades_add_a_service_and_nodes_and_keep_the_credentials(terminal):
     pods = "kubectl get pods shop-1 shop-2 shop-3 --output jsonpath='{.items[*].metadata.uid}'"
     before, old_pods = terminal.credentials(), terminal.follow(pods)
     terminal.follow(manual.block(PAGE, "access.services.payment"))
-    terminal.follow(f"{manual.block(PAGE, 'image.tag=').strip()} --set replicas=5")
+    terminal.follow(f"{manual.block(OPERATIONS, 'image.tag=').strip()} --set replicas=5")
     assert {name for name, data in terminal.credentials().items() if data != before.get(name)} == {
         "shop-callers",
         "shop-service-payment",

@@ -21,7 +21,7 @@ from cluster import PATIENTLY, PYTHON_IMAGE, RATE, SOURCE
 from installed_shop import Shop, installed
 from stack import wait_until
 
-PAGE = "docs/operating/kubernetes.md"
+PAGE = "docs/operating/kubernetes-operations.md"
 HERE = Path(__file__).parent
 PLENTY = 10**12
 COMMITTED, ABORTED, NOT_PLACED = 201, 409, 503

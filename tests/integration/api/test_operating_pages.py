@@ -22,6 +22,10 @@ def blocks(page: str, language: str) -> list[str]:
     return [textwrap.dedent(block) for block in found]
 
 
+def kubernetes_code(language: str) -> str:
+    return "".join(blocks("kubernetes.md", language) + blocks("kubernetes-operations.md", language))
+
+
 def shell(script: str, folder: Path) -> None:
     path = f"{program('concordat').parent}:{os.environ['PATH']}"
     done = subprocess.run(
@@ -102,7 +106,7 @@ def test_commands_that_ask_a_node(tmp_path: Path) -> None:
 
 
 def test_files_for_the_secrets_of_the_chart(tmp_path: Path) -> None:
-    script = "".join(blocks("kubernetes.md", "sh"))
+    script = kubernetes_code("sh")
     commands = re.findall(r"^concordat init .*", script.replace("\\\n", ""), re.MULTILINE)
     folders = re.findall(r"--from-file=(\S+)", script)
     files = [
@@ -116,7 +120,7 @@ def test_files_for_the_secrets_of_the_chart(tmp_path: Path) -> None:
 
 def test_values_of_the_chart() -> None:
     values = yaml.safe_load((CHART / "values.yaml").read_text(encoding="utf-8"))
-    values.update(yaml.safe_load("".join(blocks("kubernetes.md", "yaml"))))
-    for group, name, value in re.findall(r"--set (\w+)\.(\w+)=(\S+)", "".join(blocks("kubernetes.md", "sh"))):
+    values.update(yaml.safe_load(kubernetes_code("yaml")))
+    for group, name, value in re.findall(r"--set (\w+)\.(\w+)=(\S+)", kubernetes_code("sh")):
         values[group][name] = yaml.safe_load(value)
     jsonschema.validate(values, yaml.safe_load((CHART / "values.schema.json").read_text(encoding="utf-8")))
