@@ -39,7 +39,7 @@ tls:
   clusterDomain: cluster.local
   # True: cert-manager's certificate names *.NAMESPACE.svc instead. Empty: as before the upgrade.
   wildcard: ""
-  # Switches TLS on in a running release, with one upgrade for each phase: accept, prefer, require (docs/operating/kubernetes.md). Empty: require.
+  # Switches TLS on in a running release, with one upgrade for each phase: accept, prefer, require (docs/operating/kubernetes-operations.md). Empty: require.
   phase: ""
 # Without certificates nothing between clients, nodes and participants is encrypted. The chart then requires true.
 # Use it only in a trusted network.
@@ -112,7 +112,7 @@ httpRoute:
 
 # The decision log. Its disk must honour fsync.
 storage:
-  # Size of new volumes. An upgrade does not change those that exist: docs/operating/kubernetes.md says how they grow.
+  # Size of new volumes. An upgrade does not change those that exist: docs/operating/kubernetes-operations.md says how they grow.
   size: 10Gi
   # Empty: the cluster's default.
   storageClassName: ""

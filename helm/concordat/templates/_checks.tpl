@@ -103,7 +103,7 @@ run since, and a rollback has brought the job back. */}}
 {{- end -}}
 {{- if (.Values.restore).file -}}
 {{- if $claims -}}
-{{- fail (printf "restore.file is set, and the group still has volumes (%s): remove restore.file. The chart's recover.sh restores such a group, and keeps the old logs (docs/operating/kubernetes.md)" (join " " $claims)) -}}
+{{- fail (printf "restore.file is set, and the group still has volumes (%s): remove restore.file. The chart's recover.sh restores such a group, and keeps the old logs (docs/operating/kubernetes-operations.md)" (join " " $claims)) -}}
 {{- end -}}
 {{- else if and $job (not $claims) -}}
 {{- with lookup "batch/v1" "Job" .Release.Namespace $job -}}
@@ -131,7 +131,7 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- if not $isReady -}}
 {{- $down = $down | default $name -}}
 {{- else if $down -}}
-{{- fail (printf "Pod %s is not ready, and this upgrade would stop another one: wait until it is ready. If the upgrade repairs it, set updateStrategy.type to \"OnDelete\" and delete that pod (docs/operating/kubernetes.md)" $down) -}}
+{{- fail (printf "Pod %s is not ready, and this upgrade would stop another one: wait until it is ready. If the upgrade repairs it, set updateStrategy.type to \"OnDelete\" and delete that pod (docs/operating/kubernetes-operations.md)" $down) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -191,7 +191,7 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- end -}}
 {{- if $refused -}}
 {{- $isNext := or (not ($old.tls).certificate_file) (and (not ($new.tls).certificate_file) ($old.tls).accept_plain) -}}
-{{- fail (printf "Old and new nodes would refuse each other's requests during this upgrade: set tls.phase to %q for it (docs/operating/kubernetes.md)" (ternary "accept" "prefer" (not (not $isNext)))) -}}
+{{- fail (printf "Old and new nodes would refuse each other's requests during this upgrade: set tls.phase to %q for it (docs/operating/kubernetes-operations.md)" (ternary "accept" "prefer" (not (not $isNext)))) -}}
 {{- end -}}
 {{- $isStep := or (and (last $calls) (not (first $calls))) (and ($old.tls).accept_plain ($new.tls).certificate_file (not ($new.tls).accept_plain)) -}}
 {{- if and $isStep (lt (int $running.updated) (int $running.replicas)) -}}

@@ -1,4 +1,4 @@
-{{- /* The Secrets of access.generate. docs/operating/kubernetes.md lists them. */}}
+{{- /* The Secrets of access.generate. docs/operating/kubernetes-operations.md lists them. */}}
 {{- if .Values.access.generate }}
 {{- $prefix := include "concordat.name" . }}
 {{- $secrets := dict }}
