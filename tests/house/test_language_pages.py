@@ -9,7 +9,8 @@ import pytest
 SOURCE = Path(__file__).resolve().parents[2]
 LIBRARIES = sorted(path.parent.name for path in SOURCE.glob("tests/languages/*/language.json"))
 FIRST_STEPS = ["Install", "A participant", "A transaction"]
-FEATURES = ["Frameworks", "Joining", "Sagas", "Reservations", "Events", "Locks", "Cuts", "MySQL", "Options", "Tests"]
+FEATURES = ["Frameworks", "Joining", "Sagas", "Reservations", "Events", "Locks"]
+FEATURES += ["Consistent snapshots", "MySQL", "Options", "Tests"]
 
 
 def page_of(language: str) -> str:

@@ -27,7 +27,7 @@ def database_of(store):
 
 
 def rows_of_stores():
-    yield "| language | store | tested on | its own features |"
+    yield "| language | adapter | tested on | its own features |"
     yield "|---|---|---|---|"
     rows = defaultdict(list)
     for language, store in stores():
