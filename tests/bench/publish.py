@@ -84,8 +84,8 @@ def latencies(load: Figures) -> Row:
 
 def costs_of_leader(load: Figures) -> Row:
     return {
-        "leader's processor time, ms each": f"{load['cpu_ms_per_transaction'][0]:.2f}",
-        "syncs each": f"{load['fsyncs_per_transaction'][0]:.2f}",
+        "leader's CPU ms/transaction": f"{load['cpu_ms_per_transaction'][0]:.2f}",
+        "fsyncs/transaction": f"{load['fsyncs_per_transaction'][0]:.2f}",
     }
 
 
@@ -93,9 +93,9 @@ def compared(load: Figures, base: Figures, title: str) -> Row:
     database_time = load["cpu_ms_per_transaction"][0] / base["cpu_ms_per_transaction"][0]
     return {
         title: rate(base),
-        "share": f"{load['per_second'] / base['per_second']:.0%}",
+        "relative rate": f"{load['per_second'] / base['per_second']:.0%}",
         **latencies(load),
-        f"PostgreSQL's processor time, relative to {title}": f"{database_time:.1f}",
+        f"PostgreSQL's CPU time, relative to {title}": f"{database_time:.1f}",
     }
 
 
@@ -116,7 +116,9 @@ def order_rows(bench: orders.Bench, clients: int, rounds: int) -> list[Row]:
     rows = []
     for protocol, title in PROTOCOLS.items():
         alone, load = bench.median_round(clients, protocol, rounds)
-        rows.append({"protocol": title, "clients": clients, "orders/s": rate(load), **compared(load, alone, "alone")})
+        rows.append(
+            {"protocol": title, "clients": clients, "orders/s": rate(load), **compared(load, alone, "baseline")}
+        )
     return rows
 
 
@@ -126,7 +128,7 @@ def measure_production(chosen: argparse.Namespace, _: Path) -> Texts:
     return {
         "production": table(rows),
         "production_rate": str(rows[0]["orders/s"]),
-        "production_share": str(rows[0]["share"]),
+        "production_share": str(rows[0]["relative rate"]),
     }
 
 
@@ -135,7 +137,7 @@ def measure_orders(chosen: argparse.Namespace, _: Path) -> Texts:
         rows = order_rows(bench, CLIENTS, chosen.rounds)
         bench.seconds = chosen.seconds
         rows += order_rows(bench, 1, chosen.rounds)
-    return {"orders": table(rows), "orders_share": str(rows[0]["share"])}
+    return {"orders": table(rows), "orders_share": str(rows[0]["relative rate"])}
 
 
 def measure_throughput(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -148,7 +150,7 @@ def measure_throughput(chosen: argparse.Namespace, folder: Path) -> Texts:
             "clients": row.clients,
             "batches": "yes" if row.batch else "no",
             "transactions/s": rate(row.load),
-            "share of HTTP alone": f"{row.ratio:.0%}",
+            "relative rate": f"{row.ratio:.0%}",
             **latencies(row.load),
             **costs_of_leader(row.load),
         }
@@ -185,14 +187,16 @@ def measure_libraries(chosen: argparse.Namespace, folder: Path) -> Texts:
         return cells | compared(middle[name], middle["cpp"], "C++")
 
     rows = {name: row(name) for name in loads if name != "cpp"}
-    return {"libraries": table(list(rows.values()))} | {name: str(cells["share"]) for name, cells in rows.items()}
+    return {"libraries": table(list(rows.values()))} | {
+        name: str(cells["relative rate"]) for name, cells in rows.items()
+    }
 
 
 def measure_sale(chosen: argparse.Namespace, _: Path) -> Texts:
     with hot_rows.started("cpp", 2 * chosen.seconds) as shop:
         rates = shop.compare_sales(chosen.rounds)
     headings = (
-        "lock of the sale's orders",
+        "lock taken by the sale's orders",
         f"sale, orders/s of {hot_rows.MANY} clients",
         f"other goods, orders/s of {hot_rows.FEW} clients",
     )
@@ -206,10 +210,10 @@ def measure_cuts(chosen: argparse.Namespace, _: Path) -> Texts:
         holds, costs, tails = cuts.measure(bench, CLIENTS, chosen.rounds)
     row = {
         "clients": CLIENTS,
-        "median hold, ms": f"{median(holds):.0f}",
-        "longest hold, ms": f"{max(holds):.0f}",
-        "an order's p99 without cuts, ms": f"{median(tails):.0f}",
-        "orders/s, relative to no cuts": f"{1 - median(costs):.0%}",
+        "median pause, ms": f"{median(holds):.0f}",
+        "longest pause, ms": f"{max(holds):.0f}",
+        "an order's p99 without snapshots, ms": f"{median(tails):.0f}",
+        "relative rate of orders": f"{1 - median(costs):.0%}",
     }
     return {"cuts": table([row])}
 
@@ -226,8 +230,8 @@ def measure_relay(chosen: argparse.Namespace, folder: Path) -> Texts:
     backlog = {
         "events of 200 bytes": f"{chosen.events:,}",
         "events/s": f"{published:,.0f}",
-        "alone": f"{alone:,.0f}",
-        "share": f"{published / alone:.0%}",
+        "baseline": f"{alone:,.0f}",
+        "relative rate": f"{published / alone:.0%}",
         "relay's memory, MiB": f"{memory:.0f}",
     }
     noted = bench.figures["latency"]
