@@ -21,6 +21,8 @@ _SANITIZED = ("unit-sanitized", "golden-sanitized")
 # Any other path concerns all jobs.
 CONCERNS: dict[str, tuple[str, ...]] = {
     # Tests read these pages, and run their code.
+    "docs/sdk/tutorial.md": ("orders",),
+    "docs/guides/two-or-three-phases.md": ("orders",),
     "docs/sdk/": ("package", "languages", "postgres", "mysql", "relay"),
     "docs/guides/cuts.md": ("orders", "relay"),
     "docs/operating/restore.md": ("orders", "relay", "postgres"),

@@ -164,7 +164,7 @@ JOBS = (
     Job(
         "orders",
         Pytest(("integration/orders",), without=_SHOP_TESTS),
-        ("pytest", "postgres", "pgbackrest", "spans", "proxies", "networks", "http", "python"),
+        ("pytest", "postgres", "pgbackrest", "spans", "proxies", "networks", "http", "python", "tutorial"),
         programs(BUILD_PROGRAMS, *_EXAMPLES, "slow_names.so"),
         after=("fetch-broker",),
         wants=(needs.namespaces,),

@@ -30,12 +30,12 @@ def words(text: str) -> int:
 
 
 def newcomer_words(pages: Pages, language: str) -> int:
-    """Counts the tutorial, the concepts, and the language's page to the end of its first transaction."""
+    """Counts the libraries' tutorial, the concepts, and the language's page to the end of its first transaction."""
     path = f"docs/sdk/{language}.md"
     before, heading, after = pages[path].partition("\n## A transaction\n")
     assert heading, f"{path} needs the section 'A transaction', where a newcomer's reading ends."
     section = after.partition("\n## ")[0]
-    return sum(map(words, (pages["docs/start.md"], pages["docs/concepts.md"], before, heading, section)))
+    return sum(map(words, (pages["docs/sdk/tutorial.md"], pages["docs/concepts.md"], before, heading, section)))
 
 
 def mark(path: str, english: str) -> str:
@@ -71,7 +71,7 @@ def test_every_chinese_page_is_checked(pages: Pages) -> None:
 
 def test_the_counts_cover_what_users_read() -> None:
     pages = {
-        "docs/start.md": "one",
+        "docs/sdk/tutorial.md": "one",
         "docs/concepts.md": "one two",
         "docs/sdk/go.md": "install\n## A transaction\nsubmit\n### Errors\nretry\n## Sagas\nlater",
         "docs/internals/core.md": "uncounted",

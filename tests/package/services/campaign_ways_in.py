@@ -71,8 +71,11 @@ def test_a_clone_builds_and_installs_the_sdk(clone, service, postgres, cluster, 
 
 
 @pytest.mark.timeout(3000)
-def test_a_clone_builds_what_the_tutorial_needs(clone):
+def test_a_clone_builds_what_the_tutorials_need(clone):
     [build] = manual.blocks("docs/start.md", "sh", "Build")
+    printed = shell(f"{build}command -v concordatd concordat concordat-relay order-service inventory-service", clone)
+    assert [Path(line).is_relative_to(clone) for line in printed.splitlines()[-5:]] == [True] * 5
+    [build] = manual.blocks("docs/sdk/tutorial.md", "sh", "Build")
     imports = "import concordat_sdk, flask, psycopg_pool, sqlalchemy"
     printed = shell(f"{build}python -c '{imports}'\ncommand -v concordatd concordat python", clone)
     assert [Path(line).is_relative_to(clone) for line in printed.splitlines()[-3:]] == [True] * 3
