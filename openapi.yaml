@@ -5,29 +5,54 @@ info:
   title: Concordat
   version: 0.6.0
   summary: Distributed transactions over HTTP.
-  description: 'The coordinator''s API, and tagged participant the contract that participants serve. Every error is
-    an RFC 9457 problem document that says what the request did. Any node takes any request: a follower forwards
-    it to the leader. HEAD works wherever GET does. Unknown members of a command body are errors. With several
-    groups, a node forwards to the groups that a request concerns, and each answer names its group in the header
-    Concordat-Group. A request with that header concerns only the named group, unless it begins a transaction, uses locks or is a cut.'
+  description: |-
+    The HTTP API of the Concordat coordinator, and the routes that its participants serve.
+
+    - **Clients** use the tags `transactions`, `locks` and `cuts`. Start with `PUT /v1/transactions/{xid}`.
+    - **Operators** use `participants`, `cluster` and `health`, and the operations whose summary starts with "Operators".
+    - **The protocol** consists of the tag `participant` and the operations whose summary starts with "Protocol".
+      The nodes and libraries implement it, so applications do not call it.
+
+    Any node accepts any request, because followers forward to the leader. Every error is an RFC 9457 problem document
+    that says whether the request took effect. Unknown fields in a request body are errors. HEAD works wherever GET does.
+
+    In names of routes and fields, `group` means a cluster or shard, `cut` a consistent snapshot, `plain` an external
+    HTTP API, and `recheck` a scan for lost commits.
+
+    With sharding, a node forwards each request to the shards that it concerns, and the response names its shard in the
+    header Concordat-Group. A request with that header concerns only the named shard, unless it begins a transaction,
+    uses locks or takes a consistent snapshot.
 servers:
 - url: http://127.0.0.1:8700
   description: A node started for development.
 tags:
 - name: transactions
-  description: Begin, decide and read transactions.
+  description: Begin, decide and read transactions. Operations whose summary starts with "Operators" repair transactions
+    that cannot finish.
 - name: locks
-  description: Locks between services, with tokens that tell who is late.
+  description: Distributed locks. A session holds the lease, a claim requests locks for that session, and a fencing token
+    lets storage reject the writes of a former holder.
 - name: participants
-  description: The registry of services that take part.
+  description: Register and maintain the services that take part in transactions. Operations whose summary starts with
+    "Protocol" are called by the libraries to recover branches.
 - name: cuts
-  description: Snapshots of several databases that agree.
+  description: Take a consistent snapshot of several databases, which routes and fields call a cut, and record restore
+    points.
 - name: cluster
-  description: The group of coordinators, and what operators do with it.
+  description: Inspect, back up, resize and shard the cluster of coordinator nodes.
 - name: health
-  description: For load balancers and supervisors.
+  description: Health checks and metrics for load balancers, supervisors and Prometheus.
 - name: participant
-  description: Not served by the coordinator. It calls these routes at each participant, below its base_url.
+  description: The routes that a participant serves below its base_url, and that the coordinator calls. You need them only
+    to write a participant without a library. docs/reference/contract.md explains the protocol and its terms.
+# Generators name classes and modules after an operation's tag, so moving an operation to another tag breaks programs.
+x-tagGroups:
+- name: Clients
+  tags: [transactions, locks, cuts]
+- name: Operators
+  tags: [participants, cluster, health]
+- name: Protocol
+  tags: [participant]
 security:
 - bearer: []
 - {}
@@ -35,7 +60,7 @@ paths:
   /v1/transactions:
     post:
       operationId: submitTransaction
-      summary: Begin a transaction under an xid made by the coordinator
+      summary: Begin a transaction with a generated xid
       tags:
       - transactions
       x-roles:
@@ -100,7 +125,7 @@ paths:
                     payload: {}
       responses:
         '200':
-          description: Decided; see outcome.
+          description: The transaction is decided. Read `outcome`, because an abort also returns 200.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -157,7 +182,8 @@ paths:
                     log_index: 1043
                     needs_attention: false
         '202':
-          description: Durable, but what was waited for is not reached yet.
+          description: The transaction is durable, but has not reached the state in `wait_for` yet. Poll the URL in
+            Location.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -232,85 +258,90 @@ paths:
       parameters:
       - name: state
         in: query
-        description: Only this state.
+        description: Return only transactions in this state.
         schema:
           $ref: '#/components/schemas/TransactionStateFilter'
       - name: decided
         in: query
-        description: Only decided or only undecided ones.
+        description: Return only decided (true) or only undecided (false) transactions.
         schema:
           type: boolean
       - name: participant
         in: query
-        description: Only those with a branch at this participant.
+        description: Return only transactions with a branch at this participant.
         schema:
           $ref: '#/components/schemas/ParticipantName'
       - name: older_than
         in: query
-        description: Only those begun longer ago.
+        description: Return only transactions that began longer ago than this.
         schema:
           $ref: '#/components/schemas/Duration'
       - name: in_doubt
         in: query
-        description: 'true: only those in which a participant may be in doubt.'
+        description: If true, return only transactions in which a participant may be in doubt, which means prepared without
+          knowing the outcome.
         schema:
           type: boolean
       - name: metadata
         in: query
-        description: Only those with this value in their metadata, or with this key=value.
+        description: Return only transactions whose metadata contains this value, or this key=value pair.
         schema:
           type: string
       - name: search
         in: query
-        description: Only those whose xid begins so, or whose metadata has this value or key=value. It searches all groups.
+        description: Return only transactions whose xid starts with this text, or whose metadata contains it as a value or a
+          key=value pair. The search covers all shards.
         schema:
           type: string
       - name: outcome
         in: query
-        description: Only those that are decided so.
+        description: Return only transactions with this outcome.
         schema:
           $ref: '#/components/schemas/Outcome'
       - name: reason
         in: query
-        description: Only those that are decided for this reason.
+        description: Return only transactions that were decided for this reason.
         schema:
           $ref: '#/components/schemas/DecisionReason'
       - name: newer_than
         in: query
-        description: Only those decided, or else begun, within this time.
+        description: Return only transactions decided within this period. For undecided ones, the start time counts.
         schema:
           $ref: '#/components/schemas/Duration'
       - name: since
         in: query
-        description: Only those decided, or else begun, at this time or later. RFC 3339.
+        description: Return only transactions decided at or after this RFC 3339 time. For undecided ones, the start time
+          counts.
         schema:
           type: string
           format: date-time
       - name: until
         in: query
-        description: Only those decided, or else begun, before this time. RFC 3339.
+        description: Return only transactions decided before this RFC 3339 time. For undecided ones, the start time counts.
         schema:
           type: string
           format: date-time
       - name: unfinished
         in: query
-        description: 'true: only those that are not finished.'
+        description: If true, return only unfinished transactions.
         schema:
           type: boolean
       - name: waiting
         in: query
-        description: 'true: only unfinished ones that wait neither for their client nor as planned, such as for a delay. With participant: those that wait for it.'
+        description: If true, return only unfinished transactions, except those that wait for their client or for something
+          planned, such as a delay. With `participant`, return those that wait for that participant.
         schema:
           type: boolean
       - name: needs_help
         in: query
-        description: 'true: only sagas with a step or undo that is refused or in doubt, and waits for an operator.'
+        description: If true, return only sagas that need an operator, because a step or undo was refused or is in doubt.
         schema:
           type: boolean
       - name: order
         in: query
-        description: 'xid: in the order of the xids; a page may be short and still have a successor. newest: unfinished ones by their
-          begin, then finished ones by their end; the search reads on until the page is full.'
+        description: With `xid`, results are sorted by xid, and a short page may still have a successor. With `newest`,
+          unfinished transactions come first, by start time, then finished ones by end time, and the search continues until
+          the page is full.
         schema:
           type: string
           enum:
@@ -319,7 +350,8 @@ paths:
           default: xid
       - name: consistency
         in: query
-        description: 'leader: a follower asks the leader, and answers itself only if that fails. stale: the addressed node answers.'
+        description: With `leader`, a follower asks the leader, and uses its own state only if that fails. With `stale`, the
+          addressed node always answers from its own state.
         schema:
           type: string
           enum:
@@ -328,17 +360,17 @@ paths:
           default: leader
       - name: xid_prefix
         in: query
-        description: Only xids that begin so.
+        description: Return only transactions whose xid starts with this text.
         schema:
           $ref: '#/components/schemas/Xid'
       - name: cursor
         in: query
-        description: next_cursor of the previous page.
+        description: The `next_cursor` of the previous page. Omit it for the first page.
         schema:
           type: string
       - name: limit
         in: query
-        description: Transactions on a page.
+        description: The maximum number of transactions on a page.
         schema:
           type: integer
           minimum: 1
@@ -396,9 +428,9 @@ paths:
   /v1/transactions/{xid}:
     put:
       operationId: putTransaction
-      summary: Begin a transaction under an xid of the client's
-      description: 'Idempotent: the same xid and the same body give the recorded outcome, the same xid with another
-        body is refused.'
+      summary: Begin a transaction with an xid that the client chooses
+      description: The request is idempotent. A retry with the same xid and body returns the recorded outcome. The same xid
+        with a different body is rejected.
       tags:
       - transactions
       x-roles:
@@ -432,7 +464,7 @@ paths:
                       take: 1
       responses:
         '200':
-          description: Decided; see outcome.
+          description: The transaction is decided. Read `outcome`, because an abort also returns 200.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -489,7 +521,8 @@ paths:
                     log_index: 1043
                     needs_attention: false
         '202':
-          description: Durable, but what was waited for is not reached yet.
+          description: The transaction is durable, but has not reached the state in `wait_for` yet. Poll the URL in
+            Location.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -568,7 +601,7 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: consistency
         in: query
-        description: 'stale: from the answering node''s own state.'
+        description: With `stale`, the addressed node answers from its own state, which may be out of date.
         schema:
           type: string
           enum:
@@ -577,7 +610,7 @@ paths:
           default: linearizable
       - name: wait_index
         in: query
-        description: Long poll.
+        description: Delay the response until the transaction has changed after this `log_index` (a long poll).
         schema:
           type: integer
           format: int64
@@ -672,8 +705,8 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: Idempotency-Key
         in: header
-        description: Requests with the same key, participant and payload enlist one branch in this transaction. Nodes
-          before 0.6.0 ignore the key.
+        description: 'Makes retries safe: requests with the same key, participant and payload enlist only one branch in this
+          transaction. Nodes before 0.6.0 ignore the key.'
         schema:
           type: string
           minLength: 1
@@ -771,7 +804,7 @@ paths:
                   wait_for: decision
       responses:
         '200':
-          description: Decided as wanted.
+          description: The transaction is decided. `outcome` has the result.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -820,7 +853,7 @@ paths:
                     log_index: 1047
                     needs_attention: false
         '202':
-          description: What was waited for is not reached yet.
+          description: The transaction has not reached the state in `wait_for` yet.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -909,7 +942,7 @@ paths:
                   reason: stuck since the migration
       responses:
         '200':
-          description: Decided as wanted.
+          description: The transaction is decided. `outcome` has the result.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -958,7 +991,7 @@ paths:
                     log_index: 1047
                     needs_attention: false
         '202':
-          description: What was waited for is not reached yet.
+          description: The transaction has not reached the state in `wait_for` yet.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -1023,7 +1056,7 @@ paths:
   /v1/transactions/{xid}/retry:
     post:
       operationId: retryTransaction
-      summary: Make every waiting retry due now
+      summary: 'Operators: retry the pending calls of a transaction now'
       tags:
       - transactions
       x-roles:
@@ -1042,7 +1075,7 @@ paths:
                   reason: inventory is back
       responses:
         '200':
-          description: The transaction after it.
+          description: The transaction after the change.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -1117,10 +1150,11 @@ paths:
     post:
       operationId: runStep
       summary: Run one more step of an interactive saga
-      description: 'The role participant may only add steps with `joined` under its own name. With the preference
-        `carry-vote`, such a step may get its PREPARE in the answer instead of a call. The next request then
-        reports the vote, or makes the leader call. With the preference `stay-open`, from level 6, the answer has `part`,
-        and the step is not called. A repetition then waits until the caller closes the part.'
+      description: Runs the step and returns its result. The remaining rules concern joined transactions, and the libraries
+        implement them. The role participant may only add steps with `joined` under its own name. With the preference
+        `carry-vote`, such a step may get its PREPARE in the response instead of a separate call. The next request then
+        reports the vote, or makes the leader call. With the preference `stay-open`, from feature level 6, the response has
+        `part`, and the step is not called. A retry then waits until the caller closes the branch.
       tags:
       - transactions
       x-roles:
@@ -1146,7 +1180,7 @@ paths:
                   compensation: {}
       responses:
         '200':
-          description: The step is done or refused, now or before, also in a saga that is committed.
+          description: The step is done or was refused. A retry gets this response too, even after the saga has committed.
           content:
             application/json:
               schema:
@@ -1170,7 +1204,7 @@ paths:
                     attempts: 1
                     last_error: sold out
         '202':
-          description: It is under way; send the same again.
+          description: The step is still running. Send the same request again.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -1219,8 +1253,9 @@ paths:
   /v1/transactions/{xid}/settle:
     post:
       operationId: settleStep
-      summary: Say that a step of a saga, or its undo, was seen to by hand
-      description: With the step "0" and force, it aborts a submitted transaction of one branch without a seal.
+      summary: 'Operators: record that a saga step or its undo was handled manually'
+      description: With the step "0" and `force`, this aborts a submitted transaction of one branch, without the
+        participant's confirmation that the branch can no longer commit.
       tags:
       - transactions
       x-roles:
@@ -1241,7 +1276,7 @@ paths:
                   reason: refunded, ticket 4711
       responses:
         '200':
-          description: The transaction after it.
+          description: The transaction after the change.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -1322,8 +1357,9 @@ paths:
   /v1/waits:
     get:
       operationId: listWaits
-      summary: What the group cannot decide, with the command that ends each wait
-      description: The leader answers. It lists a branch while that branch keeps asking.
+      summary: 'Operators: list blocked transactions, with the command that unblocks each'
+      description: A transaction is blocked when the cluster cannot know its outcome. The leader answers, and lists a branch
+        for as long as its participant keeps asking for the outcome.
       tags:
       - transactions
       x-roles:
@@ -1332,7 +1368,7 @@ paths:
       - viewer
       responses:
         '200':
-          description: The waits.
+          description: The blocked transactions.
           content:
             application/json:
               schema:
@@ -1373,9 +1409,10 @@ paths:
   /v1/transactions/{xid}/resolve:
     post:
       operationId: resolveTransaction
-      summary: Decide a waiting transaction by hand
-      description: If the cause is other_group and you have its backup, restore it first. The leader asks the participants, refuses to contradict an
-        outcome, logs the decision, and delivers it once. The request may be repeated. It needs level 6.
+      summary: 'Operators: decide a blocked transaction manually'
+      description: If the cause is other_group and you have its backup, restore it first. The leader asks the participants,
+        refuses to contradict an outcome, logs the decision, and delivers it once. The request is safe to retry. It needs
+        feature level 6.
       tags:
       - transactions
       x-roles:
@@ -1439,9 +1476,10 @@ paths:
   /v1/transactions/{xid}/answer:
     post:
       operationId: answerStep
-      summary: Say whether a call of a plain service has happened
-      description: For a step or an undo whose call has no answer, or whose hook has not come. That it has not happened is refused
-        while a call may still arrive; no further call is made from then on.
+      summary: 'Operators: report whether a call to an external HTTP API took effect'
+      description: Use this for a step or undo whose call got no response, or whose webhook has not arrived. While a call
+        may still reach the service, a report that it had no effect is rejected, and the coordinator makes no further call
+        from then on.
       tags:
       - transactions
       x-roles:
@@ -1464,7 +1502,7 @@ paths:
                   reason: in the provider's list
       responses:
         '200':
-          description: The transaction after it.
+          description: The transaction after the change.
           headers:
             ETag:
               $ref: '#/components/headers/ETag'
@@ -1523,8 +1561,8 @@ paths:
   /v1/hooks/{xid}:
     post:
       operationId: postToHook
-      summary: A plain service says what became of a call that it has accepted
-      description: The service got this address with the call. The token in it is all that it shows.
+      summary: Webhook by which an external HTTP API reports the result of a call
+      description: The service received this URL with the call. The token in the URL is the only credential that it needs.
       tags:
       - transactions
       security: []
@@ -1532,6 +1570,7 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: token
         in: query
+        description: The secret that the coordinator put into the webhook's URL.
         required: true
         schema:
           type: string
@@ -1540,21 +1579,23 @@ paths:
         content:
           application/json:
             schema:
-              description: Any JSON value. The member hook of the function says how it is read. Any +json type is taken too.
+              description: Any JSON value, which is interpreted as the field `hook` of the registered function specifies.
+                Any +json media type is accepted too.
             examples:
               usual:
                 value:
                   done: true
           application/x-www-form-urlencoded:
             schema:
-              description: A form is read as an object whose members are texts.
+              description: A form is read as an object whose fields are strings.
             examples:
               usual:
                 value:
                   done: 'true'
       responses:
         '200':
-          description: It is in the log, or says nothing new. A state that the function does not list becomes the step's last_error.
+          description: The report is durable, or contains nothing new. A state that the registration does not list becomes
+            the step's last_error.
           content:
             application/json:
               schema:
@@ -1589,7 +1630,7 @@ paths:
     put:
       operationId: putToHook
       summary: The same as POST, for services that call their hooks with PUT
-      description: The service got this address with the call. The token in it is all that it shows.
+      description: The service received this URL with the call. The token in the URL is the only credential that it needs.
       tags:
       - transactions
       security: []
@@ -1597,6 +1638,7 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: token
         in: query
+        description: The secret that the coordinator put into the webhook's URL.
         required: true
         schema:
           type: string
@@ -1605,21 +1647,23 @@ paths:
         content:
           application/json:
             schema:
-              description: Any JSON value. The member hook of the function says how it is read. Any +json type is taken too.
+              description: Any JSON value, which is interpreted as the field `hook` of the registered function specifies.
+                Any +json media type is accepted too.
             examples:
               usual:
                 value:
                   done: true
           application/x-www-form-urlencoded:
             schema:
-              description: A form is read as an object whose members are texts.
+              description: A form is read as an object whose fields are strings.
             examples:
               usual:
                 value:
                   done: 'true'
       responses:
         '200':
-          description: It is in the log, or says nothing new. A state that the function does not list becomes the step's last_error.
+          description: The report is durable, or contains nothing new. A state that the registration does not list becomes
+            the step's last_error.
           content:
             application/json:
               schema:
@@ -1654,11 +1698,11 @@ paths:
   /v1/transactions/{xid}/ballots/promise:
     post:
       operationId: promiseBallot
-      summary: 'Quorum 3PC: the coordinator group promises to accept nothing lower'
-      description: For participants that end a transaction by themselves, where PREPARE said that the coordinator
-        group is an acceptor. The answer is committed in the log before it is given. Before PRECOMMIT is logged the
-        group aborts the transaction instead, which settles it. An unknown transaction is aborted first, as by an
-        inquiry. A wrong capability is answered like an unknown transaction, 404.
+      summary: 'Protocol: ask the cluster to reject lower 3PC ballots'
+      description: For participants that end a transaction by themselves, where PREPARE said that the cluster is an
+        acceptor. The answer is committed in the log before it is given. Before PRECOMMIT is logged the cluster aborts the
+        transaction instead, which settles it. An unknown transaction is aborted first, as by an inquiry. A wrong capability
+        is answered like an unknown transaction, 404.
       tags:
       - participants
       x-roles:
@@ -1742,9 +1786,9 @@ paths:
   /v1/transactions/{xid}/ballots/accept:
     post:
       operationId: acceptBallot
-      summary: 'Quorum 3PC: the coordinator group accepts a value'
-      description: As for promises, the group is one acceptor, whichever node is asked, and its answer is committed in
-        the log before it is given.
+      summary: 'Protocol: ask the cluster to accept an outcome in a 3PC ballot'
+      description: As for promises, the cluster is one acceptor, whichever node is asked, and its answer is committed in the
+        log before it is given.
       tags:
       - participants
       x-roles:
@@ -1813,8 +1857,9 @@ paths:
   /v1/g/{stamp}/v1/inquiry/{xid}:
     get:
       operationId: inquireWithStamp
-      summary: What became of a transaction, under a stamp
-      description: As `/v1/inquiry/{xid}`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
+      summary: 'Protocol: ask the cluster with this stamp for an outcome'
+      description: The same as `/v1/inquiry/{xid}`, at the URL that PREPARE named. Another cluster answers 421, and logs
+        nothing.
       tags:
       - participants
       x-roles:
@@ -1825,8 +1870,8 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: Concordat-Branch
         in: header
-        description: The branch in doubt, its number and the name that `participant` of its PREPARE had. When the transaction that was
-          decided under this xid has no such branch, the answer is "aborted"; a name that no participant has is refused.
+        description: The number of the branch in doubt, a space, and the `participant` of its PREPARE. If the transaction
+          decided under this xid has no such branch, the outcome is "aborted". An unregistered name is rejected.
         schema:
           type: string
           pattern: ^[0-9]{1,5} [a-z0-9-]{1,63}$
@@ -1834,7 +1879,8 @@ paths:
       - $ref: '#/components/parameters/BranchAge'
       - name: Concordat-Peers
         in: header
-        description: "`undecided`: all other participants were asked, and none has an outcome. A group needs it after it has answered 404."
+        description: '`undecided`: all other participants were asked, and none has an outcome. A cluster needs it after it
+          has answered 404.'
         schema:
           type: string
           enum:
@@ -1892,8 +1938,9 @@ paths:
   /v1/g/{stamp}/v1/transactions/{xid}/ballots/promise:
     post:
       operationId: promiseBallotWithStamp
-      summary: 'Quorum 3PC: the coordinator group promises to accept nothing lower, under a stamp'
-      description: As `/v1/transactions/{xid}/ballots/promise`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
+      summary: 'Protocol: ask the cluster with this stamp to reject lower 3PC ballots'
+      description: The same as `/v1/transactions/{xid}/ballots/promise`, at the URL that PREPARE named. Another cluster
+        answers 421, and logs nothing.
       tags:
       - participants
       x-roles:
@@ -1964,8 +2011,9 @@ paths:
   /v1/g/{stamp}/v1/transactions/{xid}/ballots/accept:
     post:
       operationId: acceptBallotWithStamp
-      summary: 'Quorum 3PC: the coordinator group accepts a value, under a stamp'
-      description: As `/v1/transactions/{xid}/ballots/accept`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
+      summary: 'Protocol: ask the cluster with this stamp to accept an outcome in a 3PC ballot'
+      description: The same as `/v1/transactions/{xid}/ballots/accept`, at the URL that PREPARE named. Another cluster
+        answers 421, and logs nothing.
       tags:
       - participants
       x-roles:
@@ -2037,10 +2085,11 @@ paths:
   /v1/inquiry/{xid}:
     get:
       operationId: inquire
-      summary: What became of a transaction
-      description: For participants. Linearizable. A transaction that is unknown is aborted first, and the abort
-        is durable before it is told. If another history of the group may have committed the branch, the answer is 404
-        until its peers are undecided. From level 6 on, that includes a branch that asks without a stamp.
+      summary: 'Protocol: ask for the outcome of a branch in doubt'
+      description: The read is linearizable. If the cluster does not know the transaction, it first records a durable abort.
+        If the cluster may have committed the branch and lost the record, for example in a restore, it answers 404 until the
+        participant reports that its peers are undecided. From feature level 6, that also applies to a branch that asks
+        without a stamp.
       tags:
       - participants
       x-roles:
@@ -2050,8 +2099,8 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: Concordat-Branch
         in: header
-        description: The branch in doubt, its number and the name that `participant` of its PREPARE had. When the transaction that was
-          decided under this xid has no such branch, the answer is "aborted"; a name that no participant has is refused.
+        description: The number of the branch in doubt, a space, and the `participant` of its PREPARE. If the transaction
+          decided under this xid has no such branch, the outcome is "aborted". An unregistered name is rejected.
         schema:
           type: string
           pattern: ^[0-9]{1,5} [a-z0-9-]{1,63}$
@@ -2059,7 +2108,8 @@ paths:
       - $ref: '#/components/parameters/BranchAge'
       - name: Concordat-Peers
         in: header
-        description: "`undecided`: all other participants were asked, and none has an outcome. A group needs it after it has answered 404."
+        description: '`undecided`: all other participants were asked, and none has an outcome. A cluster needs it after it
+          has answered 404.'
         schema:
           type: string
           enum:
@@ -2118,8 +2168,7 @@ paths:
     post:
       operationId: openSession
       summary: Open a session
-      description: It carries the lease of all locks that are asked for in its name. `POST /v1/locks` opens one by
-        itself.
+      description: A session holds the lease for all locks that are requested in it. `POST /v1/locks` can also open one.
       tags:
       - locks
       x-roles:
@@ -2139,7 +2188,7 @@ paths:
                   ttl: 15s
       responses:
         '201':
-          description: It is open; the same key gives the same session.
+          description: The session is open. A retry with the same key returns the same session.
           content:
             application/json:
               schema:
@@ -2180,7 +2229,7 @@ paths:
     get:
       operationId: listSessions
       summary: List sessions
-      description: Only operators see their ids.
+      description: Only operators see the session ids.
       tags:
       - locks
       x-roles:
@@ -2189,17 +2238,17 @@ paths:
       parameters:
       - name: owner
         in: query
-        description: Only those of this owner.
+        description: Return only the sessions of this owner.
         schema:
           $ref: '#/components/schemas/LockName'
       - name: cursor
         in: query
-        description: next_cursor of the previous page.
+        description: The `next_cursor` of the previous page. Omit it for the first page.
         schema:
           type: string
       - name: limit
         in: query
-        description: Items on a page.
+        description: The maximum number of items on a page.
         schema:
           type: integer
           minimum: 1
@@ -2252,7 +2301,7 @@ paths:
       - $ref: '#/components/parameters/SessionInPath'
       responses:
         '204':
-          description: It has ended, now or before.
+          description: The session has ended, or had already ended.
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2275,9 +2324,9 @@ paths:
     post:
       operationId: renewSession
       summary: Renew a session
-      description: Every third of its ttl. Whoever hears nothing for the whole ttl, counted from when he sent the
-        last renewal that was answered, has lost his locks. The leader answers only if a majority has
-        recently confirmed it.
+      description: Renew a session three times per ttl. A client must treat its locks as lost once a whole ttl has passed
+        since it sent the last successful renewal. The leader answers only if a majority has recently confirmed its
+        leadership.
       tags:
       - locks
       x-roles:
@@ -2287,7 +2336,7 @@ paths:
       - $ref: '#/components/parameters/SessionInPath'
       responses:
         '200':
-          description: 'It goes on, with these claims: free those that you do not know.'
+          description: The session is renewed. Release any listed claim that your client does not know.
           content:
             application/json:
               schema:
@@ -2330,8 +2379,8 @@ paths:
   /v1/sessions/{session}/metadata:
     post:
       operationId: describeSession
-      summary: Change what a session says of itself
-      description: Whoever follows one of its locks hears of it at once. It does not renew the session.
+      summary: Replace the metadata of a session
+      description: Clients that watch one of its locks are notified at once. The request does not renew the session.
       tags:
       - locks
       x-roles:
@@ -2352,7 +2401,7 @@ paths:
                     url: http://billing-2.example:8080
       responses:
         '200':
-          description: Others see it from now on.
+          description: The metadata is replaced.
           content:
             application/json:
               schema:
@@ -2395,8 +2444,8 @@ paths:
   /v1/locks:
     post:
       operationId: claimLocks
-      summary: Ask for locks
-      description: All of them at once. The answer comes when it is your turn.
+      summary: Acquire locks
+      description: All requested locks are granted together. The request waits in a queue until they are free.
       tags:
       - locks
       x-roles:
@@ -2429,7 +2478,7 @@ paths:
                   queue: false
       responses:
         '200':
-          description: They are held.
+          description: The claim holds the locks.
           content:
             application/json:
               schema:
@@ -2446,7 +2495,7 @@ paths:
                       mode: exclusive
                       token: 1767168000000001
         '202':
-          description: 'They are not free yet: the same request keeps its place in the queue.'
+          description: The locks are not free yet. Send the same request again, which keeps its position in the queue.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -2505,27 +2554,27 @@ paths:
       parameters:
       - name: name_prefix
         in: query
-        description: Only names that begin so.
+        description: Return only locks whose name starts with this text.
         schema:
           $ref: '#/components/schemas/LockName'
       - name: contended
         in: query
-        description: 'true: only those for which a claim waits.'
+        description: If true, return only locks for which a claim is waiting.
         schema:
           type: boolean
       - name: owner
         in: query
-        description: Only those that this owner holds.
+        description: Return only locks that this owner holds.
         schema:
           $ref: '#/components/schemas/LockName'
       - name: cursor
         in: query
-        description: next_cursor of the previous page.
+        description: The `next_cursor` of the previous page. Omit it for the first page.
         schema:
           type: string
       - name: limit
         in: query
-        description: Items on a page.
+        description: The maximum number of items on a page.
         schema:
           type: integer
           minimum: 1
@@ -2571,8 +2620,8 @@ paths:
   /v1/locks/{lock}:
     get:
       operationId: getLock
-      summary: Who has a lock
-      description: A name that nobody has used is a free lock.
+      summary: Read a lock and its holders
+      description: A name that was never used is reported as a free lock.
       tags:
       - locks
       x-roles:
@@ -2583,21 +2632,22 @@ paths:
       - $ref: '#/components/parameters/LockInPath'
       - name: unless_token
         in: query
-        description: 'Long poll: answer when the token is another one, or after the time that Prefer says. 0 for a
-          free lock.'
+        description: Delay the response until the lock's token differs from this value, or the time in Prefer has passed. A
+          free lock has the token 0.
         schema:
           type: integer
           format: int64
           minimum: 0
       - name: unless_version
         in: query
-        description: 'The same for all changes: of holders, and of what they say of themselves.'
+        description: Delay the response until the lock's `version` differs from this value, which happens when its holders
+          or their metadata change.
         schema:
           $ref: '#/components/schemas/LockVersion'
       - $ref: '#/components/parameters/PreferLock'
       responses:
         '200':
-          description: Its state.
+          description: The current state.
           content:
             application/json:
               schema:
@@ -2640,8 +2690,8 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     delete:
       operationId: freeLock
-      summary: Take a lock from its holder
-      description: Its holder may still work. Only for one that has gone astray and goes on renewing.
+      summary: 'Operators: take a lock from its holder'
+      description: The holder may still be working. Use this only for a faulty client that keeps renewing its session.
       tags:
       - locks
       x-roles:
@@ -2651,20 +2701,20 @@ paths:
       - name: token
         in: query
         required: true
-        description: Of the hold that is to end.
+        description: The fencing token of the holder that is to lose the lock.
         schema:
           type: integer
           format: int64
           minimum: 1
       - name: reason
         in: query
-        description: Why, for the audit trail.
+        description: The reason for this action, which the audit trail records.
         schema:
           type: string
           maxLength: 1024
       responses:
         '204':
-          description: The next one has it.
+          description: The lock is released, and passes to the next waiting claim.
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2688,7 +2738,7 @@ paths:
   /v1/locks/{lock}/done:
     get:
       operationId: wasDone
-      summary: Whether something was done under a lock
+      summary: Check whether a task was completed under a lock
       description: Ask while you have the lock. The newest 1,000,000 names are remembered.
       tags:
       - locks
@@ -2701,12 +2751,12 @@ paths:
       - name: name
         in: query
         required: true
-        description: Of what was done. It belongs to the lock.
+        description: The name of the task. Each lock has its own task names.
         schema:
           $ref: '#/components/schemas/LockName'
       responses:
         '200':
-          description: Whether it was, and when.
+          description: Whether the task was completed, and when.
           content:
             application/json:
               schema:
@@ -2737,8 +2787,8 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     post:
       operationId: noteDone
-      summary: Note that something is done
-      description: Before you free the lock, so that the next holder finds it.
+      summary: Record that a task was completed under a lock
+      description: Send this before you release the lock, so that the next holder finds the record.
       tags:
       - locks
       x-roles:
@@ -2758,7 +2808,7 @@ paths:
                   name: '2026-01-31'
       responses:
         '200':
-          description: It is remembered, now or before.
+          description: The task is recorded, or was already recorded.
           content:
             application/json:
               schema:
@@ -2806,12 +2856,12 @@ paths:
       - name: session
         in: query
         required: true
-        description: Of the claim.
+        description: The session to which the claim belongs.
         schema:
           $ref: '#/components/schemas/SessionId'
       responses:
         '204':
-          description: It has ended, now or before.
+          description: The claim has ended, or had already ended.
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2844,12 +2894,12 @@ paths:
       parameters:
       - name: health
         in: query
-        description: 'true: with what the leader knows of their health. The node asks it.'
+        description: If true, the node asks the leader for the field `health`, and includes it.
         schema:
           type: boolean
       responses:
         '200':
-          description: All of them.
+          description: All registered participants.
           content:
             application/json:
               schema:
@@ -2895,7 +2945,7 @@ paths:
       - $ref: '#/components/parameters/Name'
       - name: health
         in: query
-        description: 'true: with what the leader knows of their health. The node asks it.'
+        description: If true, the node asks the leader for the field `health`, and includes it.
         schema:
           type: boolean
       responses:
@@ -2935,11 +2985,11 @@ paths:
     put:
       operationId: putParticipant
       summary: Register a participant, or change its registration
-      description: A caller with the role participant alone registers the name that the access file gives it, and no other. Only
-        an operator registers or replaces a plain service. Its member plain cannot change while an unfinished transaction names it.
-        A base_url with 0.0.0.0 or [::] is refused unless the caller and all nodes run on one machine.
-        A service's own registration keeps the fields that it omits. With participants.protect_names it also keeps a base_url at
-        which the same database answers.
+      description: A caller that has only the role participant may register only its own name from the access file. Only an
+        operator may register or replace an external HTTP API, and the field `plain` cannot change while an unfinished
+        transaction names the participant. A base_url with 0.0.0.0 or [::] is rejected unless the caller and all nodes run
+        on one machine. When a service registers itself, omitted fields keep their values. With participants.protect_names,
+        the old base_url also stays while the same database answers there.
       tags:
       - participants
       x-roles:
@@ -2950,16 +3000,17 @@ paths:
       - $ref: '#/components/parameters/OnlyNew'
       - name: renew
         in: query
-        description: 'true: a running service checks that the group still knows it. A known name stays as it is (204). A name whose
-          removal is in the audit trail is refused (404). Any other name is registered (200). A restored group that awaits the
-          service takes its base_url, and stops waiting. So does a group that gives the name to its database, or whose registered
-          replica of the same database is silent.'
+        description: 'A running service sends true to check that the cluster still knows it. A known name stays unchanged
+          (204), a name whose removal is in the audit trail is rejected (404), and any other name is registered (200). The
+          cluster also adopts the base_url in three cases: it was restored and awaits the service, it assigns the name to
+          this service''s database, or the registered replica of the same database does not respond.'
         schema:
           type: boolean
       - name: Concordat-Database
         in: header
-        description: The ids of the service's database, separated by commas. From level 6, another database keeps the name (409)
-          if it is pinned or answers at the registered URL. A registration without ids at another URL clears an id that is not pinned.
+        description: The ids of the service's database, separated by commas. From feature level 6, another database keeps
+          the name (409) if it is pinned or answers at the registered URL. A registration without ids at another URL clears
+          an id that is not pinned.
         schema:
           type: string
       requestBody:
@@ -3043,7 +3094,7 @@ paths:
       - $ref: '#/components/parameters/Name'
       - name: reason
         in: query
-        description: Why, for the audit trail.
+        description: The reason for this action, which the audit trail records.
         schema:
           type: string
           maxLength: 1024
@@ -3075,10 +3126,11 @@ paths:
   /v1/participants/{name}/pause:
     post:
       operationId: pauseParticipant
-      summary: Give a participant no new work
-      description: New branches and joining parts that name it get 409 participant-paused. Steps and undos of sagas
-        wait, and so do their steps on hold elsewhere. An interactive saga that holds already gets 409 for its step.
-        Transactions that have begun run to their end. The pause survives changes of leader and new registrations.
+      summary: Pause a participant, so that it gets no new work
+      description: New branches that name the participant, including joined ones, get 409 participant-paused. Saga steps and
+        undos at the participant wait, as do those sagas' steps with `hold` at other participants. An interactive saga that
+        already has a step on hold gets 409 instead. Running transactions finish. The pause survives leader changes and new
+        registrations.
       tags:
       - participants
       x-roles:
@@ -3196,9 +3248,9 @@ paths:
   /v1/participants/{name}/recheck:
     post:
       operationId: startRecheck
-      summary: Find the commits that a participant has lost
-      description: The leader asks the participant for each of its commits and undos of the last day whose record the group
-        has. Earlier findings stay listed. A plain service cannot be checked.
+      summary: Start a scan for lost commits
+      description: The leader asks the participant for each of its commits and undos of the last day whose record the
+        cluster has. Earlier findings stay listed. An external HTTP API cannot be checked.
       tags:
       - participants
       x-roles:
@@ -3258,9 +3310,9 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     get:
       operationId: getRecheck
-      summary: Read the last recheck
-      description: From level 6 the result is in the log, and a new leader repeats a recheck that has not ended. Below that
-        level a change of leader discards it.
+      summary: Read the last scan for lost commits
+      description: From feature level 6 the result is in the log, and a new leader repeats a scan for lost commits that has
+        not ended. Below that feature level a change of leader discards it.
       tags:
       - participants
       x-roles:
@@ -3311,7 +3363,7 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     delete:
       operationId: clearRecheck
-      summary: Stop the recheck and clear its findings
+      summary: Stop the scan for lost commits and clear its findings
       description: This ends the alarm. It repairs nothing, and keeps the recorded repairs.
       tags:
       - participants
@@ -3321,7 +3373,7 @@ paths:
       - $ref: '#/components/parameters/Name'
       - name: reason
         in: query
-        description: Why, for the audit trail.
+        description: The reason for this action, which the audit trail records.
         schema:
           type: string
           maxLength: 1024
@@ -3364,10 +3416,10 @@ paths:
   /v1/participants/{name}/repairs:
     post:
       operationId: recordRepair
-      summary: Record that the data has the effect of lost commits again
-      description: Rechecks no longer list these branches, a transaction that waits for their commit ends, and a saga that
-        aborts undoes them. A branch must be listed as lost, or have refused its commit. The request needs level 6, and may be
-        repeated.
+      summary: Record that lost commits were repaired
+      description: Scans no longer list these branches, a transaction that waits for their commit ends, and a saga that
+        aborts undoes them. A branch must be listed as lost, or have refused its commit. The request needs feature level 6,
+        and is safe to retry.
       tags:
       - participants
       x-roles:
@@ -3433,7 +3485,7 @@ paths:
   /v1/groups:
     get:
       operationId: listGroups
-      summary: Read this group's list of groups
+      summary: List the shards that this cluster knows
       tags:
       - cluster
       x-roles:
@@ -3442,7 +3494,7 @@ paths:
       - viewer
       responses:
         '200':
-          description: The list is empty while the group is alone.
+          description: The shards. The list is empty without sharding.
           content:
             application/json:
               schema:
@@ -3483,9 +3535,9 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     put:
       operationId: storeGroups
-      summary: Store the list of groups in this group
-      description: '`concordat group add` sends this to the first group, and then to the others. The list must begin with
-        the names of the current one, and must contain this group''s id. It needs level 6.'
+      summary: Store the list of shards in this cluster
+      description: '`concordat group add` sends this to the first shard, and then to the others. The new list must start
+        with the names of the current list, and must contain this cluster''s id. It needs feature level 6.'
       tags:
       - cluster
       x-roles:
@@ -3558,8 +3610,8 @@ paths:
   /v1/groups/lookup:
     get:
       operationId: lookUpTransaction
-      summary: Ask whether this group has a transaction
-      description: Nodes of other groups send this, with their caller's credentials. The read is linearizable.
+      summary: 'Protocol: ask whether this shard has a transaction'
+      description: Nodes of other shards send this request, with their caller's credentials. The read is linearizable.
       tags:
       - cluster
       x-roles:
@@ -3580,7 +3632,8 @@ paths:
           type: string
       - name: home
         in: query
-        description: This group is the home of these names, so its newest tombstones count too.
+        description: True if this is the owning shard of the xids or the key. Its newest tombstones (aborts recorded for
+          unknown xids) then count too.
         schema:
           type: boolean
       responses:
@@ -3617,8 +3670,8 @@ paths:
   /v1/restore-point:
     put:
       operationId: recordRestorePoint
-      summary: Record the newest restore point
-      description: '`concordat restore-point` sends this. The audit trail records it. It needs level 6.'
+      summary: 'Operators: record the newest restore point'
+      description: '`concordat restore-point` sends this. The audit trail records it. It needs feature level 6.'
       tags:
       - cuts
       x-roles:
@@ -3685,7 +3738,7 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     get:
       operationId: getRestorePoint
-      summary: Read the newest restore point
+      summary: 'Operators: read the newest restore point'
       tags:
       - cuts
       x-roles:
@@ -3734,9 +3787,10 @@ paths:
   /v1/cuts:
     post:
       operationId: beginCut
-      summary: Hold commits, so that snapshots of several databases agree
-      description: The leader answers when no transaction is half committed at the participants. Take the snapshots,
-        then end the cut. A request waits up to 10 s for other cuts. The cut holds every group of the list.
+      summary: Begin a consistent snapshot by holding back commits
+      description: The leader answers once no transaction is committed at only some of the participants. Take your database
+        snapshots, then send DELETE to release the commits. The request waits up to 10 s for other consistent snapshots to
+        end. It holds back commits on every shard.
       tags:
       - cuts
       x-roles:
@@ -3798,9 +3852,9 @@ paths:
   /v1/cuts/{cut}:
     delete:
       operationId: endCut
-      summary: Release the hold and confirm the cut
-      description: Use the snapshots only after 200. The request may be repeated. Only the caller that has begun the cut may end
-        it. So may an operator, and the cut is then broken for that caller.
+      summary: Release the commits and confirm the consistent snapshot
+      description: Use your database snapshots only after a 200 response. The request is safe to retry. Only the caller that
+        began the consistent snapshot, or an operator, may end it. If an operator ends it, it is invalid for that caller.
       tags:
       - cuts
       x-roles:
@@ -3843,10 +3897,10 @@ paths:
   /v1/cuts/{cut}/state:
     get:
       operationId: saveCutState
-      summary: The replicated state at a cut
-      description: A file for `concordatd --restore`. The leader serves it for a minute after it has confirmed a cut
-        with `save`. Other nodes do not forward this request. With several groups, the id of a cut has a part for each,
-        separated by dots. Ask each group's leader with its part.
+      summary: 'Operators: download the cluster''s state at a consistent snapshot'
+      description: Returns a file for `concordatd --restore`. The leader serves it for a minute after it has confirmed a
+        consistent snapshot with `save`. Other nodes do not forward this request. With sharding, the id has one segment for
+        each shard, separated by dots. Send each shard's leader its own segment.
       tags:
       - cuts
       x-roles:
@@ -3888,7 +3942,7 @@ paths:
   /v1/audit:
     get:
       operationId: listAudit
-      summary: What operators did
+      summary: Read the audit trail
       description: Answered by the addressed node from its own state, also without a leader.
       tags:
       - cluster
@@ -3903,12 +3957,12 @@ paths:
           type: string
       - name: cursor
         in: query
-        description: next_cursor of the previous page.
+        description: The `next_cursor` of the previous page. Omit it for the first page.
         schema:
           type: string
       - name: limit
         in: query
-        description: Actions on a page.
+        description: The maximum number of actions on a page.
         schema:
           type: integer
           minimum: 1
@@ -3960,7 +4014,8 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'leader: a follower asks the leader, and answers itself only if that fails. stale: the addressed node answers.'
+        description: With `leader`, a follower asks the leader, and uses its own state only if that fails. With `stale`, the
+          addressed node always answers from its own state.
         schema:
           type: string
           enum:
@@ -3969,14 +4024,15 @@ paths:
           default: stale
       - name: node
         in: query
-        description: The id of the member that shall answer, whatever consistency says. 503 if it does not.
+        description: The id of the node that must answer, regardless of `consistency`. The response is 503 if that node does
+          not answer.
         schema:
           type: integer
           format: int64
           minimum: 1
       responses:
         '200':
-          description: Its state.
+          description: The current state.
           content:
             application/json:
               schema:
@@ -4044,7 +4100,7 @@ paths:
   /v1/summary:
     get:
       operationId: getSummary
-      summary: What waits and why, the latest aborts, and which participants work together
+      summary: Summarize waiting transactions, recent aborts and traffic
       description: The counts cover all transactions. Above 2,000 unfinished ones the leader counts every 10 s, and not for each request.
       tags:
       - transactions
@@ -4055,12 +4111,13 @@ paths:
       parameters:
       - name: traffic
         in: query
-        description: 'true: with the member traffic.'
+        description: If true, include the field `traffic`.
         schema:
           type: boolean
       - name: consistency
         in: query
-        description: 'leader: a follower asks the leader, and answers itself only if that fails. stale: the addressed node answers.'
+        description: With `leader`, a follower asks the leader, and uses its own state only if that fails. With `stale`, the
+          addressed node always answers from its own state.
         schema:
           type: string
           enum:
@@ -4111,12 +4168,13 @@ paths:
       parameters:
       - name: range
         in: query
-        description: How far back, at most 6h. One hour if absent.
+        description: The period to return, at most 6h. The default is one hour.
         schema:
           $ref: '#/components/schemas/Duration'
       - name: consistency
         in: query
-        description: 'leader: a follower asks the leader, and answers itself only if that fails. stale: the addressed node answers.'
+        description: With `leader`, a follower asks the leader, and uses its own state only if that fails. With `stale`, the
+          addressed node always answers from its own state.
         schema:
           type: string
           enum:
@@ -4250,7 +4308,7 @@ paths:
   /v1/cluster/level:
     put:
       operationId: raiseLevel
-      summary: Raise an upgraded group to level 6
+      summary: Finalize an upgrade by raising the feature level to 6
       description: No node can go back to a version before 0.6.0 afterwards. Save a backup next. The answer is 503 while a
         member is older or not connected.
       tags:
@@ -4269,7 +4327,7 @@ paths:
                   level: 6
       responses:
         '200':
-          description: The group has the level, perhaps from an earlier request.
+          description: The cluster has the feature level, perhaps from an earlier request.
           content:
             application/json:
               schema:
@@ -4303,7 +4361,7 @@ paths:
   /v1/cluster/members:
     post:
       operationId: addMember
-      summary: Take a node that waits with an empty disk into the group
+      summary: Add a running node with an empty disk to the cluster
       tags:
       - cluster
       x-roles:
@@ -4321,7 +4379,7 @@ paths:
                   reason: more room
       responses:
         '202':
-          description: It has begun; GET /v1/cluster shows how it goes on.
+          description: The change has begun. GET /v1/cluster shows its progress.
           content:
             application/json:
               schema:
@@ -4390,7 +4448,7 @@ paths:
   /v1/cluster/members/{id}:
     delete:
       operationId: removeMember
-      summary: Let a node go; it counts no more, and may be switched off
+      summary: Remove a node from the cluster
       tags:
       - cluster
       x-roles:
@@ -4405,13 +4463,13 @@ paths:
           minimum: 1
       - name: reason
         in: query
-        description: Why, for the audit trail.
+        description: The reason for this action, which the audit trail records.
         schema:
           type: string
           maxLength: 1024
       responses:
         '202':
-          description: It has begun; GET /v1/cluster shows how it goes on.
+          description: The change has begun. GET /v1/cluster shows its progress.
           content:
             application/json:
               schema:
@@ -4481,8 +4539,8 @@ paths:
     get:
       operationId: saveState
       summary: The replicated state, for a backup
-      description: A file for `concordatd --restore`. It holds everything that the group had decided when the request began. A node answers 503
-        `not-ready` if no leader with a majority confirms this within ten seconds.
+      description: A file for `concordatd --restore`. It holds everything that the cluster had decided when the request
+        began. A node answers 503 `not-ready` if no leader with a majority confirms this within ten seconds.
       tags:
       - cluster
       x-roles:
@@ -4490,7 +4548,8 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'stale: the state of the addressed node, which may be old. A node that has not replayed its log still answers 503.'
+        description: With `stale`, return the addressed node's own state, which may be out of date. A node that has not
+          replayed its log still answers 503.
         schema:
           type: string
           enum:
@@ -4528,7 +4587,7 @@ paths:
   /v1/check:
     get:
       operationId: checkGuarantees
-      summary: Which guarantees hold, with cause and remedy for the others
+      summary: Check which guarantees hold, and how to fix the others
       description: The leader asks every node and every service for its facts, and answers within five seconds. A check changes
         nothing. At most four run at once.
       tags:
@@ -4539,7 +4598,8 @@ paths:
       parameters:
       - name: accept
         in: query
-        description: Guarantees and conditions to do without, separated by commas. They add to the setting check.accept.
+        description: Guarantees and conditions whose failure you accept, separated by commas. They add to the setting
+          check.accept.
         schema:
           type: string
       responses:
@@ -4585,7 +4645,7 @@ paths:
   /v1/node/facts:
     get:
       operationId: getNodeFacts
-      summary: The settings of this node that the leader's check judges
+      summary: 'Protocol: read the settings of this node that the leader''s check evaluates'
       tags:
       - cluster
       security: []
@@ -4700,7 +4760,7 @@ paths:
   /v1/caller:
     get:
       operationId: getCaller
-      summary: Who the caller is, and what it may do
+      summary: Read the caller's name and roles
       tags:
       - cluster
       x-roles:
@@ -4711,7 +4771,7 @@ paths:
       - cut
       responses:
         '200':
-          description: As the node's access file says.
+          description: The name and roles from the node's access file.
           content:
             application/json:
               schema:
@@ -4753,7 +4813,8 @@ paths:
       parameters:
       - name: rate
         in: query
-        description: 'At most so many events a second. How many there were besides is said within a second: {"event":"skipped","count":812}.'
+        description: The maximum number of events per second. The stream reports omitted events within a second, as in
+          {"event":"skipped","count":812}.
         schema:
           type: integer
           minimum: 1
@@ -4796,7 +4857,7 @@ paths:
       security: []
       responses:
         '200':
-          description: It does.
+          description: The process is running.
           content:
             application/json:
               schema:
@@ -4821,9 +4882,8 @@ paths:
     get:
       operationId: isReady
       summary: The log is replayed, the node is not draining, and the others do not refuse it
-      description: >-
-        It does not require a leader: a cluster that starts could never become ready. On Kubernetes a node is not ready while
-        the StatefulSet has too few pods for the group to decide.
+      description: 'It does not require a leader: a cluster that starts could never become ready. On Kubernetes a node is
+        not ready while the StatefulSet has too few pods for the cluster to decide.'
       tags:
       - health
       security: []
@@ -4966,7 +5026,7 @@ paths:
                   - http://c1:8700
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -4993,7 +5053,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5006,7 +5066,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5020,7 +5080,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5034,7 +5094,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5084,7 +5144,7 @@ paths:
                   participant: orders
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5105,7 +5165,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5118,7 +5178,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5132,7 +5192,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5146,7 +5206,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5196,7 +5256,7 @@ paths:
                   participant: orders
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5214,7 +5274,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5227,7 +5287,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5241,7 +5301,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5255,7 +5315,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5279,7 +5339,7 @@ paths:
       operationId: participantAbort
       tags:
       - participant
-      summary: Undo the branch; an unknown branch is done, and refuses a later prepare
+      summary: Roll the branch back, and refuse any later prepare for it
       security:
       - {}
       - participantSecret: []
@@ -5305,7 +5365,7 @@ paths:
                   participant: orders
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5323,7 +5383,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5337,7 +5397,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5351,7 +5411,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5365,7 +5425,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5389,7 +5449,7 @@ paths:
       operationId: participantCommitOnePhase
       tags:
       - participant
-      summary: 'The only branch: do the work and commit it'
+      summary: Run and commit a saga step, or a transaction's only branch
       security:
       - {}
       - participantSecret: []
@@ -5418,7 +5478,7 @@ paths:
                     order: 17
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5441,7 +5501,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5454,7 +5514,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5468,7 +5528,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5482,7 +5542,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5532,7 +5592,7 @@ paths:
                   participant: orders
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5553,7 +5613,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The participant refuses permanently.
           content:
             application/json:
               schema:
@@ -5566,7 +5626,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5580,7 +5640,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5594,7 +5654,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5618,7 +5678,7 @@ paths:
       operationId: participantSeal
       tags:
       - participant
-      summary: 'Sagas: a branch that has not committed never will'
+      summary: Ensure that a step which has not committed never will
       security:
       - {}
       - participantSecret: []
@@ -5645,7 +5705,7 @@ paths:
                   participant: orders
       responses:
         '200':
-          description: Done, now or before.
+          description: The operation is complete, through this call or an earlier one.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5683,7 +5743,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '425':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5697,7 +5757,7 @@ paths:
                     status: 425
                     retry_after_ms: 100
         '429':
-          description: 'Later: nothing was done.'
+          description: Nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5711,7 +5771,7 @@ paths:
                     status: 429
                     retry_after_ms: 100
         '503':
-          description: 'Later, if Retry-After or retry_after_ms says when: nothing was done.'
+          description: With Retry-After or retry_after_ms, this means that nothing was done. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5771,7 +5831,7 @@ paths:
                       order: 18
       responses:
         '200':
-          description: All were looked at.
+          description: Each operation has an answer.
           headers:
             Concordat-Batch:
               $ref: '#/components/headers/Batch'
@@ -5794,7 +5854,7 @@ paths:
         '421':
           $ref: '#/components/responses/OtherDatabase'
         '503':
-          description: 'Later: none was done.'
+          description: No operation was run. The coordinator retries later.
           headers:
             Retry-After:
               $ref: '#/components/headers/RetryAfter'
@@ -5945,8 +6005,8 @@ paths:
       operationId: participantBranchStatus
       tags:
       - participant
-      summary: What a participant knows of a branch
-      description: For peers and people.
+      summary: Read the state of a branch at a participant
+      description: Other participants call this to learn the outcome of a branch in doubt. It is also useful for diagnosis.
       security: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5955,7 +6015,7 @@ paths:
       - $ref: '#/components/parameters/CalledDatabase'
       responses:
         '200':
-          description: Its state.
+          description: The current state.
           content:
             application/json:
               schema:
@@ -6122,49 +6182,55 @@ components:
     bearer:
       type: http
       scheme: bearer
-      description: Where api.access_file names callers with tokens. Others are known by their certificate, or need nothing.
+      description: A token from the nodes' api.access_file. Callers that are identified by a certificate need none, nor does
+        any caller if there is no access file.
     participantSecret:
       type: http
       scheme: bearer
-      description: What coordinators show with participants.secret_file, another one for each participant.
+      description: The secret that coordinators send if participants.secret_file is set. Each participant has a different
+        one.
   parameters:
     Xid:
       name: xid
       in: path
+      description: The id of the transaction.
       required: true
       schema:
         $ref: '#/components/schemas/Xid'
     Stamp:
       name: stamp
       in: path
+      description: The stamp from the coordinator URL in the branch's PREPARE. It identifies the cluster and its history.
       required: true
       schema:
         $ref: '#/components/schemas/Stamp'
     CutId:
       name: cut
       in: path
+      description: The id of the consistent snapshot, from the response to POST /v1/cuts.
       required: true
       schema:
         type: string
     BranchAge:
       name: Concordat-Branch-Age
       in: header
-      description: Seconds since the branch was prepared. If the group may have forgotten a transaction of this age,
-        it answers 404 for an unknown xid, and leaves the outcome to the peers.
+      description: The seconds since the branch was prepared. If the record of a transaction this old may have expired, the
+        cluster answers 404 for an unknown xid, and leaves the outcome to the other participants.
       schema:
         type: integer
         minimum: 0
     Name:
       name: name
       in: path
+      description: The name of the participant.
       required: true
       schema:
         $ref: '#/components/schemas/ParticipantName'
     Prefer:
       name: Prefer
       in: header
-      description: 'RFC 7240. wait=N: 200 if the decision is reached in N seconds, else 202. respond-async: 202
-        as soon as the transaction is durable.'
+      description: How long to wait (RFC 7240). With wait=N, the response is 200 if the transaction is decided within N
+        seconds, and 202 otherwise. With respond-async, it is 202 as soon as the transaction is durable.
       schema:
         type: string
       example: wait=10
@@ -6172,7 +6238,7 @@ components:
       name: Idempotency-Key
       in: header
       description: The same key and the same body give the same transaction. The metric concordat_xid_memory_seconds says
-        for how long the group remembers a key. A key that another caller has used is refused.
+        for how long the cluster remembers a key. A key that another caller has used is refused.
       schema:
         type: string
         minLength: 1
@@ -6180,14 +6246,14 @@ components:
     Traceparent:
       name: traceparent
       in: header
-      description: W3C trace context; continued towards the participants.
+      description: The W3C trace context. The coordinator continues the trace in its calls to participants.
       schema:
         type: string
       example: 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
     Tracestate:
       name: tracestate
       in: header
-      description: W3C trace context, what vendors add to it; passed on with traceparent, up to 512 bytes.
+      description: Vendor data of the W3C trace context. Up to 512 bytes are passed on with traceparent.
       schema:
         type: string
       example: vendor=1
@@ -6210,31 +6276,36 @@ components:
     SessionInPath:
       name: session
       in: path
+      description: The id of the session, from the response that opened it.
       required: true
       schema:
         $ref: '#/components/schemas/SessionId'
     LockInPath:
       name: lock
       in: path
+      description: The name of the lock.
       required: true
       schema:
         $ref: '#/components/schemas/LockName'
     ClaimId:
       name: claim
       in: path
+      description: The id that the client chose for the claim.
       required: true
       schema:
         $ref: '#/components/schemas/LeaseKey'
     IfNoneMatch:
       name: If-None-Match
       in: header
+      description: The ETag of an earlier response. The response is 304 if the transaction is unchanged and no participant
+        is being called.
       schema:
         type: string
       example: '"1042"'
     OnlyNew:
       name: If-None-Match
       in: header
-      description: '"*": only if there is none of this name yet; else the answer is 412 and nothing is replaced.'
+      description: With "*", the request only creates. If the object exists, the response is 412 and nothing is replaced.
       schema:
         type: string
         enum:
@@ -6242,6 +6313,7 @@ components:
     BranchNumber:
       name: branch
       in: path
+      description: The number of the branch within its transaction.
       required: true
       schema:
         type: integer
@@ -6250,7 +6322,7 @@ components:
     Results:
       name: Concordat-Results
       in: header
-      description: '1: the answer may have a result and a kind.'
+      description: With 1, the answer may contain `result` and `kind`.
       schema:
         type: string
         enum:
@@ -6267,15 +6339,16 @@ components:
     CalledDatabase:
       name: Concordat-Database
       in: header
-      description: The id of the database that the request is meant for. The leader sends ffffffffffffffff, which no database
-        has, to learn the ids. A store without ids ignores the header. A participant that cannot read its ids yet answers 503.
+      description: The id of the database that the request is meant for. The leader sends ffffffffffffffff, which no
+        database has, to learn the ids. A database adapter without ids ignores the header. A participant that cannot read
+        its ids yet answers 503.
       schema:
         type: string
         pattern: ^[0-9a-f]{16}$
     Capability:
       name: Concordat-Capability
       in: header
-      description: The secret of this xid, shown by peers.
+      description: The transaction's secret from PREPARE, by which its participants authenticate to each other.
       schema:
         type: string
         maxLength: 256
@@ -6291,11 +6364,11 @@ components:
         type: string
         pattern: ^"[0-9]+"$
     Location:
-      description: Where the transaction is read.
+      description: The URL at which to read the transaction.
       schema:
         type: string
     IdempotencyReplayed:
-      description: 'true: an earlier identical request had begun this transaction.'
+      description: True if an earlier identical request had begun this transaction.
       schema:
         type: string
         enum:
@@ -6367,7 +6440,7 @@ components:
                 effect: none
                 retryable: false
     NotUnderstood:
-      description: The body is no JSON, or lacks a member. Nothing was done.
+      description: The body is not JSON, or lacks a field. Nothing was done.
       content:
         application/problem+json:
           schema:
@@ -6411,7 +6484,8 @@ components:
                 status: 401
                 code: unauthenticated
     Forbidden:
-      description: The caller's role may not do this, the cut or transaction belongs to another caller, or a page of another site made a browser ask for a change.
+      description: The caller lacks the role, the consistent snapshot or transaction belongs to another caller, or the
+        request is a cross-site request from a browser.
       content:
         application/problem+json:
           schema:
@@ -6457,7 +6531,7 @@ components:
                 effect: none
                 retryable: false
     NoRestorePoint:
-      description: The group has recorded no restore point.
+      description: The cluster has recorded no restore point.
       content:
         application/problem+json:
           schema:
@@ -6544,7 +6618,7 @@ components:
                 detail: the step "hotel" is done, and is not among those that are to stay
                 xid: trip-17
     LockConflict:
-      description: Not now, or never.
+      description: The request conflicts with the current state, for example of a lock. `code` gives the cause.
       content:
         application/problem+json:
           schema:
@@ -6585,7 +6659,7 @@ components:
                 effect: none
                 retryable: false
     LeaseEnded:
-      description: What the request is about has ended.
+      description: The session or claim has ended.
       content:
         application/problem+json:
           schema:
@@ -6623,7 +6697,7 @@ components:
                 effect: none
                 retryable: false
     CutRefused:
-      description: There is no valid cut. Discard any snapshots, and cut again.
+      description: There is no valid consistent snapshot. Discard any database snapshots, and begin again.
       content:
         application/problem+json:
           schema:
@@ -6688,7 +6762,7 @@ components:
                 effect: none
                 retryable: false
     NothingToSettle:
-      description: The step cannot be settled or answered so.
+      description: The step is not in a state in which it can be settled or answered this way.
       content:
         application/problem+json:
           schema:
@@ -6705,7 +6779,8 @@ components:
                 detail: the transaction is finished
                 xid: trip-17
     Misdirected:
-      description: The stamp is that of another group, or a restored group still waits for the service. The branch stays prepared.
+      description: The stamp is that of another cluster, or a restored cluster still waits for the service. The branch stays
+        prepared.
       content:
         application/problem+json:
           schema:
@@ -6720,7 +6795,7 @@ components:
                 effect: none
                 retryable: false
     ResolutionRefused:
-      description: The log or a participant has the other outcome (already-decided). Or the group is deciding, or no
+      description: The log or a participant has the other outcome (already-decided). Or the cluster is deciding, or no
         participant shows the commit (nothing-to-settle).
       content:
         application/problem+json:
@@ -6755,7 +6830,7 @@ components:
                 retryable: true
                 detail: there is no other node to hand leadership to
     MemberRefused:
-      description: The group cannot change so now.
+      description: The cluster cannot add or remove this node now.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -6821,7 +6896,8 @@ components:
                 effect: none
                 retryable: false
     AlreadyExists:
-      description: The request has If-None-Match, and what it would make exists, perhaps by an earlier copy of it.
+      description: The request has If-None-Match, and the object exists. An earlier attempt of the same request may have
+        created it.
       content:
         application/problem+json:
           schema:
@@ -6918,7 +6994,7 @@ components:
                 effect: unknown
                 retryable: false
     Unavailable:
-      description: Not now; nothing happened.
+      description: The node cannot serve the request now. This attempt had no effect.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -6972,7 +7048,7 @@ components:
                 retryable: true
                 detail: this node sees no leader
     NotReady:
-      description: The node replays its log, drains, or takes no part in a group.
+      description: The node replays its log, drains, or takes no part in a cluster.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -7013,7 +7089,7 @@ components:
   schemas:
     Xid:
       type: string
-      description: Transaction id, chosen by the client or made by the coordinator.
+      description: A transaction id, chosen by the client or generated by the coordinator.
       pattern: ^[A-Za-z0-9._-]{1,64}$
     ParticipantName:
       type: string
@@ -7021,7 +7097,7 @@ components:
       pattern: ^[a-z0-9-]{1,63}$
     Duration:
       type: string
-      description: 'Numbers with units, the largest first: h, m, s, ms. 10s, 2.5s, 1m30s.'
+      description: A duration such as 10s, 2.5s or 1m30s. The units are h, m, s and ms, with the largest first.
       pattern: ^([0-9]{1,15}([.][0-9]{1,9})?(h|m|s|ms))+$
     Time:
       type: string
@@ -7061,7 +7137,7 @@ components:
       - aborted
     TransactionStateFilter:
       type: string
-      description: A state that transactions can be looked for by.
+      description: A state by which transactions can be filtered.
       enum:
       - active
       - precommitted
@@ -7120,7 +7196,7 @@ components:
       - all_steps_done
     Metadata:
       type: object
-      description: Free text of the client, shown with the transaction.
+      description: Keys and text values that the client chooses.
       maxProperties: 32
       propertyNames:
         minLength: 1
@@ -7137,22 +7213,26 @@ components:
       properties:
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the service that does this work.
         payload:
           description: Any JSON value. It reaches the participant byte for byte.
         timeout:
           $ref: '#/components/schemas/Duration'
-          description: Of one call; the participant's call_timeout when absent.
+          description: The timeout of one call. The default is the participant's call_timeout.
       additionalProperties: false
     Compensation:
       type: object
-      description: How a step is undone. What is absent is the step's own.
+      description: How a step is undone. Omitted fields have the values of the step. An empty object therefore still undoes
+        the step, at the same participant.
       properties:
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The service that runs the undo. The default is the step's participant.
         payload:
-          description: Any JSON value.
+          description: Any JSON value for the undo. The default is the step's payload.
         timeout:
           $ref: '#/components/schemas/Duration'
+          description: The timeout of one call of the undo. The default is the step's timeout.
       additionalProperties: false
     Step:
       type: object
@@ -7165,45 +7245,47 @@ components:
         name:
           type: string
           pattern: ^[a-z0-9-]{1,32}$
-          description: Once in a saga.
+          description: The name of the step, which must be unique within the saga.
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the service that does this work.
         payload:
-          description: Any JSON value. It reaches the participant byte for byte; where the step uses results, as the member
-            payload of an object.
+          description: Any JSON value. It reaches the participant byte for byte. If the step has `uses`, it arrives as the
+            field `payload` of an object.
         timeout:
           $ref: '#/components/schemas/Duration'
-          description: Of one call; the participant's call_timeout when absent.
+          description: The timeout of one call. The default is the participant's call_timeout.
         after:
           type: array
           items:
             type: string
           maxItems: 64
-          description: Names of earlier steps that must be done before this one begins. Absent, it is the step before; empty,
-            the step begins at once.
+          description: The names of earlier steps that must be done before this one begins. The default is the previous
+            step. With an empty list, the step begins at once.
         uses:
           type: array
           items:
             type: string
           maxItems: 15
-          description: Names of earlier steps whose results it gets, and which it therefore comes after. The payload and 16 KiB
-            for each result take up to 252 KiB together.
+          description: The names of earlier steps whose results this step receives, and for which it therefore waits. The
+            payload plus 16 KiB for each result must fit in 252 KiB.
         hold:
           type: boolean
-          description: 'It is reserved when its turn has come (PREPARE), and confirmed or released when the saga is decided. Only
-            before the pivot, and without compensation.'
+          description: If true, the step is only prepared when its turn comes, and is committed or rolled back when the saga
+            is decided. It must precede the pivot, and has no compensation.
         delay:
           $ref: '#/components/schemas/Duration'
-          description: The step begins so long after the steps before it have ended. Not for a step on hold.
+          description: How long the step waits after its predecessors have ended. It cannot be combined with `hold`.
         pivot:
           type: boolean
-          description: 'The point of no return, once at most: when it is done, the saga is committed. Steps listed before it
-            end first; those behind it begin afterwards, and are tried until they are done.'
+          description: 'Marks the point of no return: when this step is done, the saga is committed. Steps listed before it
+            end first. Later steps begin afterwards, and are retried until they succeed. A saga has at most one pivot.'
         compensation:
           oneOf:
           - $ref: '#/components/schemas/Compensation'
           - type: 'null'
-          description: 'Required of each step before the pivot, unless it is on hold. null: there is nothing to undo.'
+          description: How to undo the step, or null if there is nothing to undo. It is required for each step before the
+            pivot, unless the step has `hold`.
       additionalProperties: false
     JoinedRequest:
       type: object
@@ -7217,21 +7299,24 @@ components:
           description: The services through which the request came, the outermost first.
         endpoint:
           type: string
+          description: The endpoint or function that handled the request.
           maxLength: 200
       additionalProperties: false
     JoinedRequestView:
       type: object
-      description: The members of a JoinedRequest.
+      description: The fields of a JoinedRequest, as responses show them.
       required:
       - callers
       - endpoint
       properties:
         callers:
           type: array
+          description: The services through which the request came, outermost first.
           items:
             $ref: '#/components/schemas/ParticipantName'
         endpoint:
           type: string
+          description: The endpoint or function that handled the request.
     InteractiveStep:
       type: object
       description: A step of an interactive saga. It comes after all that are done. It has either `payload` or `joined`.
@@ -7244,26 +7329,30 @@ components:
           description: For all steps of a joined transaction, and for no others. The step is on hold.
         counts:
           $ref: '#/components/schemas/PartCounts'
-          description: In the caller's own joined step. It closes these parts, so that they prepare beside it.
+          description: Sent with the caller's own joined step. It closes the listed branches, so that they prepare in
+            parallel with that step.
         failure:
           type: string
           maxLength: 1024
-          description: Why the part of this joined step was rolled back. The transaction aborts, unless it is decided.
+          description: Why the branch of this joined step was rolled back. The transaction aborts, unless it is already
+            decided.
         name:
           type: string
           pattern: ^[a-z0-9-]{1,32}$
-          description: 'Once in a saga: the same step again gets what became of it, another one of this name is refused.'
+          description: The name of the step, unique within the saga. A retry of the same step returns its result. A
+            different step with this name is rejected.
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the service that does this work.
         payload:
           description: Any JSON value. It reaches the participant byte for byte.
         timeout:
           $ref: '#/components/schemas/Duration'
-          description: Of one call; the participant's call_timeout when absent.
+          description: The timeout of one call. The default is the participant's call_timeout.
         hold:
           type: boolean
-          description: It is reserved, and confirmed or released when the saga is decided; without compensation. Its phase is
-            prepared then.
+          description: If true, the step stays in the phase `prepared`, and is committed or rolled back when the saga is
+            decided. It has no compensation.
         compensation:
           oneOf:
           - type: object
@@ -7272,9 +7361,11 @@ components:
                 description: Any JSON value; the step's own when absent.
               timeout:
                 $ref: '#/components/schemas/Duration'
+                description: The timeout of one call of the undo. The default is the step's timeout.
             additionalProperties: false
           - type: 'null'
-          description: 'How it is undone, by the same participant; required unless it is on hold. null: there is nothing to undo.'
+          description: How the same participant undoes the step, or null if there is nothing to undo. It is required unless
+            the step has `hold`.
       additionalProperties: false
     Settlement:
       type: object
@@ -7285,7 +7376,7 @@ components:
         step:
           type: string
           maxLength: 32
-          description: Its name.
+          description: The name of the saga step.
         reason:
           type: string
           minLength: 1
@@ -7293,12 +7384,13 @@ components:
           description: What was done by hand, for the audit trail.
         force:
           type: boolean
-          description: Its participant will never answer again, so nobody makes sure that the software does not do it as well. An
-            undecided saga turns back.
+          description: Set this only if the participant will never answer again. The coordinator then does not ensure that
+            the participant cannot also run the step. An undecided saga aborts.
       additionalProperties: false
     Stamp:
       type: string
-      description: The group and its run, which is an unbroken history of its log. A group has a stamp from level 6 on.
+      description: Identifies a cluster and one unbroken history of its log, so that a different or restored cluster can
+        tell that it did not prepare a branch. A cluster has a stamp from feature level 6.
       pattern: ^[0-9a-f]{16}-[0-9a-f]{16}$
     BranchPlace:
       type: object
@@ -7308,8 +7400,10 @@ components:
       properties:
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the participant.
         branch:
           type: integer
+          description: The number of the branch within its transaction.
           minimum: 0
           maximum: 65535
     NamedBranch:
@@ -7321,8 +7415,10 @@ components:
       properties:
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the participant.
         branch:
           type: integer
+          description: The number of the branch within its transaction.
           minimum: 0
           maximum: 65535
     ListedWait:
@@ -7337,8 +7433,9 @@ components:
       properties:
         cause:
           type: string
-          description: Today other_group, unknown_history, unproven_abort, unproven_undo, awaited_service, other_database
-            or second_database; later versions may send others.
+          description: Why the transaction is blocked (see docs/operating/trouble.md). Today other_group, unknown_history,
+            unproven_abort, unproven_undo, awaited_service, other_database or second_database; later versions may send
+            others.
           x-known-values:
           - other_group
           - unknown_history
@@ -7352,10 +7449,14 @@ components:
           description: The id of the database that is expected.
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The blocked transaction. It is absent if the entry concerns a whole participant.
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The participant, if the entry concerns a whole participant instead of one transaction.
         stamp:
           $ref: '#/components/schemas/Stamp'
+          description: The stamp with which the branch asks for its outcome. It identifies the cluster that prepared the
+            branch.
         branches:
           type: array
           description: The branches that ask, or those that are silent.
@@ -7365,15 +7466,17 @@ components:
           type: integer
           format: int64
           minimum: 0
-          description: Under the current leader.
+          description: The milliseconds for which the current leader has seen this entry blocked.
         needs_attention:
           type: boolean
-          description: It has lasted a minute, or `transactions.attention_after` if that is shorter.
+          description: True once the entry has been blocked for a minute, or for `transactions.attention_after` if that is
+            shorter.
         detail:
           type: string
+          description: A human-readable explanation of the cause.
         command:
           type: string
-          description: The command that ends the wait, for an operator to complete.
+          description: The command that unblocks the transaction. Replace its words in capitals.
     WaitList:
       type: object
       required:
@@ -7382,10 +7485,11 @@ components:
       properties:
         total:
           type: integer
+          description: The number of entries, including those that `items` omits.
           minimum: 0
         items:
           type: array
-          description: The oldest first, and at most 1,000.
+          description: Up to 1,000 entries, oldest first.
           items:
             $ref: '#/components/schemas/ListedWait'
     ResolutionRequest:
@@ -7397,6 +7501,7 @@ components:
       properties:
         outcome:
           $ref: '#/components/schemas/Outcome'
+          description: The outcome to record and deliver.
         branches:
           type: array
           description: Branches besides those that have asked the leader.
@@ -7405,13 +7510,15 @@ components:
             $ref: '#/components/schemas/NamedBranch'
         force:
           type: boolean
-          description: Decide whatever the participants show. The log is never overruled. The audit trail records it.
+          description: If true, decide regardless of what the participants report. A decision in the log is never overruled.
+            The audit trail records the use of this option.
         all_registered:
           type: boolean
-          description: The operator has checked that all services are registered. An abort that no participant shows needs this,
-            and an answer of each.
+          description: Confirms that all services are registered. If no participant reports an abort, aborting needs this
+            confirmation and an answer from every participant.
         reason:
           type: string
+          description: The reason for this action, which the audit trail records.
           minLength: 1
           maxLength: 1024
     Resolution:
@@ -7425,8 +7532,10 @@ components:
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         outcome:
           $ref: '#/components/schemas/Outcome'
+          description: The outcome that was recorded.
         ended:
           type: array
           description: Branches that have confirmed the outcome.
@@ -7451,10 +7560,13 @@ components:
       properties:
         verdict:
           $ref: '#/components/schemas/CheckVerdict'
+          description: The worst verdict among the guarantees.
         checked_at:
           $ref: '#/components/schemas/Time'
+          description: When the check ran.
         guarantees:
           type: array
+          description: The result for each guarantee.
           items:
             $ref: '#/components/schemas/CheckedGuarantee'
         advice:
@@ -7472,13 +7584,16 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/GuaranteeName'
+          description: The guarantee that was checked.
         verdict:
           $ref: '#/components/schemas/CheckVerdict'
+          description: The worst verdict among the findings, or `holds` if there are none.
         detail:
           type: string
           description: What the verdict covers.
         findings:
           type: array
+          description: The conditions that affect this guarantee.
           items:
             $ref: '#/components/schemas/CheckFinding'
     CheckFinding:
@@ -7492,18 +7607,21 @@ components:
       properties:
         condition:
           $ref: '#/components/schemas/CheckCondition'
+          description: The name of the condition, which you can pass to `accept`.
         verdict:
           $ref: '#/components/schemas/CheckVerdict'
+          description: What the condition means for the guarantee.
         subjects:
           type: array
-          description: Participants or nodes. It is empty for the whole group.
+          description: The affected participants or nodes. The list is empty if the finding concerns the whole cluster.
           items:
             type: string
         cause:
           type: string
-          description: It may quote a service.
+          description: What is wrong. The text may quote a service.
         remedy:
           type: string
+          description: How to fix the condition.
     CheckVerdict:
       type: string
       description: >-
@@ -7516,9 +7634,9 @@ components:
       - fails
     GuaranteeName:
       type: string
-      description: >-
-        One of one-outcome, survives-crash, survives-failover, nothing-in-doubt, can-be-restored, losses-are-found,
-        events-arrive or only-known-callers. Later versions may add values.
+      description: The name of a guarantee that the check evaluates. One of one-outcome, survives-crash, survives-failover,
+        nothing-in-doubt, can-be-restored, losses-are-found, events-arrive or only-known-callers. Later versions may add
+        values.
       x-known-values:
       - one-outcome
       - survives-crash
@@ -7530,17 +7648,16 @@ components:
       - only-known-callers
     CheckCondition:
       type: string
-      description: >-
-        One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database,
-        no-database-id, other-group, unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes,
-        innodb-flush, sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away,
-        forgotten-branch, no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes,
-        no-archive, archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
+      description: The stable name of a finding (see docs/operating/check.md). One of no-facts, no-node-facts,
+        no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id, other-group,
+        unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog,
+        doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, forgotten-branch,
+        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive,
+        archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
         short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, parked-records,
-        blocked-consumer, lost-records, no-access-file, no-tls,
-        no-secret, participant-without-tls, file-refused, not-pinned, paused, owners-not-enforced, names-not-protected,
-        not-renewed, unreachable-node, unreachable-peer, unlisted-members, shared-pooler, shared-database-id or inbox-grows.
-        Later versions may add values.
+        blocked-consumer, lost-records, no-access-file, no-tls, no-secret, participant-without-tls, file-refused,
+        not-pinned, paused, owners-not-enforced, names-not-protected, not-renewed, unreachable-node, unreachable-peer,
+        unlisted-members, shared-pooler, shared-database-id or inbox-grows. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7617,8 +7734,10 @@ components:
       properties:
         has_fsync:
           type: boolean
+          description: True if the node syncs its log to disk (log.fsync).
         has_access_file:
           type: boolean
+          description: True if the node authenticates callers (api.access_file).
         is_on_loopback:
           type: boolean
           description: No other machine reaches its API.
@@ -7646,9 +7765,10 @@ components:
         level:
           type: integer
           minimum: 6
-          description: This version takes only 6.
+          description: The feature level to switch to. This version accepts only 6.
         reason:
           type: string
+          description: The reason for this action, which the audit trail records.
           maxLength: 1024
     RaisedLevel:
       type: object
@@ -7657,6 +7777,7 @@ components:
       properties:
         level:
           type: integer
+          description: The cluster's feature level after the request.
           minimum: 6
     StepAnswer:
       type: object
@@ -7668,25 +7789,26 @@ components:
         step:
           type: string
           maxLength: 32
-          description: Its name.
+          description: The name of the saga step.
         undo:
           type: boolean
-          description: It is about the undo of the step.
+          description: True if the report concerns the step's undo.
         call:
           type: integer
           minimum: 0
-          description: The call in doubt, as the step shows it. With done false, an answer for another call gets 409.
-            Without call, the answer counts for the latest one, so do not repeat it.
+          description: The `call` that the step shows. If `done` is false and the number is that of another call, the
+            response is 409. Without this field the report applies to the latest call, so it is not safe to retry.
         done:
           type: boolean
-          description: 'Whether the call has happened. false: it is made again if it is still needed.'
+          description: Whether the call took effect. If false, the coordinator calls again if that is still needed.
         result:
-          description: Of a step that is done, any JSON value of up to 16 KiB. Required if its function has a result.
+          description: The result of a completed step, as any JSON value of up to 16 KiB. It is required if the registered
+            function has a result.
         reason:
           type: string
           minLength: 1
           maxLength: 1024
-          description: How it is known, for the audit trail.
+          description: How you know, for the audit trail.
       additionalProperties: false
     Submission:
       type: object
@@ -7694,10 +7816,11 @@ components:
       properties:
         protocol:
           $ref: '#/components/schemas/Protocol'
-          description: 2pc when absent.
+          description: The commit protocol. The default is 2pc.
         mode:
           $ref: '#/components/schemas/Mode'
-          description: submit when absent.
+          description: Whether this request contains all the work (submit, the default), or later requests add it
+            (interactive).
         joined:
           type: boolean
           description: Makes an interactive saga a joined transaction, to which the called endpoints add their own steps.
@@ -7706,28 +7829,31 @@ components:
           items:
             $ref: '#/components/schemas/Branch'
           maxItems: 64
-          description: At least one in mode submit. None in a saga.
+          description: The work of each participant. The mode submit needs at least one branch. A saga has `steps` instead.
         steps:
           type: array
           items:
             $ref: '#/components/schemas/Step'
           maxItems: 64
-          description: Of a saga, instead of branches.
+          description: The steps of a saga, which has no `branches`.
         timeout:
           $ref: '#/components/schemas/Duration'
-          description: From acceptance until the transaction must be decided; 30s when absent. Undecided then, it
-            is aborted.
+          description: The time from acceptance after which an undecided transaction is aborted. The default is the setting
+            transactions.default_timeout, normally 30s.
         metadata:
           $ref: '#/components/schemas/Metadata'
+          description: Your own keys and values, such as an order number. They are shown with the transaction, and you can
+            search for them.
         wait_for:
           $ref: '#/components/schemas/WaitFor'
+          description: The state that the response waits for. The default is the decision.
         locks:
           type: array
           items:
             $ref: '#/components/schemas/TransactionLock'
           maxItems: 64
-          description: The transaction starts when it has all of them, and holds them until its participants are done. Its
-            timeout counts meanwhile.
+          description: Locks that the transaction acquires before it starts, and holds until its participants are done.
+            Waiting for them counts towards `timeout`.
       additionalProperties: false
     TransactionLock:
       type: object
@@ -7736,40 +7862,45 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/LockName'
+          description: The name of the lock.
         mode:
           type: string
           enum:
           - exclusive
           - shared
-          description: exclusive when absent.
+          description: Whether the lock is exclusive, which is the default, or shared with other holders.
         slots:
           $ref: '#/components/schemas/LockSlots'
+          description: Makes the lock a semaphore with up to this many holders.
         token:
           type: integer
           format: int64
           minimum: 0
-          description: 'Of your own hold, which the transaction joins: nobody gets the lock before it has ended. Of all locks, or
-            of none.'
+          description: Your fencing token, if you already hold the lock. No other client then gets the lock before the
+            transaction has ended. Give a token for all locks or for none.
       additionalProperties: false
     Commit:
       type: object
       properties:
         wait_for:
           $ref: '#/components/schemas/WaitFor'
+          description: The state that the response waits for. The default is the decision.
         steps:
           type: array
           items:
             type: string
           maxItems: 64
-          description: 'Of an interactive saga: the names of all steps that are done, as far as its program knows. If others are
-            done, or one has not answered, nothing is committed. A joined transaction is then aborted.'
+          description: For an interactive saga, the names of all steps that the orchestrator knows to be done. If other
+            steps are done, or one has not answered, nothing is committed, and a joined transaction is aborted.
         counts:
           $ref: '#/components/schemas/PartCounts'
-          description: The commit closes the open parts among `steps`, and waits for their votes. A missing count is 1.
+          description: The number of successful requests for each open branch among `steps`, by default 1. The commit closes
+            these branches and waits for their votes.
       additionalProperties: false
     PartCounts:
       type: object
-      description: How many requests of each open part the caller has seen succeed, by the name of its step.
+      description: For each open branch of a joined transaction, by step name, the number of requests that the caller has
+        seen succeed.
       maxProperties: 64
       additionalProperties:
         type: integer
@@ -7780,8 +7911,10 @@ components:
       properties:
         wait_for:
           $ref: '#/components/schemas/WaitFor'
+          description: The state that the response waits for. The default is the decision.
         reason:
           type: string
+          description: Why the transaction is aborted. It is required with `by_operator`.
           maxLength: 1024
         by_operator:
           type: boolean
@@ -7792,7 +7925,7 @@ components:
       properties:
         reason:
           type: string
-          description: Why, for the audit trail.
+          description: The reason for this action, which the audit trail records.
           maxLength: 1024
       additionalProperties: false
     BranchView:
@@ -7810,46 +7943,53 @@ components:
           maximum: 65535
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the participant.
         phase:
           $ref: '#/components/schemas/BranchPhase'
+          description: How far the branch or step has progressed.
         attempts:
           type: integer
           minimum: 0
-          description: Calls of the current operation; 0 on a follower.
+          description: The number of calls made for the current operation. A follower reports 0.
         last_error:
           type: string
-          description: What the last attempt failed with.
+          description: The error of the last failed attempt.
         needs_help:
           type: boolean
-          description: true if this step of a saga, or its undo, was refused or is in doubt, and waits for an operator.
+          description: True if this step of a saga, or its undo, was refused or is in doubt, and waits for an operator.
         undo:
           type: boolean
-          description: true if it is the undo of the step that is in doubt.
+          description: True if it is the undo of the step that is in doubt.
         call:
           type: integer
-          description: Names the call that is in doubt. Pass it with the answer. A new leader gives another name.
+          description: Identifies the call that is in doubt. Pass it to POST /v1/transactions/{xid}/answer. It changes with
+            the leader.
         delayed:
           type: boolean
-          description: true while this step of a saga waits for its delay. Only the leader knows that.
+          description: True while this step of a saga waits for its delay. Only the leader knows that.
         after:
           type: array
           items:
             type: integer
-          description: Only beside a timeline; the branches that this step of a saga waits for. Absent if those are all earlier ones.
+          description: The branches for which this saga step waits. It appears only together with a timeline, and is absent
+            if the step waits for all earlier ones.
         step:
           type: string
-          description: Of a saga; its name.
+          description: In a saga, the name of the step.
         result:
-          description: Of a saga; what the step gave, any JSON value.
+          description: In a saga, the JSON value that the step returned.
         joined:
           $ref: '#/components/schemas/JoinedRequestView'
+          description: In a joined transaction, the request that did the work of this branch.
         prepare:
           $ref: '#/components/schemas/CarriedPrepare'
+          description: The PREPARE for a joined step that was sent with the preference `carry-vote`.
         open:
           type: boolean
-          description: true while the part of this joined step takes further requests. Only the leader knows that.
+          description: True while this joined branch accepts further requests. Only the leader reports it.
         part:
           $ref: '#/components/schemas/OpenPart'
+          description: The state of a joined branch whose step was sent with the preference `stay-open`.
     OpenPart:
       type: object
       description: Only in the answer to a joined step with the preference `stay-open`.
@@ -7864,7 +8004,8 @@ components:
         count:
           type: integer
           minimum: 0
-          description: 0 while the part stays open. Otherwise its owner prepares it, if it has run so many requests.
+          description: 0 while the branch stays open. Otherwise the service prepares the branch, provided that it has run
+            this many requests.
     CarriedPrepare:
       type: object
       description: Only in the answer to a joined step with the preference `carry-vote`. No call brings this PREPARE.
@@ -7890,6 +8031,7 @@ components:
       properties:
         at:
           $ref: '#/components/schemas/Time'
+          description: When the event happened.
         event:
           type: string
           description: Stable name. Today begun, resumed, enlisted, commit_requested, voted_yes, voted_no,
@@ -7930,10 +8072,12 @@ components:
           - step_delayed
         branch:
           type: integer
+          description: The number of the branch, if the event concerns one.
           minimum: 0
           maximum: 65535
         detail:
           type: string
+          description: Human-readable details, such as an error or an operator's reason.
     Transaction:
       type: object
       required:
@@ -7948,36 +8092,40 @@ components:
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         protocol:
           type: string
-          description: As submitted. Today 2pc, 3pc or saga; later versions may send others.
+          description: The protocol of the transaction. Today 2pc, 3pc or saga; later versions may send others.
           x-known-values:
           - 2pc
           - 3pc
           - saga
         mode:
           type: string
-          description: As submitted. Today submit or interactive; later versions may send others.
+          description: How the transaction was begun. Today submit or interactive; later versions may send others.
           x-known-values:
           - submit
           - interactive
         joined:
           type: boolean
-          description: true for a joined transaction. It is absent otherwise, and when only the outcome is still remembered.
+          description: True for a joined transaction. It is absent otherwise, and when only the outcome is still remembered.
         caller:
           type: string
-          description: The name in the access file of the caller that began it. Absent without an access file, below level 6,
-            and when only the outcome is still remembered.
+          description: The name in the access file of the caller that began it. Absent without an access file, below feature
+            level 6, and when only the outcome is still remembered.
         state:
           $ref: '#/components/schemas/TransactionState'
+          description: How far the transaction has progressed. In `committing` and `aborting` the outcome is final, but some
+            participants have not acknowledged it yet.
         outcome:
           $ref: '#/components/schemas/Outcome'
-          description: Absent while undecided.
+          description: The decision. It is absent while the transaction is undecided.
         reason:
           $ref: '#/components/schemas/DecisionReason'
+          description: Why the transaction has this outcome. It is absent while the transaction is undecided.
         detail:
           type: string
-          description: For people, e.g. who refused and why.
+          description: A human-readable explanation, such as which participant refused and why.
         conflict:
           type: boolean
           description: True if the transaction was aborted because a participant met a lock, a deadlock or the like. The same work
@@ -7985,16 +8133,21 @@ components:
             do not send it.
         branches:
           type: array
+          description: The progress of each branch, or of each step of a saga.
           items:
             $ref: '#/components/schemas/BranchView'
         metadata:
           $ref: '#/components/schemas/Metadata'
+          description: The metadata that the client submitted.
         created_at:
           $ref: '#/components/schemas/Time'
+          description: When the coordinator accepted the transaction.
         decided_at:
           $ref: '#/components/schemas/Time'
+          description: When the outcome was decided. It is absent until then.
         finished_at:
           $ref: '#/components/schemas/Time'
+          description: When the transaction finished at all participants. It is absent until then.
         log_index:
           type: integer
           format: int64
@@ -8002,20 +8155,21 @@ components:
           description: Log index of the last change; also the ETag.
         needs_attention:
           type: boolean
-          description: Unfinished for longer than the configured age.
+          description: True if the transaction has been unfinished for longer than transactions.attention_after.
         waits_for_locks:
           type: boolean
-          description: Nobody is called for it before it has them. Only where it has locks.
+          description: True while the transaction waits for its locks, during which no participant is called. It appears
+            only for transactions with locks.
         locks:
           type: array
           items:
             $ref: '#/components/schemas/ClaimedLock'
-          description: Those that it has or waits for, until it has ended.
+          description: The locks that the transaction holds or waits for, until it has ended.
         timeline:
           type: array
           items:
             $ref: '#/components/schemas/TimelineEvent'
-          description: Only when one transaction is read.
+          description: The history of the transaction. Lists omit it.
     TransactionPage:
       type: object
       required:
@@ -8023,12 +8177,13 @@ components:
       properties:
         transactions:
           type: array
+          description: The matching transactions on this page.
           items:
             $ref: '#/components/schemas/Transaction'
           maxItems: 200
         stale:
           type: boolean
-          description: true if a node answers that is not the serving leader. Transactions and errors may be missing then.
+          description: True if a node answers that is not the serving leader. Transactions and errors may be missing then.
         unfinished:
           type: integer
           minimum: 0
@@ -8042,10 +8197,10 @@ components:
           description: With order=newest. Transactions that ended earlier may be missing from lists.
         next_cursor:
           type: string
-          description: Absent on the last page.
+          description: Pass this as `cursor` to get the next page. It is absent on the last page.
     InquiryOutcome:
       type: string
-      description: 'undecided: ask again later.'
+      description: The outcome of the transaction. After `undecided`, ask again later.
       enum:
       - committed
       - aborted
@@ -8058,8 +8213,10 @@ components:
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         outcome:
           $ref: '#/components/schemas/InquiryOutcome'
+          description: The outcome to apply to the branch. After `undecided`, ask again later.
     ParticipantDefinition:
       type: object
       required:
@@ -8076,34 +8233,39 @@ components:
           maxLength: 253
         database:
           type: string
-          description: Pins the name to the database with this id; any removes the pin. It needs level 6 and the role operator.
+          description: Pins the name to the database with this id, so that no other database can take it over. The value
+            `any` removes the pin. It needs feature level 6 and the role operator.
           pattern: ^([0-9a-f]{16}|any)$
         call_timeout:
           $ref: '#/components/schemas/Duration'
-          description: 10s when absent, at most 10m.
+          description: How long the coordinator waits for the response to one call. The default is 10s, and the maximum 10m.
         max_concurrent_calls:
           type: integer
           minimum: 1
-          description: Prepares and steps in flight at a time; 64 when absent. Decisions have the same limit of their own, and
-            transactions that hold rows there may exceed it. For a plain service it limits all calls.
+          description: Prepares and steps in flight at a time; 64 when absent. Decisions have the same limit of their own,
+            and transactions that hold rows there may exceed it. For an external HTTP API it limits all calls.
           maximum: 4096
         metadata:
           $ref: '#/components/schemas/Metadata'
-          description: Keys of a transaction's metadata, and the headers in which the participant gets their values. Absent, they
-            stay as they are.
+          description: Maps keys of a transaction's metadata to the headers in which the participant receives their values.
+            If omitted, the current mapping stays.
         plain:
           $ref: '#/components/schemas/PlainService'
+          description: Registers the service as an external HTTP API, and describes how to call it.
       additionalProperties: false
     PlainService:
       type: object
-      description: The functions of a service that does not serve the participants' contract. It takes part in sagas only.
+      description: Describes an external HTTP API, which is a service that does not implement the participant contract. It
+        can take part only in sagas.
       required:
       - do
       properties:
         do:
           $ref: '#/components/schemas/PlainFunction'
+          description: The request that performs a step.
         undo:
           $ref: '#/components/schemas/PlainFunction'
+          description: The request that compensates for a step.
         hooks_url:
           type: string
           format: uri
@@ -8131,9 +8293,9 @@ components:
           - PATCH
           - DELETE
           - GET
-          description: POST when absent.
+          description: The HTTP method. The default is POST.
         body:
-          description: A template. Absent, it is the payload, and nothing for DELETE and GET.
+          description: A template for the request body. The default is the payload, or no body for DELETE and GET.
         form:
           type: boolean
           description: The body is sent as application/x-www-form-urlencoded.
@@ -8143,16 +8305,18 @@ components:
           description: The Content-Type of the request, such as application/merge-patch+json. It does not change the body.
         headers:
           type: object
-          description: Texts or templates by the names of headers. No secrets; those are in participants.headers_directory.
+          description: Request headers by name, as texts or templates. Keep secrets in participants.headers_directory
+            instead.
         repeats:
           description: The name of the header in which the service takes an idempotency key, or true if the same request twice has one
             effect.
         remembers:
           $ref: '#/components/schemas/Duration'
-          description: So long it keeps keys; 24h when absent.
+          description: How long the service remembers idempotency keys. The default is 24h.
         lingers:
           $ref: '#/components/schemas/Duration'
-          description: No request takes effect later than this after it was given up; 1m when absent, from 100ms to 24h.
+          description: The longest time for which a request can still take effect after the coordinator has given up on it.
+            The range is 100ms to 24h, and the default 1m.
         ask:
           type: object
           description: A GET that tells whether a call has happened.
@@ -8161,6 +8325,7 @@ components:
           properties:
             path:
               type: string
+              description: The path of the GET request below base_url, as a template.
             found:
               type: string
               description: A JSON pointer into the answer. What it finds takes the place of the call's answer. An empty value, or a
@@ -8169,7 +8334,8 @@ components:
               description: A status, or a list of statuses, that says that the call did not happen, such as 404.
           additionalProperties: false
         result:
-          description: A template with pointers into status, headers and body of the answer; up to 16 KiB. Absent, it is the body.
+          description: A template with pointers into status, headers and body of the answer; up to 16 KiB. If omitted, it is
+            the body.
         reason:
           type: string
           description: A JSON pointer to the text of a refusal, such as /body/error/message.
@@ -8179,30 +8345,37 @@ components:
             PlainVerdict.
         hook:
           $ref: '#/components/schemas/PlainVerdict'
-          description: 'How the body that the service posts after wait is read. It needs done. Absent, the body has done: true or false.'
+          description: 'How the body that the service posts after wait is read. It needs done. If omitted, the body has
+            done: true or false.'
         poll:
           type: object
-          description: A GET that tells the outcome after wait. Its other members are those of a PlainVerdict; absent, those of hook.
+          description: A GET request that polls for the outcome after `wait`. Apart from `path`, it has the fields of a
+            PlainVerdict, which default to those of `hook`.
           properties:
             path:
               type: string
-              description: Made from xid, step, key, and the headers and body of the accepting answer, such as /jobs/{/body/id} or
-                {/headers/location}. Absent, the function's ask is polled.
+              description: Made from xid, step, key, and the headers and body of the accepting answer, such as
+                /jobs/{/body/id} or {/headers/location}. If omitted, the function's ask is polled.
             at:
               type: string
+              description: A JSON pointer to the state in the response body.
             done:
               type: array
+              description: The values that mean that the call succeeded.
               items: {}
             refused:
               type: array
+              description: The values that mean that the call was refused.
               items: {}
             wait:
               type: array
+              description: The values that mean that the service is still working on the call.
               items: {}
           additionalProperties: false
         seals:
           type: boolean
-          description: Only for an undo with repeats. It may arrive without or before its step, and the step has no effect after it.
+          description: True if the service accepts the undo before or without its step, and the step has no effect
+            afterwards. It is allowed only for an undo with `repeats`.
       additionalProperties: false
     PlainVerdict:
       type: object
@@ -8234,26 +8407,33 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/ParticipantName'
+          description: The name by which transactions refer to the participant.
         base_url:
           type: string
+          description: The URL below which the coordinator calls the participant.
           format: uri
         tls_name:
           type: string
+          description: The name expected in the participant's certificate. If absent, it is the host of base_url.
         call_timeout:
           $ref: '#/components/schemas/Duration'
+          description: How long the coordinator waits for the response to one call.
         max_concurrent_calls:
           type: integer
+          description: The limit for prepares and steps in flight. For an external HTTP API, it limits all calls.
           minimum: 1
         metadata:
           $ref: '#/components/schemas/Metadata'
+          description: Maps keys of a transaction's metadata to the headers in which the participant receives their values.
         plain:
           type: object
-          description: The functions of a plain service, as they were registered.
+          description: The functions of an external HTTP API, as they were registered.
         warnings:
           type: array
           items:
             type: string
-          description: What is valid in plain but probably not meant, for people to read. Absent if there is nothing.
+          description: Human-readable warnings about settings in `plain` that are valid but probably unintended. It is
+            absent if there are none.
         database:
           type: string
           description: The id of the database that gets its new branches. Absent if the service has sent none.
@@ -8262,12 +8442,14 @@ components:
           description: An operator has chosen the database.
         awaited:
           type: boolean
-          description: A restored group neither calls nor answers it until it registers, renews or is resumed. Absent otherwise.
+          description: A restored cluster neither calls nor answers it until it registers, renews or is resumed. Absent
+            otherwise.
         paused:
           type: boolean
           description: An operator has paused it. Absent otherwise, and in the answer to a registration.
         health:
           $ref: '#/components/schemas/ParticipantHealth'
+          description: The results of the leader's recent calls. Request it with `health=true`.
     Caller:
       type: object
       required:
@@ -8276,9 +8458,11 @@ components:
       properties:
         name:
           type: string
-          description: anonymous where there is no access file, and everybody is an operator.
+          description: The caller's name in the access file. Without an access file it is `anonymous`, and every caller is
+            an operator.
         roles:
           type: array
+          description: The caller's roles. Each operation lists the roles that may call it in x-roles.
           items:
             type: string
             description: Today client, participant, operator, viewer or cut; later versions may send others.
@@ -8290,18 +8474,20 @@ components:
             - cut
     CutRequest:
       type: object
-      description: limit is the longest hold. It is 500ms when absent, and 2s at most.
+      description: A request to hold back commits for a consistent snapshot.
       properties:
         participants:
           type: array
           items:
             $ref: '#/components/schemas/ParticipantName'
-          description: Absent or empty means all.
+          description: The participants whose commits are held back. An absent or empty list means all.
         limit:
           $ref: '#/components/schemas/Duration'
+          description: The longest time for which commits are held back. The default is 500ms, and the maximum 2s.
         save:
           type: boolean
-          description: The leader keeps its state at the cut. This needs an operator, and no list of participants.
+          description: If true, the leader keeps its own state at the consistent snapshot for download. This needs the role
+            operator, and no list of participants.
       additionalProperties: false
     Cut:
       type: object
@@ -8312,6 +8498,7 @@ components:
       properties:
         cut:
           type: string
+          description: The id of the consistent snapshot, for use in /v1/cuts/{cut}.
         sagas:
           type: array
           items:
@@ -8319,7 +8506,7 @@ components:
           description: These sagas may be half done in the snapshots.
         restored:
           type: boolean
-          description: The group was restored, so the caller must also check the prepared branches (docs/guides/cuts.md).
+          description: The cluster was restored, so the caller must also check the prepared branches (docs/guides/cuts.md).
     ConfirmedCut:
       type: object
       required:
@@ -8328,12 +8515,14 @@ components:
       properties:
         cut:
           type: string
+          description: The id of the consistent snapshot, for use in /v1/cuts/{cut}.
         held_ms:
           type: integer
           minimum: 0
           description: How long commits were held.
     Recheck:
-      description: The list is exact for the committed transactions that began after complete_since.
+      description: A scan for commits that a participant's database has lost. Its list is exact for the committed
+        transactions that began after complete_since.
       type: object
       required:
       - participant
@@ -8345,40 +8534,46 @@ components:
       properties:
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the participant.
         state:
           type: string
-          description: Today none, running or finished; later versions may send others.
+          description: The progress of the scan. Today none, running or finished; later versions may send others.
           x-known-values:
           - none
           - running
           - finished
         complete_since:
           $ref: '#/components/schemas/Time'
+          description: The scan covers all committed transactions that began after this time. It is absent in the state
+            `none`.
         reaches_back:
           type: boolean
-          description: Of a finished recheck. True if the database has the oldest commit that was asked for, or the participant
-            has made no older one. If it is false, commits before complete_since may be lost although the list is empty.
+          description: For a finished scan, true if the database has the oldest commit that was checked, or the participant
+            has made no older one. If false, commits before complete_since may be lost although the list is empty.
         repaired_count:
           type: integer
           minimum: 1
           description: Branches that are recorded as repaired, and are not checked. Absent if there are none.
         checked:
           type: integer
+          description: The number of commits checked so far.
           minimum: 0
         remaining:
           type: integer
+          description: The number of commits still to check.
           minimum: 0
         last_error:
           type: string
-          description: Why the recheck makes no progress.
+          description: Why the scan for lost commits makes no progress.
         lost_count:
           type: integer
+          description: The number of lost commits, including those that `lost` omits.
           minimum: 0
         lost:
           type: array
           items:
             $ref: '#/components/schemas/LostCommit'
-          description: At most 10,000, oldest first.
+          description: Up to 10,000 lost commits, oldest first.
     LostCommit:
       type: object
       required:
@@ -8388,8 +8583,10 @@ components:
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         branch:
           type: integer
+          description: The number of the branch within its transaction.
           minimum: 0
         step:
           type: string
@@ -8399,23 +8596,25 @@ components:
           description: True if the undo of that step is lost. Absent otherwise.
         decided_at:
           $ref: '#/components/schemas/Time'
+          description: When the transaction was decided.
     RepairRequest:
       type: object
       description: It has either xid or all.
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The transaction whose lost commits you have repaired.
         branch:
           type: integer
           minimum: 0
           maximum: 65535
-          description: Only this branch of the xid, as the recheck lists it.
+          description: Only this branch of the xid, as the scan for lost commits lists it.
         all:
           type: boolean
-          description: All listed losses. It is refused while the recheck runs.
+          description: All listed losses. It is refused while the scan for lost commits runs.
         reason:
           type: string
-          description: Why, for the audit trail.
+          description: The reason for this action, which the audit trail records.
           maxLength: 1024
       additionalProperties: false
     ListedGroup:
@@ -8427,12 +8626,15 @@ components:
       properties:
         name:
           type: string
+          description: The name of the shard.
           pattern: ^[a-z0-9-]{1,16}$
         id:
           type: string
+          description: The id of the shard's cluster, as its own GET /v1/groups reports it.
           pattern: ^[0-9a-f]{16}$
         urls:
           type: array
+          description: The API URLs of the shard's nodes.
           minItems: 1
           maxItems: 9
           items:
@@ -8442,7 +8644,7 @@ components:
           type: integer
           minimum: 0
           maximum: 64
-          description: All that the group remembers began under a list with at least so many groups.
+          description: Every transaction that this shard remembers began when the list had at least this many shards.
     ListedGroupRequest:
       type: object
       required:
@@ -8452,12 +8654,15 @@ components:
       properties:
         name:
           type: string
+          description: The name of the shard.
           pattern: ^[a-z0-9-]{1,16}$
         id:
           type: string
+          description: The id of the shard's cluster, as its own GET /v1/groups reports it.
           pattern: ^[0-9a-f]{16}$
         urls:
           type: array
+          description: The API URLs of the shard's nodes.
           minItems: 1
           maxItems: 9
           items:
@@ -8467,7 +8672,7 @@ components:
           type: integer
           minimum: 0
           maximum: 64
-          description: All that the group remembers began under a list with at least so many groups.
+          description: Every transaction that this shard remembers began when the list had at least this many shards.
       additionalProperties: false
     GroupListRequest:
       type: object
@@ -8476,6 +8681,7 @@ components:
       properties:
         groups:
           type: array
+          description: All shards, in the order in which they were added.
           minItems: 2
           maxItems: 64
           items:
@@ -8489,12 +8695,13 @@ components:
       properties:
         id:
           type: string
-          description: This group's id. It is absent below level 6.
+          description: This cluster's id. It is absent below feature level 6.
         xid_number:
           type: integer
-          description: The number in the xids that this group's leaders make. Groups of one list must differ in it.
+          description: The number in the xids that this cluster generates. Each shard must have a different one.
         groups:
           type: array
+          description: All shards, in the order in which they were added.
           items:
             $ref: '#/components/schemas/ListedGroup'
     Lookup:
@@ -8505,7 +8712,8 @@ components:
       properties:
         found:
           type: string
-          description: One of nothing, claim, tombstone or transaction. Later versions may add values.
+          description: The kind of record that the shard has. One of nothing, claim, tombstone or transaction. Later
+            versions may add values.
           x-known-values:
           - nothing
           - claim
@@ -8513,8 +8721,10 @@ components:
           - transaction
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The xid under which the record was found. It is absent for a key.
         remembers_from:
           type: integer
+          description: Every transaction that this shard remembers began when the list had at least this many shards.
     RestorePointRequest:
       type: object
       required:
@@ -8523,10 +8733,12 @@ components:
       properties:
         name:
           type: string
+          description: The name of the restore point, which PostgreSQL takes as recovery_target_name.
           minLength: 1
           maxLength: 128
         databases:
           type: array
+          description: The position of the restore point in each database.
           minItems: 1
           items:
             $ref: '#/components/schemas/RestorePlaceRequest'
@@ -8543,6 +8755,7 @@ components:
       properties:
         participants:
           type: array
+          description: The participants that use this database.
           minItems: 1
           items:
             $ref: '#/components/schemas/ParticipantName'
@@ -8552,10 +8765,12 @@ components:
           description: The system identifier of the PostgreSQL server.
         timeline:
           type: integer
+          description: The PostgreSQL timeline on which the restore point was created.
           format: int64
           minimum: 1
         lsn:
           type: string
+          description: The position of the restore point in PostgreSQL's write-ahead log.
           maxLength: 32
       additionalProperties: false
     RestorePoint:
@@ -8568,12 +8783,15 @@ components:
       properties:
         name:
           type: string
+          description: The name of the restore point, which PostgreSQL takes as recovery_target_name.
           minLength: 1
           maxLength: 128
         at:
           $ref: '#/components/schemas/Time'
+          description: When the cluster recorded the restore point.
         databases:
           type: array
+          description: The position of the restore point in each database.
           minItems: 1
           items:
             $ref: '#/components/schemas/RestorePlace'
@@ -8589,6 +8807,7 @@ components:
       properties:
         participants:
           type: array
+          description: The participants that use this database.
           minItems: 1
           items:
             $ref: '#/components/schemas/ParticipantName'
@@ -8598,14 +8817,17 @@ components:
           description: The system identifier of the PostgreSQL server.
         timeline:
           type: integer
+          description: The PostgreSQL timeline on which the restore point was created.
           format: int64
           minimum: 1
         lsn:
           type: string
+          description: The position of the restore point in PostgreSQL's write-ahead log.
           maxLength: 32
     ParticipantHealth:
       type: object
-      description: What the leader has met with in its last calls. Nobody is called only to find out.
+      description: What the leader observed in its recent calls to the participant. It makes no calls just to measure
+        health.
       required:
       - state
       - calls
@@ -8623,23 +8845,25 @@ components:
           - failing
         since:
           $ref: '#/components/schemas/Time'
+          description: When the participant entered this state. It is absent in the state `unused`.
         last_error:
           type: string
-          description: Of the last call that failed, also when later ones did not.
+          description: The error of the last failed call, even if later calls succeeded.
         last_call_at:
           $ref: '#/components/schemas/Time'
+          description: When the last call ended. It is absent in the state `unused`.
         calls:
           type: integer
           minimum: 0
-          description: In flight.
+          description: The number of calls in flight.
         queued:
           type: integer
           minimum: 0
-          description: Calls that wait for a free slot, or for the end of a cut or a pause.
+          description: The number of calls that wait for a free slot, or for a consistent snapshot or a pause to end.
         lost:
           type: integer
           minimum: 1
-          description: Commits that the participant no longer has; see its recheck. Absent if none is known.
+          description: Commits that the participant no longer has; see its scan for lost commits. Absent if none is known.
         waiting:
           type: integer
           minimum: 0
@@ -8652,7 +8876,7 @@ components:
       pattern: ^[A-Za-z0-9._-]{8,64}$
     SessionId:
       type: string
-      description: Whoever knows it may act for the session.
+      description: The id of a session. Keep it secret, because any client that knows it can act for the session.
     SessionOpening:
       type: object
       required:
@@ -8660,19 +8884,20 @@ components:
       properties:
         owner:
           $ref: '#/components/schemas/LockName'
-          description: Who asks, for people.
+          description: A human-readable name of the client.
         key:
           $ref: '#/components/schemas/LeaseKey'
-          description: Random. The same again opens no second session.
+          description: A random idempotency key. A retry with the same key opens no second session.
         ttl:
           $ref: '#/components/schemas/Duration'
-          description: From 1s to 60s; 15s when absent. The session ends when it is not renewed for so long.
+          description: The session ends if it is not renewed for this long. The range is 1s to 60s, and the default 15s.
         delay:
           $ref: '#/components/schemas/Duration'
-          description: 'At most 60s, none when absent: time after that in which nobody else gets its locks.'
+          description: How long the session's locks stay unavailable to others after its ttl has run out. The maximum is
+            60s, and the default is no delay.
         metadata:
           $ref: '#/components/schemas/Metadata'
-          description: 'Readers of its locks see it: say where you are.'
+          description: Data that readers of the session's locks can see, such as the holder's address.
       additionalProperties: false
     LockWish:
       type: object
@@ -8681,24 +8906,27 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/LockName'
+          description: The name of the lock.
         mode:
           type: string
-          description: exclusive when absent.
+          description: Whether the lock is exclusive, which is the default, or shared with other holders.
           enum:
           - exclusive
           - shared
         slots:
           $ref: '#/components/schemas/LockSlots'
+          description: Makes the lock a semaphore with up to this many holders.
       additionalProperties: false
     LockSlots:
       type: integer
       minimum: 1
       maximum: 1000
-      description: Up to so many may have the lock. Of holders that name different numbers the lowest counts.
+      description: Makes the lock a semaphore with up to this many holders. If holders give different numbers, the lowest
+        applies.
     LockVersion:
       type: string
       pattern: ^[0-9a-f]{1,16}$
-      description: Of a lock's holders and what they say of themselves.
+      description: A value that changes when the lock's holders or their metadata change.
     SessionDescription:
       type: object
       required:
@@ -8706,7 +8934,7 @@ components:
       properties:
         metadata:
           $ref: '#/components/schemas/Metadata'
-          description: Instead of what it said before.
+          description: The new metadata, which replaces all of the old.
       additionalProperties: false
     DoneNote:
       type: object
@@ -8715,7 +8943,7 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/LockName'
-          description: Of what is done.
+          description: The name of the completed task.
       additionalProperties: false
     Done:
       type: object
@@ -8726,53 +8954,62 @@ components:
       properties:
         lock:
           $ref: '#/components/schemas/LockName'
+          description: The name of the lock.
         name:
           $ref: '#/components/schemas/LockName'
+          description: The name of the task.
         done:
           type: boolean
+          description: True if the task is recorded as completed.
         done_at:
           $ref: '#/components/schemas/Time'
+          description: When the task was recorded. It is absent if `done` is false.
     Claim:
       type: object
-      description: Either `session`, or `owner` and what else opens one.
+      description: A request for locks. Give either an existing `session`, or `owner` and the other fields that open a new
+        session.
       required:
       - claim
       - locks
       properties:
         session:
           $ref: '#/components/schemas/SessionId'
+          description: The existing session that is to hold the locks.
         owner:
           $ref: '#/components/schemas/LockName'
-          description: Who asks, for people.
+          description: A human-readable name of the client.
         ttl:
           $ref: '#/components/schemas/Duration'
-          description: From 1s to 60s; 15s when absent. The session ends when it is not renewed for so long.
+          description: The session ends if it is not renewed for this long. The range is 1s to 60s, and the default 15s.
         delay:
           $ref: '#/components/schemas/Duration'
-          description: 'At most 60s, none when absent: time after that in which nobody else gets its locks.'
+          description: How long the session's locks stay unavailable to others after its ttl has run out. The maximum is
+            60s, and the default is no delay.
         metadata:
           $ref: '#/components/schemas/Metadata'
-          description: 'Readers of its locks see it: say where you are.'
+          description: Data that readers of the session's locks can see, such as the holder's address.
         key:
           $ref: '#/components/schemas/LeaseKey'
-          description: Of the session to open; that of the claim when absent.
+          description: The idempotency key of the session to open. The default is the value of `claim`.
         claim:
           $ref: '#/components/schemas/LeaseKey'
-          description: Random. The same request may be repeated under it; the next hold needs another one.
+          description: A random id for this claim. Reuse it for retries, and choose a new one each time you acquire the
+            locks again.
         under:
           type: string
           pattern: ^([A-Za-z0-9._-]{1,128}/)?[A-Za-z0-9._-]{8,64}$
-          description: The claim whose locks you keep while you wait for these. One of another session has that session and a
-            slash before it.
+          description: The claim whose locks you keep while you wait for these, for deadlock detection. Write a claim of
+            another session as SESSION/CLAIM.
         locks:
           type: array
+          description: The locks to acquire. They are granted all together.
           items:
             $ref: '#/components/schemas/LockWish'
           minItems: 1
           maxItems: 64
         queue:
           type: boolean
-          description: 'false: refuse instead of waiting.'
+          description: If false, the request is rejected instead of waiting for the locks.
       additionalProperties: false
     ClaimedLock:
       type: object
@@ -8782,9 +9019,10 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/LockName'
+          description: The name of the lock.
         mode:
           type: string
-          description: Today exclusive or shared; later versions may send others.
+          description: The lock mode. Today exclusive or shared; later versions may send others.
           x-known-values:
           - exclusive
           - shared
@@ -8792,15 +9030,16 @@ components:
           type: integer
           format: int64
           minimum: 0
-          description: Higher than that of every earlier holder. Send it with each write, to where it is compared.
+          description: The fencing token, which is higher than that of every earlier holder. Send it with each write, so
+            that the storage can reject older tokens.
         slots:
           type: integer
           minimum: 2
-          description: That were asked for. Absent, it has none.
+          description: The number of slots that the claim asked for. It is absent unless the lock is a semaphore.
         slot:
           type: integer
           minimum: 1
-          description: 'Which of them this is. Tokens rise for each slot: compare them under a name of its own.'
+          description: The slot that the claim holds. Tokens increase per slot, so compare them separately for each slot.
     ClaimState:
       type: object
       required:
@@ -8812,24 +9051,28 @@ components:
       properties:
         session:
           $ref: '#/components/schemas/SessionId'
+          description: The id of the session, which you need to renew and close it.
         ttl:
           $ref: '#/components/schemas/Duration'
+          description: The session ends if it is not renewed for this long.
         claim:
           $ref: '#/components/schemas/LeaseKey'
+          description: The id that the client chose for the claim.
         state:
           type: string
-          description: Today held or waiting; later versions may send others.
+          description: Whether the claim has its locks. Today held or waiting; later versions may send others.
           x-known-values:
           - held
           - waiting
         locks:
           type: array
+          description: The locks that the claim holds or waits for.
           items:
             $ref: '#/components/schemas/ClaimedLock'
         place:
           type: integer
           minimum: 1
-          description: In the queue, while it waits.
+          description: The claim's position in the queue, while it waits.
     SessionClaim:
       type: object
       required:
@@ -8839,14 +9082,16 @@ components:
       properties:
         claim:
           $ref: '#/components/schemas/LeaseKey'
+          description: The id that the client chose for the claim.
         state:
           type: string
-          description: Today held or waiting; later versions may send others.
+          description: Whether the claim has its locks. Today held or waiting; later versions may send others.
           x-known-values:
           - held
           - waiting
         locks:
           type: array
+          description: The locks that the claim holds or waits for.
           items:
             $ref: '#/components/schemas/ClaimedLock'
     Session:
@@ -8859,21 +9104,27 @@ components:
       properties:
         session:
           $ref: '#/components/schemas/SessionId'
+          description: The id of the session, which you need to renew and close it.
         owner:
           $ref: '#/components/schemas/LockName'
+          description: The human-readable name of the client that opened the session.
         ttl:
           $ref: '#/components/schemas/Duration'
+          description: The session ends if it is not renewed for this long.
         delay:
           $ref: '#/components/schemas/Duration'
+          description: How long the session's locks stay unavailable to others after its ttl has run out.
         metadata:
           $ref: '#/components/schemas/Metadata'
+          description: The data that the client has attached to the session.
         opened_at:
           $ref: '#/components/schemas/Time'
+          description: When the session was opened.
         claims:
           type: array
           items:
             $ref: '#/components/schemas/SessionClaim'
-          description: Absent in lists.
+          description: The claims of the session. Lists omit them.
     SessionPage:
       type: object
       required:
@@ -8881,12 +9132,13 @@ components:
       properties:
         sessions:
           type: array
+          description: The sessions on this page.
           items:
             $ref: '#/components/schemas/Session'
           maxItems: 200
         next_cursor:
           type: string
-          description: Absent on the last page.
+          description: Pass this as `cursor` to get the next page. It is absent on the last page.
     LockHolder:
       type: object
       required:
@@ -8896,28 +9148,31 @@ components:
       properties:
         owner:
           $ref: '#/components/schemas/LockName'
+          description: The human-readable name of the client.
         transaction:
           $ref: '#/components/schemas/Xid'
-          description: It holds the lock itself.
+          description: The xid, if the holder is a transaction.
         mode:
           type: string
-          description: Today exclusive or shared; later versions may send others.
+          description: The lock mode. Today exclusive or shared; later versions may send others.
           x-known-values:
           - exclusive
           - shared
         slot:
           type: integer
           minimum: 1
-          description: Of a lock with slots.
+          description: The holder's slot, if the lock is a semaphore.
         token:
           type: integer
           format: int64
           minimum: 1
-          description: Of this slot.
+          description: The fencing token of this slot.
         metadata:
           $ref: '#/components/schemas/Metadata'
+          description: The metadata of the client's session.
         since:
           $ref: '#/components/schemas/Time'
+          description: When the claim got the lock or, if it is waiting, when it asked for it.
     Lock:
       type: object
       required:
@@ -8929,9 +9184,10 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/LockName'
+          description: The name of the lock.
         state:
           type: string
-          description: Today free or held; later versions may send others.
+          description: Whether the lock has a holder. Today free or held; later versions may send others.
           x-known-values:
           - free
           - held
@@ -8939,22 +9195,25 @@ components:
           type: integer
           format: int64
           minimum: 0
-          description: Of all holders, or the highest of their slots; 0 while it is free.
+          description: The fencing token of the holders, or for a semaphore the highest token of its slots. It is 0 while
+            the lock is free.
         version:
           $ref: '#/components/schemas/LockVersion'
+          description: Changes when the holders or their metadata change. Pass it as `unless_version` to wait for a change.
         slots:
           type: integer
           minimum: 2
-          description: The lowest number that a holder has named. Absent where none has.
+          description: The lowest number of slots that a holder asked for. It is absent if none asked for slots.
         holders:
           type: array
+          description: Up to 100 current holders.
           items:
             $ref: '#/components/schemas/LockHolder'
           maxItems: 100
         waiting:
           type: integer
           minimum: 0
-          description: Claims in its queue.
+          description: The number of claims in the lock's queue.
         waiters:
           type: array
           description: The first claims of the queue, with the time since which they wait. Absent if none waits.
@@ -8968,12 +9227,13 @@ components:
       properties:
         locks:
           type: array
+          description: The locks on this page.
           items:
             $ref: '#/components/schemas/Lock'
           maxItems: 200
         next_cursor:
           type: string
-          description: Absent on the last page.
+          description: Pass this as `cursor` to get the next page. It is absent on the last page.
     AuditPage:
       type: object
       required:
@@ -8981,12 +9241,13 @@ components:
       properties:
         actions:
           type: array
+          description: The actions on this page, newest first.
           items:
             $ref: '#/components/schemas/AuditAction'
           maxItems: 200
         next_cursor:
           type: string
-          description: Absent on the last page.
+          description: Pass this as `cursor` to get the next page. It is absent on the last page.
     AuditAction:
       type: object
       required:
@@ -8999,6 +9260,7 @@ components:
       properties:
         at:
           $ref: '#/components/schemas/Time'
+          description: When the action was recorded.
         who:
           type: string
           description: The caller's name in the access file; empty when there is none.
@@ -9034,8 +9296,10 @@ components:
           description: An xid, a participant's name, a lock's or a node's id, a restore point's name, or the route of a refused request.
         reason:
           type: string
+          description: The reason that was recorded with the action. It may be empty.
         log_index:
           type: integer
+          description: The index of the log entry that recorded the action.
           format: int64
           minimum: 1
     ParticipantList:
@@ -9045,14 +9309,16 @@ components:
       properties:
         participants:
           type: array
+          description: All registered participants.
           items:
             $ref: '#/components/schemas/Participant'
         recheck_since:
           $ref: '#/components/schemas/Time'
-          description: How far back a recheck would reach now.
+          description: How far back a scan for lost commits would reach now.
         recheck_is_short:
           type: boolean
-          description: The group has forgotten records of commits that are younger than a day (transactions.finished_retained).
+          description: True if records of commits younger than a day have expired (transactions.finished_retained), so that
+            a scan for lost commits covers less than a day.
     Node:
       type: object
       required:
@@ -9062,29 +9328,34 @@ components:
       properties:
         id:
           type: integer
+          description: The id of the node within its cluster.
           minimum: 1
         api_url:
           type: string
+          description: The URL of the node's HTTP API.
           format: uri
         peer_address:
           type: string
+          description: The host and port at which other nodes reach it for Raft.
         disk:
           type: string
           pattern: ^[0-9a-f]{16}$
-          description: Identifies its data directory. Absent if the answering node has never met it. Nodes of one group
+          description: Identifies its data directory. Absent if the answering node has never met it. Nodes of one cluster
             know each other's disks.
         is_self:
           type: boolean
+          description: True for the answering node.
         is_leader:
           type: boolean
+          description: True if the answering node regards this node as the leader.
         match_index:
           type: integer
           format: int64
           minimum: 0
-          description: Highest log index known to be on that node; told by the leader only.
+          description: Highest log index known to be on that node. Only the leader reports it.
         votes:
           type: boolean
-          description: false while a new node learns the log; absent afterwards.
+          description: False while a new node learns the log; absent afterwards.
         connected:
           type: boolean
           description: Messages of the answering node reach that one. Absent for the answering node itself.
@@ -9092,20 +9363,20 @@ components:
           type: integer
           format: int64
           minimum: 0
-          description: Milliseconds since its last word. The leader tells it of all others, a follower of the leader and of
-            nodes that are not connected.
+          description: The milliseconds since the last message from this node. The leader reports it for all other nodes. A
+            follower reports it for the leader and for disconnected nodes.
         lag:
           type: integer
           format: int64
           minimum: 0
-          description: Log entries that it is not known to have; told by the leader only.
+          description: Log entries that it is not known to have. Only the leader reports it.
         trouble:
           type: string
           description: Why it cannot be reached, is refused, refuses the answering node or is not ready; absent while nothing is wrong.
         level:
           type: integer
           minimum: 1
-          description: How much of the group's state its version understands; absent while it is not connected.
+          description: The highest feature level that the node supports. It is absent while the node is not connected.
     Cluster:
       type: object
       description: The cluster as the answering node sees it.
@@ -9127,17 +9398,20 @@ components:
       properties:
         cluster:
           type: string
+          description: The configured name of the cluster.
         group_id:
           type: string
           pattern: ^[0-9a-f]{16}$
-          description: Drawn at random when the group was founded. Absent before its first leader, and in a group that a version before 0.5.0 has founded.
+          description: A random id, chosen when the cluster was bootstrapped. It is absent before the first election, and if
+            a version before 0.5.0 bootstrapped the cluster.
         node_id:
           type: integer
           minimum: 1
           description: The answering node.
         role:
           type: string
-          description: Of the answering node. Today leader, follower or candidate; later versions may send others.
+          description: The Raft role of the answering node. Today leader, follower or candidate; later versions may send
+            others.
           x-known-values:
           - leader
           - follower
@@ -9145,36 +9419,44 @@ components:
         leader_id:
           type: integer
           minimum: 1
-          description: Absent while none is known.
+          description: The id of the leader. It is absent while no leader is known.
         serving:
           type: boolean
           description: This node is the leader and takes work.
         term:
           type: integer
+          description: The current Raft term of the answering node.
           format: int64
           minimum: 0
         epoch:
           type: integer
+          description: A number that rises with each new leadership, so that participants can reject a former leader's
+            prepares. It is not the Raft term.
           format: int64
           minimum: 0
         last_index:
           type: integer
+          description: The index of the last entry in this node's log.
           format: int64
           minimum: 0
         commit_index:
           type: integer
+          description: The highest log index that this node knows to be committed.
           format: int64
           minimum: 0
         applied_index:
           type: integer
+          description: The highest log index that this node has applied to its state.
           format: int64
           minimum: 0
         snapshot_index:
           type: integer
+          description: The log index of this node's newest Raft snapshot.
           format: int64
           minimum: 0
         replayed:
           type: boolean
+          description: True once the node has replayed its log after starting.
         disk_free_bytes:
           type: integer
           format: int64
@@ -9182,6 +9464,7 @@ components:
           description: Free space on the disk of the answering node's data directory.
         draining:
           type: boolean
+          description: True if the node is being drained, and therefore reports that it is not ready.
         refuses:
           type: string
           description: Why new transactions are refused at the moment; absent while they are taken.
@@ -9191,10 +9474,10 @@ components:
             leader lacks a majority. Absent while no such cause is known.
         is_new:
           type: boolean
-          description: true while this node has an empty disk and belongs to no group; absent otherwise.
+          description: True while this node has an empty disk and belongs to no cluster; absent otherwise.
         has_left:
           type: boolean
-          description: true after the group has let this node go; absent otherwise.
+          description: True after this node was removed from the cluster, and absent otherwise.
         voters:
           type: array
           description: The members that vote, by the log of this node.
@@ -9203,36 +9486,40 @@ components:
             minimum: 1
         advice:
           type: string
-          description: What an operator must do on Kubernetes to bring the group back; absent while there is nothing to do.
+          description: What an operator must do on Kubernetes to bring the cluster back; absent while there is nothing to
+            do.
         version:
           type: string
+          description: The version of Concordat on the answering node.
         level:
           type: integer
           minimum: 1
-          description: That a node needs to take part in this group. It rises when something is used that earlier versions do not know.
-            An operator raises an upgraded group to 6.
+          description: The feature level that a node must support to be a member. It rises when a feature is used that
+            earlier versions lack, and to 6 when an operator finalizes the upgrade.
         newest_level:
           type: integer
           minimum: 1
-          description: The highest level that the answering node understands. Absent before 0.6.0.
+          description: The highest feature level that the answering node understands. Absent before 0.6.0.
         stamp:
           $ref: '#/components/schemas/Stamp'
+          description: Identifies the cluster and the current history of its log. It is absent below feature level 6.
         is_dev:
           type: boolean
-          description: true if the node runs with `--dev`, which needs no stamp; absent otherwise.
+          description: True if the node runs with `--dev`, which needs no stamp; absent otherwise.
         nodes:
           type: array
+          description: The nodes of the cluster.
           items:
             $ref: '#/components/schemas/Node'
         strangers:
           type: array
-          description: Nodes of this cluster's name that belong to another group; absent if this node knows none.
+          description: Nodes that belong to a different cluster with the same name. It is absent if this node knows of none.
           items:
             type: integer
             minimum: 1
         newcomers:
           type: array
-          description: Nodes that have empty disks and wait to be taken in; told by the leader.
+          description: Nodes with empty disks that wait to be added. Only the leader reports them.
           items:
             type: integer
             minimum: 1
@@ -9245,32 +9532,37 @@ components:
       properties:
         unfinished:
           type: integer
+          description: The number of unfinished transactions.
           format: int64
           minimum: 0
         stale:
           type: boolean
-          description: true if the answering node is not the serving leader.
+          description: True if the answering node is not the serving leader.
         counted_at:
           $ref: '#/components/schemas/Time'
+          description: When the leader counted `waiting` and `causes`.
         waiting:
           type: integer
           format: int64
           minimum: 0
-          description: Transactions with another cause than plan, each counted once.
+          description: The number of waiting transactions whose cause is not `plan`. Each counts once.
         causes:
           type: array
+          description: The waiting transactions, by cause.
           items:
             $ref: '#/components/schemas/WaitGroup'
         aborts:
           type: array
           items:
             $ref: '#/components/schemas/Transaction'
-          description: The last five since the node started, newest first, without results of steps.
+          description: The last five aborted transactions since the node started, newest first, without step results.
         traffic:
           $ref: '#/components/schemas/Traffic'
+          description: Statistics of recently finished transactions. Request them with `traffic=true`.
     WaitGroup:
       type: object
-      description: The transactions that wait for one cause. One that waits for two participants is in two groups. since is the begin of the oldest.
+      description: The transactions that wait for the same cause. A transaction that waits for two participants appears in
+        two entries.
       required:
       - cause
       - count
@@ -9279,21 +9571,24 @@ components:
       properties:
         cause:
           type: string
-          description: Today operator, participant, locks or plan; later versions may send others. participant and locks count
-            after 5 s. plan is a delay, or a call that a plain service has accepted.
+          description: What the transactions wait for. Today operator, participant, locks or plan; later versions may send
+            others. participant and locks count after 5 s. plan is a delay, or a call that an external HTTP API has accepted.
         participant:
           type: string
+          description: The participant that the transactions wait for, if any.
         count:
           type: integer
+          description: The number of transactions that wait for this cause.
           format: int64
           minimum: 0
         since:
           $ref: '#/components/schemas/Time'
+          description: When the oldest of these transactions began.
         oldest:
           type: array
           items:
             $ref: '#/components/schemas/Transaction'
-          description: At most five, oldest first, without results of steps.
+          description: Up to five of these transactions, oldest first, without step results.
     Traffic:
       type: object
       description: The transactions that have finished lately.
@@ -9307,17 +9602,21 @@ components:
           type: integer
           format: int64
           minimum: 0
-          description: It ends now, and covers at most 10 minutes and about 5,000 branches.
+          description: The length of the period in milliseconds. It ends now, and covers at most 10 minutes and about 5,000
+            branches.
         transactions:
           type: integer
+          description: The number of transactions that finished in the period.
           format: int64
           minimum: 0
         participants:
           type: array
+          description: The outcomes for each service.
           items:
             $ref: '#/components/schemas/ParticipantTraffic'
         links:
           type: array
+          description: The pairs of services that took part in the same transactions.
           items:
             $ref: '#/components/schemas/TrafficLink'
     ParticipantTraffic:
@@ -9330,12 +9629,15 @@ components:
       properties:
         name:
           type: string
+          description: The name of the service.
         committed:
           type: integer
+          description: The number of its transactions that committed in the period.
           format: int64
           minimum: 0
         aborted:
           type: integer
+          description: The number of its transactions that aborted in the period.
           format: int64
           minimum: 0
     TrafficLink:
@@ -9349,17 +9651,19 @@ components:
       properties:
         from:
           type: string
+          description: The service of the first branch, the earlier step or the caller, depending on `kind`.
         to:
           type: string
+          description: The service of the other branch, the next step or the callee, depending on `kind`.
         kind:
           type: string
-          description: Today with (the first branch and another one), then (a step and the next in its list) or calls (caller and callee
-            in a joined transaction); later versions may send others.
+          description: How the two services are related. Today with (the first branch and another one), then (a step and the
+            next in its list) or calls (caller and callee in a joined transaction); later versions may send others.
         transactions:
           type: integer
           format: int64
           minimum: 0
-          description: 0 if only a waiting transaction has this link.
+          description: The number of finished transactions with this link. It is 0 if only a waiting transaction has it.
     History:
       type: object
       required:
@@ -9372,7 +9676,7 @@ components:
             $ref: '#/components/schemas/HistoryPoint'
         stale:
           type: boolean
-          description: true if a node answers that is not the serving leader.
+          description: True if a node answers that is not the serving leader.
     HistoryPoint:
       type: object
       required:
@@ -9384,6 +9688,7 @@ components:
       properties:
         at:
           $ref: '#/components/schemas/Time'
+          description: The start of the interval that the point covers.
         length_ms:
           type: integer
           format: int64
@@ -9406,17 +9711,19 @@ components:
           description: Transactions that had waited for 5 s or longer, without those that wait for their client or as planned.
         estimated:
           type: boolean
-          description: true if waiting comes from a sample. A node takes one above 2,000 unfinished transactions, unless it has counted as the leader.
+          description: True if waiting comes from a sample. A node takes one above 2,000 unfinished transactions, unless it
+            has counted as the leader.
         p50_ms:
           type: integer
           format: int64
           minimum: 0
-          description: Half of the decisions took at most this long, as the limit of a histogram's bucket, 30000 at most. Absent without decisions.
+          description: The median time to a decision, rounded up to the limit of a histogram bucket, and at most 30000. It
+            is absent if there were no decisions.
         p99_ms:
           type: integer
           format: int64
           minimum: 0
-          description: The same for 99 % of them.
+          description: The 99th percentile of the time to a decision, measured like p50_ms.
     MemberAddition:
       type: object
       required:
@@ -9424,11 +9731,12 @@ components:
       properties:
         id:
           type: integer
+          description: The id of the node to add. The leader lists the candidates as `newcomers` in GET /v1/cluster.
           minimum: 1
           maximum: 1000000000
         reason:
           type: string
-          description: Why, for the audit trail.
+          description: The reason for this action, which the audit trail records.
           maxLength: 1024
       additionalProperties: false
     Transfer:
@@ -9437,10 +9745,10 @@ components:
         to:
           type: integer
           minimum: 1
-          description: Node that shall lead; the most advanced one when absent.
+          description: The id of the new leader. The default is the node with the most complete log.
         reason:
           type: string
-          description: Why, for the audit trail.
+          description: The reason for this action, which the audit trail records.
           maxLength: 1024
       additionalProperties: false
     Health:
@@ -9475,21 +9783,26 @@ components:
           - step
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         log_index:
           type: integer
+          description: The index of the log entry that caused the event.
           format: int64
           minimum: 0
         outcome:
           $ref: '#/components/schemas/Outcome'
+          description: The outcome, in the event `decided`.
         branches:
           type: integer
+          description: The number of branches, in the event `begun`.
           minimum: 0
         step:
           type: string
-          description: Its name.
+          description: The name of the saga step.
         phase:
           type: string
-          description: 'What became of the step: done, undone, settled by a person, or refused; after the decision it is then tried again.'
+          description: 'What became of the step: done, undone, settled by an operator, or refused; after the decision it is
+            then tried again.'
     Complaint:
       type: object
       description: One thing that is wrong with a request, with one of pointer, parameter and header.
@@ -9507,6 +9820,7 @@ components:
           description: Header field.
         detail:
           type: string
+          description: What is wrong with the value.
     ProblemCode:
       type: string
       description: What went wrong, for programs; see docs/reference/errors.md. Today invalid-request,
@@ -9564,7 +9878,8 @@ components:
       - outcome-unknown
     Effect:
       type: string
-      description: 'What the request did: nothing, nobody knows, all of it.'
+      description: Whether the request changed anything. `none` means that it did not, `unknown` that it may have, and
+        `applied` that it took full effect.
       enum:
       - none
       - unknown
@@ -9582,47 +9897,60 @@ components:
       properties:
         type:
           type: string
-          description: Ends with the code.
+          description: A URN that identifies the error, and ends with `code`.
           pattern: "^urn:concordat:problem:"
         title:
           type: string
+          description: A short human-readable summary of this kind of error.
         status:
           type: integer
+          description: The HTTP status of the response.
           minimum: 400
           maximum: 599
         code:
           $ref: '#/components/schemas/ProblemCode'
+          description: The name of the error, for programs to act on.
         effect:
           $ref: '#/components/schemas/Effect'
+          description: Whether this request changed anything. It says nothing about earlier attempts.
         retryable:
           type: boolean
-          description: The same request may succeed later, unchanged. False after an unknown effect if a second one would count
-            twice.
+          description: True if the same request may succeed later. It is false after an unknown effect if a retry could
+            apply the change twice.
         detail:
           type: string
+          description: A human-readable explanation. Its wording may change.
         xid:
           type: string
+          description: The transaction that the error concerns, if it is known.
         errors:
           type: array
+          description: The individual mistakes in the request.
           items:
             $ref: '#/components/schemas/Complaint'
           maxItems: 32
     ParticipantProblem:
       type: object
-      description: The problem document of a participant. Its members are those of Problem, and none is promised.
+      description: The problem document of a participant. It has the fields of Problem, but all are optional.
       properties:
         status:
           type: integer
+          description: The HTTP status of the response.
         code:
           type: string
+          description: The name of the error, for programs to act on.
         title:
           type: string
+          description: A short human-readable summary of this kind of error.
         detail:
           type: string
+          description: A human-readable explanation. Its wording may change.
         effect:
           type: string
+          description: Whether this request changed anything. It says nothing about earlier attempts.
         retryable:
           type: boolean
+          description: True if the same request may succeed later.
     Peer:
       type: object
       required:
@@ -9632,12 +9960,15 @@ components:
       properties:
         branch:
           type: integer
+          description: The number of the branch within its transaction.
           minimum: 0
           maximum: 65535
         participant:
           $ref: '#/components/schemas/ParticipantName'
+          description: The registered name of the participant.
         base_url:
           type: string
+          description: The URL below which this participant answers status requests and ballots.
           format: uri
         database:
           type: string
@@ -9646,7 +9977,8 @@ components:
     BranchUse:
       type: string
       pattern: ^[0-9a-f]{16}-[0-9a-f]{16}\.[0-9a-f]{16}\.[0-9a-f]{16}$
-      description: 'One use of an xid: the stamp GROUP-RUN, a random number, and the digest of the client''s request.'
+      description: Tells apart transactions that reuse one xid. It consists of the cluster's stamp, a random number, and the
+        digest of the client's request.
     BranchOperation:
       type: string
       description: What the participant is to do with its branch.
@@ -9667,12 +9999,13 @@ components:
       properties:
         operation:
           $ref: '#/components/schemas/BranchOperation'
+          description: What the participant must do with the branch.
         epoch:
           type: integer
           format: int64
           minimum: 0
-          description: Of the calling leader. A prepare with a lower epoch than the highest seen for the xid is
-            refused.
+          description: The epoch of the calling leader, a number that rises with each new leadership. A prepare with a lower
+            epoch than the highest seen for the xid is refused.
         attempt:
           type: integer
           minimum: 0
@@ -9680,31 +10013,35 @@ components:
           maximum: 4294967295
         protocol:
           $ref: '#/components/schemas/Protocol'
+          description: The commit protocol of the branch. Saga steps are sent as 2pc.
         participant:
           $ref: '#/components/schemas/ParticipantName'
           description: The name under which the coordinator knows this participant.
         payload:
-          description: prepare and commit-one-phase only.
+          description: The client's JSON value for this branch. Only prepare and commit-one-phase have it.
         participants:
           type: array
           items:
             $ref: '#/components/schemas/Peer'
           maxItems: 256
-          description: 'prepare only: all others in this transaction, for termination among participants. The branch that is
-            called is not among them: its number stands in the path and its name in `participant`.'
+          description: 'Only in a prepare: all others in this transaction, for termination among participants. The branch
+            that is called is not among them: its number stands in the path and its name in `participant`.'
         quorum:
           type: integer
           minimum: 0
-          description: 'prepare of 3pc only: acceptors that decide.'
+          description: In a 3PC prepare, the number of acceptors (voters in ballots) that a decision needs.
           maximum: 65535
         coordinator_is_acceptor:
           type: boolean
+          description: In a 3PC prepare, true if the cluster also votes in ballots. It does so when the number of
+            participants is even.
         joined:
           type: boolean
-          description: 'prepare only: a request has done the work of this branch. The call asks for the vote, and its payload is null.'
+          description: 'Only in a prepare: a request has done the work of this branch. The call asks for the vote, and its
+            payload is null.'
         capability:
           type: string
-          description: 'prepare only: secret that peers show each other for this xid.'
+          description: In a prepare, the secret by which the transaction's participants authenticate to each other.
           maxLength: 256
         coordinators:
           type: array
@@ -9712,11 +10049,12 @@ components:
             type: string
             format: uri
           maxItems: 64
-          description: 'prepare only: where to inquire. Keep the whole URL, whose path may hold a stamp.'
+          description: 'Only in a prepare: where to inquire. Keep the whole URL, whose path may hold a stamp.'
         reason:
           type: string
           maxLength: 1024
-          description: 'seal only, and only after a person has settled the step: settled. It belongs into the answers of later calls.'
+          description: In a seal, the value `settled` if an operator has settled the step. Return it in the answers to later
+            calls.
         use:
           $ref: '#/components/schemas/BranchUse'
           description: prepare, commit-one-phase, seal and abort only. A branch keeps its first use as long as its outcome.
@@ -9737,18 +10075,21 @@ components:
       properties:
         xid:
           $ref: '#/components/schemas/Xid'
+          description: The id of the transaction.
         branch:
           type: integer
+          description: The number of the branch within its transaction.
           minimum: 0
           maximum: 65535
         operation:
           $ref: '#/components/schemas/BranchOperation'
+          description: What the participant must do with the branch.
         epoch:
           type: integer
           format: int64
           minimum: 0
-          description: Of the calling leader. A prepare with a lower epoch than the highest seen for the xid is
-            refused.
+          description: The epoch of the calling leader, a number that rises with each new leadership. A prepare with a lower
+            epoch than the highest seen for the xid is refused.
         attempt:
           type: integer
           minimum: 0
@@ -9756,31 +10097,35 @@ components:
           maximum: 4294967295
         protocol:
           $ref: '#/components/schemas/Protocol'
+          description: The commit protocol of the branch. Saga steps are sent as 2pc.
         participant:
           $ref: '#/components/schemas/ParticipantName'
           description: The name under which the coordinator knows this participant.
         payload:
-          description: prepare and commit-one-phase only.
+          description: The client's JSON value for this branch. Only prepare and commit-one-phase have it.
         participants:
           type: array
           items:
             $ref: '#/components/schemas/Peer'
           maxItems: 256
-          description: 'prepare only: all others in this transaction, for termination among participants. The branch that is
-            called is not among them: its number stands in the path and its name in `participant`.'
+          description: 'Only in a prepare: all others in this transaction, for termination among participants. The branch
+            that is called is not among them: its number stands in the path and its name in `participant`.'
         quorum:
           type: integer
           minimum: 0
-          description: 'prepare of 3pc only: acceptors that decide.'
+          description: In a 3PC prepare, the number of acceptors (voters in ballots) that a decision needs.
           maximum: 65535
         coordinator_is_acceptor:
           type: boolean
+          description: In a 3PC prepare, true if the cluster also votes in ballots. It does so when the number of
+            participants is even.
         joined:
           type: boolean
-          description: 'prepare only: a request has done the work of this branch. The call asks for the vote, and its payload is null.'
+          description: 'Only in a prepare: a request has done the work of this branch. The call asks for the vote, and its
+            payload is null.'
         capability:
           type: string
-          description: 'prepare only: secret that peers show each other for this xid.'
+          description: In a prepare, the secret by which the transaction's participants authenticate to each other.
           maxLength: 256
         coordinators:
           type: array
@@ -9788,11 +10133,12 @@ components:
             type: string
             format: uri
           maxItems: 64
-          description: 'prepare only: where to inquire. Keep the whole URL, whose path may hold a stamp.'
+          description: 'Only in a prepare: where to inquire. Keep the whole URL, whose path may hold a stamp.'
         reason:
           type: string
           maxLength: 1024
-          description: 'seal only, and only after a person has settled the step: settled. It belongs into the answers of later calls.'
+          description: In a seal, the value `settled` if an operator has settled the step. Return it in the answers to later
+            calls.
         use:
           $ref: '#/components/schemas/BranchUse'
           description: prepare, commit-one-phase, seal and abort only. A branch keeps its first use as long as its outcome.
@@ -9821,34 +10167,38 @@ components:
           maximum: 599
         vote:
           $ref: '#/components/schemas/Vote'
+          description: The participant's vote. A 200 answer to a prepare must have it.
         outcome:
           $ref: '#/components/schemas/Outcome'
+          description: The outcome of the branch. A 200 answer to commit-one-phase must have it.
         reason:
           type: string
-          description: 'For people, among them all clients of the transaction; what is longer is cut. In a refusal without a kind,
-            the text gives the kind: conflict if it begins with "retryable: ", settled if it is "settled" or "the transaction
-            was aborted", undone if it is "undone", and service otherwise. After a refused pre-commit: ballot, when a higher
-            ballot was promised.'
+          description: 'A human-readable reason, which all clients of the transaction can read. Longer texts are truncated.
+            In a refusal without a kind, the text gives the kind: conflict if it begins with "retryable: ", settled if it is
+            "settled" or "the transaction was aborted", undone if it is "undone", and service otherwise. After a refused
+            pre-commit: ballot, when a higher ballot was promised.'
           maxLength: 1024
         kind:
           type: string
-          description: 'Why the branch is aborted, in the answers to prepare, commit-one-phase and seal. It takes precedence over
-            the text of the reason. Today service, conflict, settled or undone; coordinators ignore other values.
-            Versions 0.3.0 and 0.4.0 ignore the member, and earlier ones reject it: the SDKs send it only in sagas.
-            service: the service has refused. conflict: a lock, a deadlock or the like was the
-            cause; clients may submit the same work again, and branches here are prepared one after another for an hour.
-            settled: a seal with the reason settled, or an abort, has closed the branch. undone: the step was done, and its
-            undo is done too.'
+          description: 'Why the branch is aborted, in the answers to prepare, commit-one-phase and seal. It takes precedence
+            over the text of the reason. Today service, conflict, settled or undone; coordinators ignore other values.
+            Versions 0.3.0 and 0.4.0 ignore the field, and earlier ones reject it: the SDKs send it only in sagas. service:
+            the service has refused. conflict: a lock, a deadlock or the like was the cause; clients may submit the same
+            work again, and branches here are prepared one after another for an hour. settled: a seal with the reason
+            settled, or an abort, has closed the branch. undone: the step was done, and its undo is done too.'
           x-known-values:
           - service
           - conflict
           - settled
           - undone
         result:
-          description: Of a committed step of a saga, any JSON value of at most 16 KiB. After a longer one the step counts
-            as not answered; it is called again, and a person is told. Only after a request with the header Concordat-Results.
+          description: The result of a committed saga step, as any JSON value of at most 16 KiB. With a longer result, the
+            step counts as unanswered, is retried, and is reported to operators. Send it only if the request had the header
+            Concordat-Results.
         retry_after_ms:
           type: integer
+          description: The milliseconds after which the coordinator should retry. With status 503, it also states that
+            nothing was done.
           minimum: 0
           maximum: 86400000
         use:
@@ -9868,6 +10218,7 @@ components:
       properties:
         operations:
           type: array
+          description: The operations to run. The response has one answer for each, in the same order.
           items:
             $ref: '#/components/schemas/BatchedBranchRequest'
           maxItems: 256
@@ -9878,6 +10229,7 @@ components:
       properties:
         requests:
           type: array
+          description: The requests to run concurrently. The response has one answer for each, in the same order.
           minItems: 1
           maxItems: 256
           items:
@@ -9911,18 +10263,22 @@ components:
           description: One for each operation, in their order.
     ParticipantFacts:
       type: object
-      description: It has database or problem. It has neither if the service's store lacks the SQL of participants.
+      description: Facts for `concordat check`. They contain either `database` or `problem`, or neither if the service's
+        database adapter does not use Concordat's SQL.
       required: [status, service]
       properties:
         status:
           type: integer
+          description: Repeats the HTTP status.
         service:
           type: object
+          description: The library and settings of the service.
           required: [library, strict, has_secret, groups]
           properties:
             library:
               type: string
-              description: Today cpp, go, java, python or typescript; other libraries may send others.
+              description: The language of the service's library. Today cpp, go, java, python or typescript; other libraries
+                may send others.
               x-known-values: [cpp, go, java, python, typescript]
             strict:
               type: boolean
@@ -9932,7 +10288,7 @@ components:
               description: The service asks coordinators for a secret.
             groups:
               type: integer
-              description: The number of groups that the service takes part in.
+              description: The number of clusters that the service takes part in.
         registers:
           type: boolean
           description: The service registers itself. If it does not, only the probes show whether it reaches the nodes.
@@ -9948,6 +10304,7 @@ components:
                 description: The HTTP status of a refusal, or else of any answer. It is 0 if no node has answered.
               error:
                 type: string
+                description: The error of the last attempt.
         unreachable:
           type: object
           description: The error for each URL of Concordat-Probe that gave no answer, or a status of 500 or more.
@@ -9958,22 +10315,24 @@ components:
           description: At its start, the service found that decisions share the sessions of a pooler with requests.
         database:
           $ref: '#/components/schemas/DatabaseFacts'
+          description: The settings and state of the service's database.
         problem:
           type: string
           description: Why the facts of the database could not be read, with the remedy.
     DatabaseFacts:
       type: object
-      description: The result of concordat_facts(). A member that the service's login may not read is null, as is one whose
+      description: The result of concordat_facts(). A field that the service's login may not read is null, as is one whose
         table is missing. Counts stop at 1000.
       required: [server, version, name, ids, system, timeline, problem, settings, missing_tables, unsafe_tables, standbys, archiver,
         prepared, alarms, outbox]
       properties:
         server:
           type: string
-          description: Today postgresql, mysql or mariadb; later versions may send others.
+          description: The database product. Today postgresql, mysql or mariadb; later versions may send others.
           x-known-values: [postgresql, mysql, mariadb]
         version:
           type: string
+          description: The version of the database server.
         name:
           type: string
           description: The database's name.
@@ -10001,8 +10360,8 @@ components:
             type: [string, 'null']
         missing_tables:
           type: array
-          description: Concordat's tables that the database lacks. MySQL and MariaDB omit those on which the user has no right.
-            If PostgreSQL has all tables, it lists their missing keys, and functions that were dropped with one.
+          description: Concordat's tables that the database lacks. MySQL and MariaDB omit those on which the user has no
+            privilege. If PostgreSQL has all tables, it lists their missing keys, and functions that were dropped with one.
           items:
             type: string
         unsafe_tables:
@@ -10029,6 +10388,7 @@ components:
               description: The file of that failure.
         prepared:
           type: object
+          description: The prepared transactions that wait for their outcome.
           properties:
             count:
               type: [integer, 'null']
@@ -10045,20 +10405,26 @@ components:
                 properties:
                   xid:
                     type: string
+                    description: The id of the transaction.
                   branch:
                     type: integer
+                    description: The number of the branch within its transaction.
                   participant:
                     type: [string, 'null']
+                    description: The registered name of the participant.
                   age_seconds:
                     type: integer
+                    description: The age of the branch in seconds.
         alarms:
           type: [object, 'null']
           description: The rows of concordat_alarm.
           properties:
             count:
               type: integer
+              description: The number of alarms.
             kinds:
               type: array
+              description: The distinct kinds of these alarms.
               items:
                 type: string
         outbox:
@@ -10120,22 +10486,24 @@ components:
       properties:
         round:
           type: integer
+          description: The round of the ballot. Ballots are ordered by round, and then by proposer.
           minimum: 0
           maximum: 4294967295
         proposer:
           type: integer
           minimum: 0
-          description: Branch number + 1; 0 is the coordinator group.
+          description: Branch number + 1; 0 is the cluster.
           maximum: 65535
     ParticipantBallot:
       type: object
-      description: The ballot of a participant, which is above every ballot of the coordinator group.
+      description: The ballot of a participant, which is above every ballot of the cluster.
       required:
       - round
       - proposer
       properties:
         round:
           type: integer
+          description: The round of the ballot. Ballots are ordered by round, and then by proposer.
           minimum: 1
           maximum: 4294967295
         proposer:
@@ -10151,8 +10519,10 @@ components:
       properties:
         ballot:
           $ref: '#/components/schemas/ParticipantBallot'
+          description: The proposer's ballot. The acceptor refuses it if it has promised a higher one.
         capability:
           type: string
+          description: The transaction's secret from PREPARE, which authorizes the request.
           maxLength: 256
     AcceptRequest:
       type: object
@@ -10163,27 +10533,35 @@ components:
       properties:
         ballot:
           $ref: '#/components/schemas/ParticipantBallot'
+          description: The proposer's ballot. The acceptor refuses it if it has promised a higher one.
         value:
           $ref: '#/components/schemas/Outcome'
+          description: The proposed outcome.
         capability:
           type: string
+          description: The transaction's secret from PREPARE, which authorizes the request.
           maxLength: 256
     BallotRejection:
       type: object
-      description: The C++ SDK sends all members. The other libraries send only `status` and `reason`.
+      description: The answer to a ballot with a wrong capability. The C++ SDK sends all fields. The other libraries send
+        only `status` and `reason`.
       required:
       - status
       properties:
         status:
           type: integer
+          description: Repeats the HTTP status.
           minimum: 403
           maximum: 403
         granted:
           type: boolean
+          description: Always false, because the request was rejected.
         promised:
           $ref: '#/components/schemas/Ballot'
+          description: A placeholder, which callers should ignore.
         reason:
           type: string
+          description: Why the request was not granted.
           maxLength: 1024
     BallotAnswer:
       type: object
@@ -10194,20 +10572,25 @@ components:
       properties:
         status:
           type: integer
+          description: Repeats the HTTP status.
           minimum: 100
           maximum: 599
         granted:
           type: boolean
+          description: True if the acceptor made the promise or accepted the value.
         promised:
           $ref: '#/components/schemas/Ballot'
-          description: The highest promised.
+          description: The highest ballot that the acceptor has promised.
         accepted_ballot:
           $ref: '#/components/schemas/Ballot'
+          description: The highest ballot in which the acceptor has accepted a value, if any.
         accepted_value:
           $ref: '#/components/schemas/Outcome'
+          description: The outcome that it accepted in that ballot. It is not necessarily final.
         outcome:
           $ref: '#/components/schemas/Outcome'
-          description: An outcome that is known settles it.
+          description: The final outcome, if the acceptor knows it. It ends the ballot.
         reason:
           type: string
+          description: Why the request was not granted.
           maxLength: 1024
