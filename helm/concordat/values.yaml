@@ -1,70 +1,73 @@
-# Nodes of the group: 1, 3 or 5, or 0 to pause it. The group follows this number, see `resize`.
+# The number of coordinator nodes: 1, 3 or 5, or 0 to pause the cluster. Nodes are added and removed to match it; see `resize`.
 replicas: 3
 group:
-  # False: the release has only relays.
+  # Whether to run coordinator nodes. If false, the release has only relays.
   enabled: true
 
 image:
-  # An image with concordatd, concordat and concordat-relay in /usr/bin, e.g. made by the Dockerfile.
+  # An image with concordatd, concordat and concordat-relay in /usr/bin, such as the one that the Dockerfile builds.
   repository: concordat
-  # Empty: the chart's appVersion.
+  # The default is the chart's appVersion.
   tag: ""
   # "sha256:…", used instead of the tag.
   digest: ""
+  # When Kubernetes pulls the image.
   pullPolicy: IfNotPresent
+# Secrets with the credentials for a private registry.
 imagePullSecrets: []
 
 # Replaces the name of the release in the names of all objects.
 nameOverride: ""
-# The same; wins over nameOverride.
+# Like nameOverride, and takes precedence over it.
 fullnameOverride: ""
 # Labels of every object and every pod.
 commonLabels: {}
 # Annotations of every object and every pod.
 commonAnnotations: {}
-# Name of the cluster; nodes of another name are refused. Empty: the release's name.
+# The name of the Concordat cluster. Nodes reject peers with a different name. The default is the release's name.
 clusterName: ""
-# 6 raises an upgraded group to that level, which ends the way back. Needs an image from 0.6.0 on.
+# Set it to 6 to finalize an upgrade by raising the feature level. You cannot downgrade afterwards. It needs an image from 0.6.0 on.
 level: ""
 
-# Certificates for localhost and the nodes' six services. By default they come from access.generate or access.initSecret.
+# TLS certificates, which must cover localhost and the nodes' six Services. By default they come from access.generate or access.initSecret.
 tls:
-  # A secret with tls.crt, tls.key and ca.crt.
+  # A Secret with tls.crt, tls.key and ca.crt.
   existingSecret: ""
-  # Or let cert-manager make them: its issuer, e.g. {name: company, kind: ClusterIssuer}.
+  # The issuer with which cert-manager creates the certificates instead, e.g. {name: company, kind: ClusterIssuer}.
   issuerRef: {}
   # More host names or IPv4 addresses for the certificate of access.generate, e.g. that of a load balancer.
   extraHosts: []
   # Generated certificates and those of cert-manager also name the hosts in this domain.
   clusterDomain: cluster.local
-  # True: cert-manager's certificate names *.NAMESPACE.svc instead. Empty: as before the upgrade.
+  # If true, cert-manager's certificate names *.NAMESPACE.svc instead of each Service. If empty, an upgrade keeps the current choice.
   wildcard: ""
-  # Switches TLS on in a running release, with one upgrade for each phase: accept, prefer, require (docs/operating/kubernetes-operations.md). Empty: require.
+  # Enables TLS in a running release. Upgrade once for each phase: accept, prefer, then require, which is the default. See
+  # docs/operating/kubernetes-operations.md.
   phase: ""
-# Without certificates nothing between clients, nodes and participants is encrypted. The chart then requires true.
-# Use it only in a trusted network.
+# Must be true to install without certificates. Traffic between clients, nodes and participants is then unencrypted, so use it only in a
+# trusted network.
 acceptUnencryptedTraffic: false
 
 # Callers and their roles.
 access:
-  # True: the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners and participants.protect_names. Not for Argo CD.
+  # If true, the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners and participants.protect_names. Do not use it with Argo CD.
   generate: false
   # The services for which it generates the Secret RELEASE-service-NAME, each with its host or a list of hosts, e.g. {order: order.shop.svc}.
   services: {}
   # Instead of `generate`: a Secret with a node's folder of `concordat init`. It also sets api.enforce_owners and participants.protect_names.
   initSecret: ""
-  # Instead of both: a secret whose key `access` is the access file of docs/reference/api.md.
+  # Instead of `generate` or `initSecret`: a Secret whose key `access` is the access file (docs/operating/security.md).
   existingSecret: ""
-  # A secret whose key `token` is an operator's token. `helm test`, backups and the jobs of `resize` use it.
+  # A Secret whose key `token` is an operator's token. `helm test`, backups and the jobs of `resize` use it.
   operatorTokenSecret: ""
-  # A secret whose key `token` is a viewer's token, without a line break at its end. Prometheus uses it.
+  # A Secret whose key `token` is a viewer's token, without a line break at its end. Prometheus uses it.
   viewerTokenSecret: ""
-  # A secret whose key `secret` is the group's, of which each participant is shown its own (docs/guides/participants.md).
+  # A Secret whose key `secret` is the cluster secret, from which each participant's secret is derived (docs/guides/participants.md).
   groupSecret: ""
 
 # What `helm test` does after it has sent a transaction through every node.
 test:
-  # Whether it runs `concordat check`. Empty: only with access.generate or access.initSecret.
+  # Whether it runs `concordat check`. If empty, it does so only with access.generate or access.initSecret.
   check: ""
   # Guarantees or conditions that the test accepts, e.g. [no-standby]. config.check.accept also applies to the alert.
   accept: []
@@ -75,9 +78,9 @@ config: {}
 # Address on which nodes and relays listen. "[::]" serves IPv6 and IPv4, for pods with only IPv6 addresses or with both.
 listenAddress: 0.0.0.0
 ports:
-  # The REST API.
+  # The port of the HTTP API.
   api: 8700
-  # Between the nodes.
+  # The port for Raft traffic between the nodes.
   peer: 8701
 
 # The service for clients.
@@ -85,36 +88,36 @@ service:
   # ClusterIP, NodePort or LoadBalancer.
   type: ClusterIP
   annotations: {}
-  # More members of its spec, e.g. {ipFamilyPolicy: PreferDualStack} or {loadBalancerClass: internal}.
+  # More fields of its spec, e.g. {ipFamilyPolicy: PreferDualStack} or {loadBalancerClass: internal}.
   spec: {}
 
-# Access from outside the cluster. With certificates the controller must speak https to the service; see its annotations.
+# An Ingress for clients outside Kubernetes. If the nodes use TLS, set the annotations that make your controller connect with HTTPS.
 ingress:
   enabled: false
   className: ""
   annotations: {}
   host: ""
-  # A secret with the certificate for that host.
+  # A Secret with the certificate for that host.
   tlsSecret: ""
 
-# Access from outside the cluster by the Gateway API.
+# A Gateway API route for clients outside Kubernetes.
 httpRoute:
   enabled: false
   annotations: {}
   # The gateways, e.g. {name: public, namespace: gateways, sectionName: https}.
   parentRefs: []
   hostnames: []
-  # Longest time for an answer; a submission may wait for a minute. Empty for a Gateway API before 1.2.
+  # The request timeout, which must allow for submissions that wait a minute. Leave it empty for a Gateway API before 1.2.
   timeout: 75s
-  # A config map whose key `ca.crt` holds the authority of the nodes' certificates. A BackendTLSPolicy (Gateway API 1.4) then
-  # makes the gateway speak https to the service.
+  # A ConfigMap whose key `ca.crt` holds the CA of the nodes' certificates. A BackendTLSPolicy (Gateway API 1.4) then makes the gateway
+  # connect with HTTPS.
   caConfigMap: ""
 
 # The decision log. Its disk must honour fsync.
 storage:
-  # Size of new volumes. An upgrade does not change those that exist: docs/operating/kubernetes-operations.md says how they grow.
+  # The size of new volumes. An upgrade does not resize existing ones; see docs/operating/kubernetes-operations.md.
   size: 10Gi
-  # Empty: the cluster's default.
+  # If empty, Kubernetes uses its default storage class.
   storageClassName: ""
   # Labels of the claims, e.g. for backups.
   labels: {}
@@ -127,40 +130,42 @@ storage:
     whenScaled: ""
 
 backup:
+  # Whether a CronJob backs up the cluster's state.
   enabled: false
-  # In cron's syntax.
+  # When backups run, in cron syntax.
   schedule: "17 * * * *"
-  # Empty: that of the cluster, usually UTC.
+  # The time zone of the schedule. The default is that of Kubernetes, usually UTC.
   timeZone: ""
-  # How many dated backups stay.
+  # The number of dated backups to keep.
   keep: 24
-  # Empty: the chart makes the claim RELEASE-backups, and never deletes it.
+  # The volume claim for backups. If empty, the chart creates RELEASE-backups, and never deletes it.
   existingClaim: ""
+  # The size of the claim that the chart creates.
   size: 10Gi
   storageClassName: ""
-  # A shell, which checks the volume.
+  # An image with a shell, which is used to check the volume.
   image: busybox:1.37
-  # A backup is held in memory.
+  # The memory limit of the backup job. A whole backup must fit in it.
   memoryLimit: 1Gi
   # Containers that run after each backup, and see /backups.
   extraContainers: []
 restore:
-  # A backup for a release without volumes. No node runs meanwhile. Prefer recover.sh.
+  # The backup to restore into a release that has no volumes. No node runs while this is set. Prefer the script recover.sh.
   file: ""
 
-# Who adds nodes to the group and removes them when the number of pods changes.
+# How nodes are added to and removed from the cluster when the number of pods changes.
 resize:
-  # nodes: every node asks Kubernetes for that number, so it does not matter who changes it. jobs: an upgrade runs two jobs, and nothing else
-  # may change the number; for namespaces in which the chart can make no Role, and not for Argo CD.
+  # With `nodes`, every node reads the number of pods from Kubernetes, so any tool may change it. With `jobs`, a Helm upgrade runs two jobs,
+  # and nothing else may change the number. Use `jobs` where the chart may not create a Role, but not with Argo CD.
   by: nodes
-  # Of the jobs: say false for the upgrade that repairs a group of which no node answers.
+  # Whether those jobs run. Set it to false for an upgrade that repairs a cluster in which no node answers.
   enabled: true
-  # Of the jobs: how long they try.
+  # How long those jobs keep trying.
   waitSeconds: 300
 
-# Databases of services whose tables for transactions are made, and brought up to date after each upgrade, by
-# `concordat schema apply`. Each has a name, a libpq connection string as `database` for the owner of the tables, and a secret
-# with the key `password` as `existingSecret`. Its optional `grants` names the roles for `--grant`, e.g. {service: shop, relay: relay}.
+# Service databases in which `concordat schema apply` creates Concordat's tables, and updates them after each upgrade. Each entry has a
+# `name`, a libpq connection string for the tables' owner as `database`, and a Secret with the key `password` as `existingSecret`. The
+# optional `grants` names the roles for `--grant`, e.g. {service: shop, relay: relay}.
 migrations: []
 
 resources:
@@ -170,9 +175,9 @@ resources:
   limits:
     memory: 1Gi
 
-# How long a pod that stops still takes requests, until services and proxies have noticed.
+# How long a stopping pod still accepts requests, so that Services and proxies have time to notice.
 drainNotice: 5s
-# The chart raises it to what a node needs: drainNotice, node.drain_deadline and node.leave_deadline.
+# How long a pod may take to stop. The chart raises it to cover drainNotice, node.drain_deadline and node.leave_deadline.
 terminationGracePeriodSeconds: 30
 # OnDelete lets an upgrade repair a pod that is not ready, without stopping another one.
 updateStrategy:
@@ -186,25 +191,25 @@ podDisruptionBudget:
   minAvailable: ""
   # AlwaysAllow also evicts unready nodes, although they may still vote.
   unhealthyPodEvictionPolicy: IfHealthyBudget
-# What differs from the chart's own probes, e.g. {readiness: {periodSeconds: 1}}.
+# Overrides for the chart's probes, e.g. {readiness: {periodSeconds: 1}}.
 probes:
   startup: {}
   liveness: {}
   readiness: {}
 
-# True where the platform chooses user and group (OpenShift).
+# Set it to true if the platform assigns user and group ids, as OpenShift does.
 omitUserIds: false
-# What differs from the chart's own security context of all pods.
+# Overrides for the chart's security context of all pods.
 podSecurityContext: {}
-# What differs from the chart's own security context of all containers.
+# Overrides for the chart's security context of all containers.
 containerSecurityContext: {}
-# For all pods, unless `relay` or `jobs` has its own.
+# Applies to all pods, unless `relay` or `jobs` has its own.
 nodeSelector: {}
-# For all pods, unless `relay` or `jobs` has its own.
+# Applies to all pods, unless `relay` or `jobs` has its own.
 tolerations: []
-# For all pods, unless `relay` or `jobs` has its own.
+# Applies to all pods, unless `relay` or `jobs` has its own.
 priorityClassName: ""
-# For all pods, unless `relay` or `jobs` has its own. Empty: the chart makes the account RELEASE-node for nodes that ask Kubernetes.
+# Applies to all pods, unless `relay` or `jobs` has its own. If empty, the chart creates the account RELEASE-node for nodes that ask Kubernetes.
 serviceAccountName: ""
 
 # Replaces the chart's preference for one node on each machine.
@@ -215,7 +220,7 @@ topologySpreadConstraints: []
 podAnnotations: {}
 # Labels of the nodes' pods.
 podLabels: {}
-# More members of the pods' spec, e.g. {runtimeClassName: gvisor, dnsPolicy: Default}.
+# More fields of the pods' spec, e.g. {runtimeClassName: gvisor, dnsPolicy: Default}.
 podSpec: {}
 # Environment variables.
 extraEnv: []
@@ -223,7 +228,7 @@ extraEnv: []
 extraEnvFrom: []
 # More volumes, e.g. of secrets.
 extraVolumes: []
-# Where the container sees them.
+# Where the container mounts those volumes.
 extraVolumeMounts: []
 # More containers beside the chart's own.
 extraContainers: []
@@ -250,19 +255,20 @@ jobs:
   extraEnvFrom: []
   extraVolumes: []
   extraVolumeMounts: []
-  # Containers that end by themselves. A sidecar belongs into podSpec.initContainers with restartPolicy: Always, or the job never ends.
+  # More containers, which must exit on their own. Put a sidecar in podSpec.initContainers with restartPolicy: Always, or the job never
+  # ends.
   extraContainers: []
 
 networkPolicy:
   enabled: true
-  # Clients that may call the API, as peers of a NetworkPolicy, e.g. podSelector: {matchLabels: {app: shop}}. Empty: all.
+  # Clients that may call the API, as peers of a NetworkPolicy, e.g. podSelector: {matchLabels: {app: shop}}. An empty list allows all.
   clients: []
-  # Clients that may call the relay's endpoint. Empty: all.
+  # Clients that may call the relay's endpoint. An empty list allows all.
   relayClients: []
   # More rules for connections to nodes and relays, e.g. for the port of a service mesh: {ports: [{port: 15008}]}.
   extraIngress: []
   # Rules for connections from all pods of the chart, e.g. to participants, databases and brokers. They always reach each other
-  # and name servers, and nodes reach the ports 443 and 6443, where the API server of Kubernetes is. Empty: the chart does not restrict them.
+  # and name servers, and nodes reach the ports 443 and 6443, where the API server of Kubernetes is. If empty, the chart does not restrict them.
   egress: []
 
 metrics:
@@ -270,18 +276,19 @@ metrics:
   serviceMonitor:
     enabled: false
     interval: 15s
-    # What your Prometheus selects monitors by, e.g. {release: prometheus}.
+    # The labels by which your Prometheus selects monitors, e.g. {release: prometheus}.
     labels: {}
-    # More members of the endpoint of the nodes, e.g. {scrapeTimeout: 10s}.
+    # More fields of the endpoint of the nodes, e.g. {scrapeTimeout: 10s}.
     endpoint: {}
-    # More members of the endpoint of the relays.
+    # More fields of the endpoint of the relays.
     relayEndpoint: {}
   prometheusRule:
     enabled: false
-    # What your Prometheus selects rules by.
+    # The labels by which your Prometheus selects rules.
     labels: {}
-    # A page with a chapter for each alert.
+    # The page that the nodes' alerts link to. It needs a section for each alert.
     runbookUrl: docs/operating/trouble.md
+    # The page that the relays' alerts link to.
     relayRunbookUrl: docs/operating/relay.md
   # Config maps with Grafana dashboards, for its sidecar.
   dashboards:
@@ -296,16 +303,17 @@ relay:
   replicas: 2
   # Settings of concordat-relay by section (database, kafka, pipeline, lease, envelope, policy, http, tracing, log).
   config: {}
-  # A secret whose keys become files below /etc/concordat/secrets, for *_file settings.
+  # A Secret whose keys become files below /etc/concordat/secrets, for *_file settings.
   existingSecret: ""
-  # A secret whose key `token` protects repairs. Empty: access.generate creates one.
+  # A Secret whose key `token` authorizes repairs of the outbox. If empty, access.generate creates one.
   tokenSecret: ""
+  # The port of the relay's HTTP endpoint, which serves metrics and health checks.
   port: 9464
-  # Whether its endpoint speaks TLS. Empty: only with access.generate, and without tls.existingSecret.
+  # Whether its endpoint speaks TLS. If empty, it does so only with access.generate, and without tls.existingSecret.
   tls: ""
-  # Its own certificate, unless the chart or cert-manager issues one.
+  # A Secret with the relay's certificate, unless the chart or cert-manager issues one.
   tlsSecret: ""
-  # Alert when the oldest message has waited for so long.
+  # An alert fires when the oldest event has waited this long.
   lagAlertSeconds: 60
   # As for the nodes, but the default policy is AlwaysAllow, so that relays without their broker do not block a drain.
   podDisruptionBudget: {}

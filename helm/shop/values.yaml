@@ -1,15 +1,15 @@
 # The target `examples` of the Dockerfile.
 image:
   repository: concordat-examples
-  # Empty: the chart's appVersion.
+  # The default is the chart's appVersion.
   tag: ""
-  # For all pods but those of `concordat`.
+  # Applies to all pods but those of `concordat`.
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Passwords and tokens are derived from this text. Empty: a random one, which upgrades keep.
+# Passwords and tokens are derived from this text. If empty, the chart generates a random one, which upgrades keep.
 seed: ""
-# True: the chart makes no Secrets, because they exist. See the README.
+# If true, the chart creates no Secrets, because they exist. See the README.
 existingSecrets: false
 
 # Each service has a libpq connection string or URL as `database`. The key `password` of its `existingSecret` holds the password.
@@ -17,7 +17,7 @@ order:
   replicas: 2
   database: postgresql://orders@shop-postgres/orders
   existingSecret: shop-orders-database
-  # A Secret with tls.crt, tls.key and ca.crt for shop-order.NAMESPACE.svc. Empty: the chart or cert-manager makes one.
+  # A Secret with tls.crt, tls.key and ca.crt for shop-order.NAMESPACE.svc. If empty, the chart or cert-manager creates one.
   tlsSecret: ""
   # As `podDisruptionBudget` of the Concordat chart. By default one pod may be down, and unready pods may always be evicted.
   podDisruptionBudget: {}
@@ -35,7 +35,7 @@ shipping:
   replicas: 1
   database: postgresql://shipping@shop-postgres/shipping
   existingSecret: shop-shipping-database
-  # host:port of some brokers, by commas.
+  # host:port of some brokers, separated by commas.
   brokers: shop-kafka:9092
   resources: *service
 
@@ -59,9 +59,9 @@ kafka:
     requests: {cpu: 100m, memory: 512Mi}
     limits: {cpu: "2", memory: 1Gi}
 
-# The group and the relay: docs/reference/chart.md.
+# The coordinators and the relay. See docs/reference/chart.md.
 concordat:
-  # The shop makes the Secrets with these names.
+  # The shop creates the Secrets with these names.
   tls:
     existingSecret: shop-certificates
   access:
