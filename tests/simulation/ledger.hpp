@@ -1,7 +1,7 @@
 #pragma once
 
 // The observer of a run: it sees what nobody in the system can see at once, and throws a Violation
-// as soon as an invariant is broken. Invariants: docs/guarantees.md.
+// as soon as an invariant is broken. Invariants: docs/internals/testing.md.
 
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/coordinator.hpp"
