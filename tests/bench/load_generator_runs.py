@@ -233,7 +233,7 @@ def machine() -> str:
         if line.startswith("model name"):
             model = line.split(":", 1)[1].strip()
             break
-    return f"{os.cpu_count()} x {model}, Linux {os.uname().release.partition('-')[0]}"
+    return f"{os.cpu_count()} cores of {model}, Linux {os.uname().release.partition('-')[0]}"
 
 
 def main() -> int:

@@ -47,22 +47,23 @@ SUMMARY = """\
 All processes share one machine with {cores} cores ([measurements](docs/performance.md)):
 
 - With three nodes, TLS and tokens, two C++ services on PostgreSQL place {production_rate} orders a second. That is
-  {production_share} of their databases' rate without Concordat. With one node and without TLS, it is {orders_share}.
+  {production_share} of what their databases reach with prepared transactions and no coordinator.
+  With one node and without TLS, it is {orders_share}.
 - If the participants do nothing, three nodes commit {transaction_rate} transactions a second for 64 clients, or
   {saga_rate} sagas that call two external HTTP APIs.
 - Compared with C++, a service in Go reaches {go} of the rate, in Java {java}, in TypeScript {typescript},
   and in Python {python}.
-- The relay publishes {event_rate} events a second from PostgreSQL to Kafka."""
+- From a backlog, the relay publishes {event_rate} events a second from PostgreSQL to Kafka."""
 
 CHINESE = """\
 所有进程运行在同一台 {cores} 核机器上（[测量结果](../performance.md)）：
 
 - 使用三个节点、TLS 和令牌时，两个使用 PostgreSQL 的 C++ 服务每秒完成 {production_rate} 笔订单，\
-为直接操作数据库时的 {production_share}。使用单个节点且不启用 TLS 时为 {orders_share}。
+为数据库仅使用预备事务、不经协调器时的 {production_share}。使用单个节点且不启用 TLS 时为 {orders_share}。
 - 参与者不做任何工作时，三个节点每秒为 64 个客户端提交 {transaction_rate} 个事务，\
 或完成 {saga_rate} 个调用两个外部 HTTP API 的 Saga。
 - 与 C++ 服务相比，Go 服务的吞吐量为其 {go}，Java 为 {java}，TypeScript 为 {typescript}，Python 为 {python}。
-- 中继（relay）每秒从 PostgreSQL 向 Kafka 发布 {event_rate} 个事件。"""
+- 处理积压时，中继（relay）每秒从 PostgreSQL 向 Kafka 发布 {event_rate} 个事件。"""
 
 Figures = languages.Figures
 Row = dict[str, object]  # the cell under each heading
@@ -104,7 +105,7 @@ def describe_machine(_: argparse.Namespace, __: Path) -> Texts:
         version = postgres.execute("postgres", "SHOW server_version")[0][0].split()[0]
     system = platform.freedesktop_os_release()["PRETTY_NAME"]
     return {
-        "machine": f"The machine is {coordinator.machine()},\n"
+        "machine": f"The machine has {coordinator.machine()},\n"
         f"{system}, with PostgreSQL {version} and Kafka {KAFKA_VERSION}.",
         "cores": str(os.cpu_count()),
     }

@@ -183,7 +183,8 @@ void Driver::finished(const std::shared_ptr<Attempt>& attempt, transport::Client
                                             : result->status / 100 == 2) {
         ended(attempt, "");
     } else {
-        ended(attempt, "status " + std::to_string(result->status));
+        ended(attempt,
+              result->status == 200 ? "aborted" : "status " + std::to_string(result->status));
     }
 }
 
