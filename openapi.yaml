@@ -7839,7 +7839,8 @@ components:
         timeout:
           $ref: '#/components/schemas/Duration'
           description: The time from acceptance after which an undecided transaction is aborted. The default is the setting
-            transactions.default_timeout, normally 30s.
+            transactions.default_timeout, normally 30s. If a saga's pivot or a submitted transaction's only branch may
+            already have committed, the transaction waits for that participant instead.
         metadata:
           $ref: '#/components/schemas/Metadata'
           description: Your own keys and values, such as an order number. They are shown with the transaction, and you can
