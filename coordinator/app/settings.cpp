@@ -33,7 +33,7 @@ using transport::ServerOptions;
 constexpr std::uint64_t million = 1'000'000;
 
 constexpr Setting node_settings[] = {
-    {"node.id", "1", "This node's number in its group, never re-used by another disk.",
+    {"node.id", "1", "This node's number in its group, which no other node may share.",
      [](Configuration& c, std::string_view text) {
          const auto id = daemon::parse_number(text, 1, 1'000'000'000);
          if (id) {

@@ -1,5 +1,5 @@
 node:
-  # This node's number in its group, never re-used by another disk.
+  # This node's number in its group, which no other node may share.
   id: "1"
   # Nodes of another cluster name are refused.
   cluster_name: "concordat"
