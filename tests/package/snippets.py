@@ -24,6 +24,9 @@ GIVEN = """namespace inbox = concordat::inbox; using concordat::PostgresBranch;
     HttpReply http_post(std::string, decltype(concordat::HttpRequest::headers), std::string);
     concordat::VoteCast take_goods(PostgresBranch&);"""
 
+# These pages quote the example shop, which the build compiles. tests/house/test_main_path.py compares them with it.
+QUOTING = ("guides/order-and-inventory.md", "guides/outbox.md")
+
 # The first line of a function or a test. A fragment without one consists of statements.
 DEFINITION = re.compile(r"^(?:TEST|[\w:]+(?:<.*>)? \w+)\([^;=\n]*[,{]$", re.MULTILINE)
 
@@ -42,7 +45,7 @@ def fragments_of(folder: Path) -> str:
     lines += [f'#pragma GCC diagnostic ignored "-W{warning}"' for warning in TOLERATED]
     for page in sorted(folder.rglob("*.md")):
         for number, snippet in enumerate(of(page), 1):
-            if is_program(snippet):
+            if is_program(snippet) or page.relative_to(folder).as_posix() in QUOTING:
                 continue
             code = f'#line 1 "{page.name}, snippet {number}"\n' + snippet.replace("…", "")
             if not DEFINITION.search(snippet):
