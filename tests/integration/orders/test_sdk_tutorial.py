@@ -15,7 +15,8 @@ WITH_TLS = """
     concordat tls init /tmp/certificates --host localhost,127.0.0.1
     cd /tmp/certificates
     export CONCORDAT_SERVER=https://127.0.0.1:8700 CONCORDAT_CA=ca.pem CURL_CA_BUNDLE=ca.pem
-    export CONCORDAT_TLS__CERTIFICATE_FILE=localhost.pem CONCORDAT_TLS__KEY_FILE=localhost.key CONCORDAT_TLS__CA_FILE=ca.pem
+    export CONCORDAT_TLS__CERTIFICATE_FILE=localhost.pem CONCORDAT_TLS__KEY_FILE=localhost.key
+    export CONCORDAT_TLS__CA_FILE=ca.pem
     export SERVICE_CERTIFICATE=localhost.pem SERVICE_KEY=localhost.key SERVICE_CA=ca.pem
     concordatd --dev &
     inventory-service --listen 127.0.0.1:8082 --coordinator $CONCORDAT_SERVER --database $shop/inventory &
