@@ -190,8 +190,8 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     for (const auto& [key, order] : sorted) {
         branches.push_back(row_of(*order, wire::digest_of_value(order->payload)));
     }
-    std::vector<Values>
-        uses; // Two prepares of one branch must fail, because their uses may differ.
+    // Two prepares of one branch may have different uses, so they must violate the key.
+    std::vector<Values> uses;
     for (const PrepareOrder& order : orders) {
         if (!order.context.use.empty()) {
             uses.push_back(row_of_use(order));
