@@ -44,13 +44,13 @@ std::optional<std::string> plain_peer_host(const Configuration& c) {
 void check_listeners(const Configuration& c, std::vector<std::string>& errors) {
     if (!c.insecure && is_api_plain(c)) {
         errors.push_back("api.listen: " + c.api_listen.host + " is not a loopback address and " +
-                         (c.serves_tls() ? "tls.accept_plain lets in who speaks no TLS"
+                         (c.serves_tls() ? "tls.accept_plain admits connections without TLS"
                                          : "there is no TLS (tls.certificate_file)") +
                          "; set api.insecure (--insecure) only inside a trusted network");
     }
     if (const auto host = plain_peer_host(c); host && !c.insecure) {
         errors.push_back("log.peer_listen: " + *host + " is not a loopback address and " +
-                         (c.has_tls_peers() ? "tls.accept_plain lets in who speaks no TLS"
+                         (c.has_tls_peers() ? "tls.accept_plain admits connections without TLS"
                                             : "there is no TLS between nodes (tls.certificate_file "
                                               "and tls.ca_file)") +
                          "; set api.insecure (--insecure) only inside a trusted network");
@@ -69,7 +69,7 @@ void check_members(const Configuration& c, std::vector<std::string>& errors) {
     }
     if (!ids.contains(c.node)) {
         const std::string limit = fmt::format(
-            ". This group can have at most {0} pods: scale the StatefulSet to {0} or fewer",
+            ". This cluster can have at most {0} pods: scale the StatefulSet to {0} or fewer",
             ids.size());
         errors.push_back(fmt::format("node.members: node.id {} is not among them{}", c.node.value(),
                                      c.follows_pods() ? limit : ""));

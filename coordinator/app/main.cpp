@@ -68,17 +68,16 @@ void define_flags_for_stopped_nodes(CLI::App& parser, Flags& flags) {
             },
             text);
     };
-    CLI::Option* const inspect =
-        file("--inspect", flags.inspected,
-             "Print what the data directory of a stopped node, or a saved state, holds and what is "
-             "damaged");
+    CLI::Option* const inspect = file("--inspect", flags.inspected,
+                                      "Print the contents of a backup or of a stopped node's data "
+                                      "directory, and report any damage");
     CLI::Option* const save =
         file("--save", flags.saved_to,
              "Write the state of this stopped node into a file, for --restore");
     CLI::Option* const restore =
         file("--restore", flags.restored_from,
-             "Begin a new group on this node from a backup, the newest backup of a folder, or a "
-             "data directory, which may be its own");
+             "Bootstrap a new cluster on this node from a backup, the newest backup in a folder, "
+             "or a data directory (which may be its own)");
     parser
         .add_flag("--replace", flags.restore.replaces, "Set this node's log aside if it is older")
         ->needs(restore);
@@ -102,8 +101,8 @@ void define_flags_for_stopped_nodes(CLI::App& parser, Flags& flags) {
 void define_flags(CLI::App& parser, Flags& flags) {
     parser.add_option("--config", flags.sources.file, "YAML configuration file");
     parser.add_flag("--dev", flags.dev,
-                    "A usable single node without a configuration file; its data lives in a "
-                    "temporary directory unless --data is given");
+                    "Run a single node for development, without a configuration file; its data "
+                    "goes to a temporary directory unless --data is given");
     parser.add_flag("--until-eof", flags.until_eof,
                     "Stop when standard input ends, so that the node ends with the test that has "
                     "started it");
@@ -116,7 +115,7 @@ void define_flags(CLI::App& parser, Flags& flags) {
             },
             text);
     };
-    direct("--node-id", "node.id", "This node's number");
+    direct("--node-id", "node.id", "This node's id");
     direct("--cluster", "node.cluster_name", "Name of the cluster");
     direct("--data", "node.data_directory", "Data directory");
     direct("--listen", "api.listen", "host:port of the REST API; port 0 = chosen by the system");
@@ -198,7 +197,7 @@ std::expected<std::string, std::string> make_dev_directory() {
     std::string path = parent + "/concordat-dev-XXXXXX";
     if (mkdtemp(path.data()) == nullptr) {
         const std::string why = std::generic_category().message(errno);
-        return std::unexpected(fmt::format("--dev cannot make its data directory in {}: {}; set "
+        return std::unexpected(fmt::format("--dev cannot create its data directory in {}: {}; set "
                                            "TMPDIR to a writable folder, or use --data",
                                            parent, why));
     }
@@ -223,11 +222,10 @@ void reload(const daemon::SettingSources& sources, const daemon::SourcedValues& 
 bool set_log_aside(const std::string& data_directory) {
     const auto done = concordat::app::set_aside(data_directory);
     if (done) {
-        daemon::log_event(
-            daemon::Severity::warning, "begins_anew",
-            {{"message", "this node had left the group, and joins again with an empty "
-                         "log. The old one is in " +
-                             done->string()}});
+        daemon::log_event(daemon::Severity::warning, "begins_anew",
+                          {{"message", "this node had left the cluster, and joins again with an "
+                                       "empty log. The old one is in " +
+                                           done->string()}});
     } else {
         daemon::log_event(daemon::Severity::error, "start_failed", {{"reason", done.error()}});
     }
@@ -376,8 +374,8 @@ int start(Flags& flags) {
     }
     if (configuration->members.empty() && !configuration->log.peer_listen_address.empty()) {
         warnings.emplace_back("node.members: is missing, though log.peer_listen is set. A node "
-                              "with an empty data directory then founds a group alone. List the "
-                              "members, or remove log.peer_listen");
+                              "with an empty data directory then bootstraps a cluster alone. List "
+                              "the members, or remove log.peer_listen");
     }
     if (flags.check_config) {
         for (const std::string& warning : warnings) {

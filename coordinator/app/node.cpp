@@ -289,10 +289,10 @@ void Node::leave_group(std::chrono::steady_clock::time_point deadline) {
     if (has_left) {
         daemon::log_event(daemon::Severity::info, "left");
     } else {
-        daemon::log_event(daemon::Severity::error, "not_left",
-                          {{"message", "the group has not let this node go in time: without it too "
-                                       "few members would be left that can be reached. Start it "
-                                       "again, or one of the others"}});
+        daemon::log_event(
+            daemon::Severity::error, "not_left",
+            {{"message", "the cluster has not removed this node in time: too few reachable members "
+                         "would be left. Start it again, or one of the others"}});
     }
 }
 

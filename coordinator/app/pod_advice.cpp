@@ -29,7 +29,7 @@ std::string advice_to_scale(const log::Status& status, const kubernetes::Statefu
     for (const core::NodeId voter : status.voters) {
         members += fmt::format("{}{}", members.empty() ? "" : ", ", voter.value());
     }
-    return fmt::format("This group has members {}; Kubernetes wants {} {}: scale to {}", members,
+    return fmt::format("This cluster has members {}; Kubernetes wants {} {}: scale to {}", members,
                        set.replicas, set.replicas == 1 ? "pod" : "pods", last - set.first + 1);
 }
 
@@ -38,10 +38,9 @@ std::string advice_on_rivals(const log::Status& status, std::string_view name) {
     for (const core::NodeId rival : status.rivals) {
         claims += fmt::format("{}data-{}-{}", claims.empty() ? "" : ", ", name, rival.value());
     }
-    return fmt::format(
-        "The other group has the volumes {}. Run the chart's recover.sh {} set-aside with the "
-        "numbers of the nodes that you give up",
-        claims, name);
+    return fmt::format("The other cluster has the volumes {}. Run the chart's recover.sh {} "
+                       "set-aside with the numbers of the nodes that you give up",
+                       claims, name);
 }
 
 } // namespace

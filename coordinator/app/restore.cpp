@@ -110,9 +110,9 @@ std::expected<void, std::string> refuse_running_group(const Configuration& confi
     if (const auto url = find_running_node(configuration, listed, "/healthz", has_leader);
         !url.empty()) {
         return std::unexpected(
-            fmt::format("the member at {} has a leader, so a restore would make a second group. To "
-                        "replace this node's disk, start it with an empty data directory. To "
-                        "replace the group, stop all its nodes first",
+            fmt::format("the member at {} has a leader, so a restore would create a second "
+                        "cluster. To replace this node's disk, start it with an empty data "
+                        "directory. To replace the cluster, stop all its nodes first",
                         url));
     }
     return {};

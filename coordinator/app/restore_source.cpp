@@ -56,7 +56,7 @@ std::expected<FoundState, std::string> newest_backup_in(const std::filesystem::p
     return std::unexpected(fmt::format(
         "{}: {}", folder.string(),
         newest.empty() ? "holds no sound backup"
-                       : "holds backups of several groups. Name one of these files:" + choice));
+                       : "holds backups of several clusters. Name one of these files:" + choice));
 }
 
 std::expected<FoundState, std::string> save_disk(const Configuration& configuration,

@@ -33,7 +33,7 @@ using transport::ServerOptions;
 constexpr std::uint64_t million = 1'000'000;
 
 constexpr Setting node_settings[] = {
-    {"node.id", "1", "This node's number in its group, which no other node may share.",
+    {"node.id", "1", "This node's id in its cluster. Never run two nodes with the same id.",
      [](Configuration& c, std::string_view text) {
          const auto id = daemon::parse_number(text, 1, 1'000'000'000);
          if (id) {
@@ -41,26 +41,26 @@ constexpr Setting node_settings[] = {
          }
          return id ? Assigned{} : std::unexpected(id.error());
      }},
-    {"node.cluster_name", "concordat", "Nodes of another cluster name are refused.",
+    {"node.cluster_name", "concordat", "Name of the cluster. Nodes with another name are rejected.",
      [](Configuration& c, std::string_view text) {
          c.cluster_name = text;
          return text.empty() || text.size() > 64
                     ? std::unexpected(std::string("must have 1 to 64 characters"))
                     : Assigned{};
      }},
-    {"node.data_directory", "", "Where the decision log lives; on a disk that honours fsync.",
+    {"node.data_directory", "", "Directory of the decision log. Its disk must honour fsync.",
      [](Configuration& c, std::string_view text) {
          c.data_directory = text;
          return text.empty() ? std::unexpected(std::string("is required")) : Assigned{};
      }},
     {"node.members", "",
-     "Who founds the group together: \"id,peer host:port,api url\" separated by ';'. Empty = a "
-     "single node. Once the data directory holds a log, its members count, and this list only "
-     "tells their addresses.",
+     "The nodes that bootstrap the cluster: \"id,peer host:port,api url\" separated by ';'. Empty "
+     "= a single node. Afterwards the log records the members, and this list only supplies their "
+     "addresses.",
      parsed<parse_members, &Configuration::members>},
     {"node.replace_after", "5m",
-     "A member that is silent for so long gives its place to a node that comes back under its id "
-     "with an empty disk; 0s: only on command.",
+     "After a member has been unreachable for this long, a node with its id and an empty disk "
+     "replaces it; 0s: only on an operator's command.",
      duration<&Configuration::log, &log::Options::replace_after>},
     {"node.rejoin", "false",
      "A node that starts with the data directory of a removed member moves its log into a folder "
@@ -68,9 +68,8 @@ constexpr Setting node_settings[] = {
      "decides that.",
      parsed<parse_bool, &Configuration::rejoins>},
     {"node.level", "",
-     "6 = the leader raises an upgraded group to that level once all members understand it. No "
-     "node can go back to an earlier version then. Empty = only the command raise-level "
-     "does.",
+     "6 = the leader finalizes an upgrade to that feature level once all members support it. No "
+     "node can be downgraded afterwards. Empty = wait for concordat cluster raise-level.",
      [](Configuration& c, std::string_view text) {
          c.transactions.wanted_level = core::first_level;
          return text.empty() ? Assigned{}
@@ -78,23 +77,22 @@ constexpr Setting node_settings[] = {
                                                    core::first_level, core::newest_level);
      }},
     {"node.drain_notice", "0s",
-     "How long a stopping node still takes requests after /readyz says so: until load balancers "
-     "have noticed.",
+     "How long a stopping node keeps accepting requests after /readyz starts to fail, so that load "
+     "balancers can notice.",
      duration<&Configuration::drain_notice>},
-    {"node.drain_deadline", "10s", "How long a stopping node waits for what is in flight.",
+    {"node.drain_deadline", "10s", "How long a stopping node waits for work in flight.",
      duration<&Configuration::drain_deadline>},
     {"node.leave_deadline", "60s",
-     "How long a stopping node waits for Kubernetes to say whether it stops for good, and for the "
-     "group to "
-     "let it go; see kubernetes.stateful_set.",
+     "How long a stopping node waits for Kubernetes to say whether it is scaled away, and for the "
+     "cluster to remove it; see kubernetes.stateful_set.",
      duration<&Configuration::leave_deadline>},
 };
 
 constexpr Setting kubernetes_settings[] = {
     {"kubernetes.stateful_set", "",
-     "\"namespace/name\" of the StatefulSet whose pods the nodes are, with its ordinals as their "
-     "ids. Its number of replicas then says which of node.members there are: they found the group, "
-     "join it and leave it. Empty = operators do that.",
+     "\"namespace/name\" of the nodes' StatefulSet, whose pod ordinals are the node ids. Its "
+     "number of replicas then decides which of node.members bootstrap, join or leave the cluster. "
+     "Empty = operators add and remove nodes.",
      [](Configuration& c, std::string_view text) {
          c.kubernetes.stateful_set = text;
          const auto slash = text.find('/');
@@ -103,7 +101,7 @@ constexpr Setting kubernetes_settings[] = {
                     ? Assigned{}
                     : std::unexpected(std::string("is not namespace/name"));
      }},
-    {"kubernetes.api", "", "URL of the API server; a pod knows it.",
+    {"kubernetes.api", "", "URL of the Kubernetes API server; not needed in a pod.",
      parsed<daemon::parse_http_url, &Configuration::kubernetes,
             &kubernetes::ClientOptions::api_url>},
     {"kubernetes.credentials", "/var/run/secrets/kubernetes.io/serviceaccount",
@@ -133,10 +131,10 @@ constexpr Setting api_settings[] = {
      },
      OnReload::taken},
     {"api.enforce_owners", "false",
-     "Only the caller that has begun a transaction, and operators, may add to it, commit or abort "
-     "it; callees still join. Needs api.access_file and level 6.",
+     "Only the caller that began a transaction, and operators, may add to it, commit or abort it; "
+     "called services can still join. Needs api.access_file and feature level 6.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::enforces_owners>},
-    {"api.console", "true", "Serve the console, a page for people, at /console/.",
+    {"api.console", "true", "Serve the web console at /console/.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::console>},
     {"api.io_threads", "auto",
      "Threads for HTTP, 1 to 64. auto = one for every two processors that the node may use, and at "
@@ -150,43 +148,44 @@ constexpr Setting api_settings[] = {
                     ? Assigned{}
                     : std::unexpected(std::string("is neither auto nor a number from 1 to 64"));
      }},
-    {"api.header_limit", "8KiB", "Largest request head.",
+    {"api.header_limit", "8KiB", "Maximum size of a request's headers.",
      size<1024, &Configuration::server, &ServerOptions::header_limit_bytes>},
-    {"api.body_limit", "256KiB", "Largest request body.",
+    {"api.body_limit", "256KiB", "Maximum size of a request's body.",
      size<1024, &Configuration::server, &ServerOptions::body_limit_bytes>, OnReload::taken},
     {"api.max_buffered_size", "40MiB",
-     "Bodies of requests until they are answered, and of answers until they are sent, but those up "
-     "to 4KiB; beyond it 503.",
+     "Memory for the bodies of requests and responses in progress; bodies up to 4KiB do not count. "
+     "Beyond it the node answers 503.",
      size<1024, &Configuration::server, &ServerOptions::buffered_bytes>, OnReload::taken},
-    {"api.header_timeout", "5s", "From the first byte of a request head to its last.",
+    {"api.header_timeout", "5s", "Time limit for a request's headers, from their first byte.",
      duration<&Configuration::server, &ServerOptions::header_timeout>, OnReload::taken},
     {"api.idle_timeout", "75s",
-     "A connection without a request is closed after this; longer than a load balancer in front "
-     "keeps its own.",
+     "An idle connection is closed after this time. Keep it above the idle timeout of your load "
+     "balancer.",
      duration<&Configuration::server, &ServerOptions::idle_timeout>, OnReload::taken},
-    {"api.max_connections", "16384", "Connections at once.",
+    {"api.max_connections", "16384", "Maximum number of open connections.",
      count<1, million, &Configuration::server, &ServerOptions::max_connections>, OnReload::taken},
     {"api.max_connections_per_address", "4096",
-     "Connections at once from one address; everybody behind a load balancer shares one.",
+     "Maximum number of connections from one address. All clients behind a load balancer share one "
+     "address.",
      count<1, million, &Configuration::server, &ServerOptions::max_connections_per_address>,
      OnReload::taken},
     {"api.max_queued_requests", "10000",
      "Requests waiting for the core; more are answered 503 overloaded.",
      count<1, million, &Configuration::max_queued_requests>},
     {"api.max_busy_transactions", "500",
-     "Transactions without an answer, or connections; with more, new transactions are refused "
-     "while the node's own threads are behind, but not where it waits for participants.",
+     "Above this many unanswered transactions or connections, the node rejects new transactions "
+     "while its own threads are behind. Waiting for participants does not count as being behind.",
      count<1, million, &Configuration::api, &ApiOptions::max_busy_transactions>},
-    {"api.max_wait", "60s", "Longest time that an answer is held back for a decision or a change.",
+    {"api.max_wait", "60s", "Longest time that a request may wait for a decision or a change.",
      duration<&Configuration::api, &ApiOptions::max_wait>},
     {"api.leader_wait", "3s",
-     "How long requests wait for a leader after one went missing, before they are refused with "
-     "503.",
+     "How long requests wait for a new leader before they are rejected with 503.",
      duration<&Configuration::api, &ApiOptions::leader_wait>},
     {"api.max_forwards", "256",
-     "Submissions forwarded at once, and as many steps, lock claims and long polls; more queue.",
+     "Submissions that are forwarded concurrently, and as many steps, lock claims and long polls; "
+     "further ones queue.",
      count<1, million, &Configuration::api, &ApiOptions::max_forwards>},
-    {"api.max_event_streams", "64", "Readers of /v1/events at once.",
+    {"api.max_event_streams", "64", "Maximum number of readers of /v1/events.",
      count<0, million, &Configuration::api, &ApiOptions::max_event_streams>},
 };
 
@@ -200,15 +199,17 @@ constexpr Setting log_settings[] = {
          const auto parsed = daemon::parse_host_port(text);
          return parsed ? Assigned{} : std::unexpected(parsed.error());
      }},
-    {"log.election_timeout", "500ms", "Silence of the leader after which an election starts.",
+    {"log.election_timeout", "500ms",
+     "An election starts when the leader has been silent for this long.",
      duration<&Configuration::log, &log::Options::election_timeout>},
-    {"log.heartbeat_interval", "50ms", "How often an idle leader is heard.",
+    {"log.heartbeat_interval", "50ms", "How often an idle leader sends a heartbeat.",
      duration<&Configuration::log, &log::Options::heartbeat_interval>},
     {"log.segment_size", "64MiB", "Size at which a new segment file begins.",
      size<64UL << 10, &Configuration::log, &log::Options::segment_bytes>},
-    {"log.max_entry_size", "8MiB", "Largest log entry (one turn of the core).",
+    {"log.max_entry_size", "8MiB", "Maximum size of a log entry, which holds one batch of changes.",
      size<1UL << 20, &Configuration::log, &log::Options::max_entry_bytes>},
-    {"log.max_inflight_entries", "1024", "Entries appended and not yet committed.",
+    {"log.max_inflight_entries", "1024",
+     "Maximum number of entries appended but not yet committed.",
      count<1, million, &Configuration::log, &log::Options::max_inflight_entries>},
     {"log.snapshot_after", "96MiB", "Log bytes after which a snapshot is taken.",
      size<64UL << 10, &Configuration::log, &log::Options::snapshot_after_bytes>},
@@ -223,10 +224,10 @@ constexpr Setting transaction_settings[] = {
      duration<&Configuration::transactions, &CoordinatorOptions::default_timeout>, OnReload::taken},
     {"transactions.max_timeout", "24h", "Longest deadline a client may ask for.",
      duration<&Configuration::transactions, &CoordinatorOptions::max_timeout>, OnReload::taken},
-    {"transactions.max_branches", "64", "Branches of one transaction.",
+    {"transactions.max_branches", "64", "Maximum number of branches in one transaction.",
      count<1, 64, &Configuration::transactions, &CoordinatorOptions::max_branches>,
      OnReload::taken},
-    {"transactions.max_in_flight", "100000", "Unfinished transactions; more are refused.",
+    {"transactions.max_in_flight", "100000", "Maximum number of unfinished transactions.",
      count<1, 10 * million, &Configuration::transactions, &CoordinatorOptions::max_in_flight>,
      OnReload::taken},
     {"transactions.max_pending_size", "128MiB",
@@ -238,29 +239,32 @@ constexpr Setting transaction_settings[] = {
     {"transactions.retry_cap", "5s", "Longest back-off of a participant call.",
      duration<&Configuration::transactions, &CoordinatorOptions::retry_cap>, OnReload::taken},
     {"transactions.attention_after", "5m",
-     "Age at which an unfinished one needs attention; an abort is delivered for so "
-     "long, then participants ask for it.",
+     "Age at which an unfinished transaction needs attention. An abort is retried for this long; "
+     "after that, participants ask for the outcome.",
      duration<&Configuration::transactions, &CoordinatorOptions::attention_after>, OnReload::taken},
     {"transactions.finished_retained", "50000",
-     "Finished transactions kept for readers; must be equal on all nodes of a group.",
+     "Number of finished transactions whose details are kept; must be equal on all nodes of a "
+     "cluster.",
      count<1, 10 * million, &Configuration::transactions, &CoordinatorOptions::retention,
            &RetentionLimits::finished_transactions>},
     {"transactions.finished_size", "64MiB",
-     "Texts and steps kept of finished transactions; must be equal on all nodes of a group.",
+     "Memory for the texts and steps of finished transactions; must be equal on all nodes of a "
+     "cluster.",
      size<1024, &Configuration::transactions, &CoordinatorOptions::retention,
           &RetentionLimits::finished_bytes>},
     {"transactions.remembered", "4000000",
-     "Outcomes known by xid or key after that, 22 bytes each; must be equal on all nodes.",
+     "Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be "
+     "equal on all nodes.",
      count<0, 100 * million, &Configuration::transactions, &CoordinatorOptions::retention,
            &RetentionLimits::remembered_names>},
 };
 
 constexpr Setting check_settings[] = {
     {"check.interval", "5m",
-     "How often the leader runs concordat check for its metric; 0s: only when somebody asks.",
+     "How often the leader runs concordat check to update its metric; 0s: only on request.",
      duration<&Configuration::api, &ApiOptions::check, &http::check::Options::interval>},
     {"check.accept", "",
-     "Guarantees and conditions of concordat check that you do without, separated by ','.",
+     "Guarantees and conditions of concordat check whose failure you accept, separated by ','.",
      parsed<http::check::parse_accepted, &Configuration::api, &ApiOptions::check,
             &http::check::Options::accepted>,
      OnReload::taken},
@@ -269,23 +273,24 @@ constexpr Setting check_settings[] = {
 };
 
 constexpr Setting other_settings[] = {
-    {"participants.answer_limit", "64KiB", "Largest answer of a participant.",
+    {"participants.answer_limit", "64KiB", "Maximum size of a participant's response.",
      size<1024, &Configuration::participants, &CallerOptions::max_answer_bytes>},
-    {"participants.connect_timeout", "1s", "For a connection to a participant.",
+    {"participants.connect_timeout", "1s", "Time limit for connecting to a participant.",
      duration<&Configuration::participants, &CallerOptions::connect_timeout>},
-    {"participants.max_batch", "64", "Operations in one batched call.",
+    {"participants.max_batch", "64", "Maximum number of operations in one batched call.",
      count<1, 256, &Configuration::participants, &CallerOptions::max_batch>},
     {"participants.recheck_after", "1s",
-     "When a participant commits again after so long a pause, the leader repeats its last commits, "
-     "to notice a database that went back; 0s: never.",
+     "When a participant commits again after a pause of this length, the leader resends its last "
+     "commits, to detect a database that has lost them; 0s: never.",
      duration<&Configuration::transactions, &CoordinatorOptions::recheck_after>, OnReload::taken},
     {"participants.protect_names", "false",
      "Pin each participant's name to its first database, and keep its address while a replica "
-     "answers there. Otherwise the replica that starts last gets the calls. Needs level 6.",
+     "answers there. Otherwise the replica that starts last gets the calls. Needs feature level 6.",
      parsed<parse_bool, &Configuration::transactions, &CoordinatorOptions::protects_names>},
-    {"participants.breaker_failures", "8", "Unknown results in a row that open the breaker.",
+    {"participants.breaker_failures", "8",
+     "The circuit breaker opens after this many consecutive calls with an unknown result.",
      count<1, million, &Configuration::participants, &CallerOptions::breaker_failures>},
-    {"participants.breaker_open", "500ms", "How often an open breaker lets a probe pass.",
+    {"participants.breaker_open", "500ms", "How often an open circuit breaker allows a trial call.",
      duration<&Configuration::participants, &CallerOptions::breaker_open>},
     {"participants.max_queued", "10000", "Calls that may wait for TLS handshakes with one address.",
      count<1, million, &Configuration::participants, &CallerOptions::max_queued_per_participant>},
@@ -297,9 +302,9 @@ constexpr Setting other_settings[] = {
          return parsed ? Assigned{} : std::unexpected(parsed.error());
      }},
     {"participants.secret_file", "",
-     "File with the group's secret, from which each participant's own is made "
-     "(concordat participant secret NAME --group-secret-file FILE); calls show it, so that "
-     "participants obey nobody else.",
+     "File with the cluster's secret, from which each participant's secret is derived (concordat "
+     "participant secret NAME --group-secret-file FILE). Participants use theirs to authenticate "
+     "the nodes' calls.",
      [](Configuration& c, std::string_view text) {
          c.participants.group_secret.clear();
          c.group_secret_file = text;
@@ -317,9 +322,8 @@ constexpr Setting other_settings[] = {
      },
      OnReload::taken},
     {"participants.headers_directory", "",
-     "Directory with a file for each plain service that needs credentials, named as the "
-     "participant: "
-     "an origin in the first line, and below it the headers that are sent to it.",
+     "Directory with a file for each external HTTP API that needs credentials, named after the "
+     "participant. The first line is an origin, and the others are the headers to send to it.",
      [](Configuration& c, std::string_view text) {
          auto& secrets = c.participants.secret_headers = {};
          Assigned taken = text.empty()
@@ -331,10 +335,11 @@ constexpr Setting other_settings[] = {
      OnReload::taken},
     {"tracing.endpoint", "",
      "Where spans are sent, by OTLP over HTTP: \"http://collector:4318\"; empty = "
-     "OTEL_EXPORTER_OTLP_ENDPOINT, and without that one nowhere.",
+     "OTEL_EXPORTER_OTLP_ENDPOINT. Without either, none are sent.",
      parsed<daemon::parse_http_url, &Configuration::tracing, &daemon::TraceOptions::endpoint>},
     {"tracing.share", "1",
-     "Of the traces that begin at this node; the others are recorded if their callers' are.",
+     "Fraction of the traces that begin at this node to record. Other traces follow their caller's "
+     "sampling decision.",
      parsed<daemon::parse_share, &Configuration::tracing, &daemon::TraceOptions::share>},
     {"logging.level", "info", "trace, debug, info, warning or error.",
      parsed<daemon::parse_log_level, &Configuration::log_level>, OnReload::taken},

@@ -12,18 +12,18 @@ using transport::TlsFiles;
 
 constexpr Setting table[] = {
     {"tls.certificate_file", "",
-     "PEM file with this node's certificate and those that signed it; the API speaks TLS then. New "
-     "files are taken while the node runs.",
+     "PEM file with this node's certificate chain; it enables TLS for the API. The node reloads "
+     "changed files while it runs.",
      text<&Configuration::tls_files, &TlsFiles::certificate_file>, OnReload::taken},
     {"tls.key_file", "",
      "PEM file with the certificate's key, without a password; empty = it is in certificate_file.",
      text<&Configuration::tls_files, &TlsFiles::key_file>, OnReload::taken},
     {"tls.ca_file", "",
-     "PEM file with the authorities that sign participants, nodes and clients; empty = those of "
-     "the system. Calls of plain services also trust the system's CAs.",
+     "PEM file with the CAs of participants, nodes and clients; empty = the system's CAs. Calls to "
+     "external HTTP APIs also trust the system's CAs.",
      text<&Configuration::tls_files, &TlsFiles::ca_file>, OnReload::taken},
     {"tls.accept_plain", "false",
-     "Serve connections without TLS, too, while nodes and clients change over.",
+     "Also accept connections without TLS, while nodes and clients migrate to it.",
      daemon::parsed<daemon::parse_bool, &Configuration::tls_accepts_plain>},
 };
 

@@ -60,18 +60,17 @@ ExitCode print_line(const TokenWish& wish, const std::string& file) {
 
 void add_access_command(CommandLine& line) {
     const auto wish = std::make_shared<TokenWish>();
-    CLI::App& group =
-        *line.parser.add_subcommand("access", "Who may call the nodes, and how they are known");
+    CLI::App& group = *line.parser.add_subcommand("access", "Manage the credentials of callers");
     group.require_subcommand(1);
-    CLI::App& command = *group.add_subcommand(
-        "token", "Make a token in --token-file, unless one is there, and print its line for the "
-                 "nodes' access file");
+    CLI::App& command =
+        *group.add_subcommand("token", "Create a token in --token-file, unless one exists, and "
+                                       "print its line for the nodes' access file");
     command.footer("Example:\n  concordat access token shipping --role client --token-file "
                    "shipping.token >> access");
     command
-        .add_option("NAME", wish->name,
-                    "What the audit trail calls the caller; for a "
-                    "participant, the name that it registers")
+        .add_option(
+            "NAME", wish->name,
+            "The caller's name in the audit trail; for a participant, the name that it registers")
         ->required();
     command
         .add_option("--role", wish->roles, vocabulary::choice_of<vocabulary::Role>() + "; repeat")
@@ -80,7 +79,7 @@ void add_access_command(CommandLine& line) {
         ->check(command_line::is_word<vocabulary::Role>());
     command
         .add_option("--locks", wish->lock_prefixes,
-                    "The caller may take locks whose names begin so, and no others; repeat")
+                    "Restrict the caller to locks whose names have this prefix; repeat")
         ->allow_extra_args(false);
     line.on(command,
             [&line, wish](Session&) { return print_line(*wish, line.settings.token_file); });

@@ -37,7 +37,8 @@ void add_audit_command(CommandLine& line) {
         unsigned limit = 50;
     };
     const auto arguments = std::make_shared<Arguments>();
-    CLI::App& command = *line.parser.add_subcommand("audit", "What operators did, newest first");
+    CLI::App& command =
+        *line.parser.add_subcommand("audit", "List the actions of operators, newest first");
     command.add_option("--object", arguments->object, "Only on this xid, participant or node");
     command.add_option("--limit", arguments->limit, "Actions on the page, 1 to 200");
     command.add_option("--cursor", arguments->cursor, "Where the previous page ended");

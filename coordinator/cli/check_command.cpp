@@ -150,10 +150,11 @@ ExitCode check_guarantees(const Settings& given, const std::vector<std::string>&
 void add_check_command(CommandLine& line) {
     const auto accepted = std::make_shared<std::vector<std::string>>();
     CLI::App& command = *line.parser.add_subcommand(
-        "check", "Say which guarantees hold; exits with 1 if one fails, and 6 if one is unknown");
+        "check",
+        "Report which guarantees hold; exits with 1 if one fails, and 6 if one is unknown");
     command.footer(
         "Example:\n  concordat check --server https://node-1:8700 --ca ca.crt --token-file token");
-    command.add_option("--accept", *accepted, "Guarantees or conditions to do without")
+    command.add_option("--accept", *accepted, "Guarantees or conditions whose failure you accept")
         ->delimiter(',');
     line.on(command, [accepted](Session& session) {
         return check_guarantees(session.settings(), *accepted);

@@ -26,11 +26,11 @@ void add_waits_and_level(GroupFindings& findings, const Settings& settings) {
     }
     add_waits_to(findings, settings, findings.best->url);
     if (!view->contains("stamp") && !view->contains("is_dev")) {
-        findings.notes.push_back(fmt::format(
-            "below level {}, the group cannot tell its branches from those of a lost group. When "
-            "the upgrade of all nodes is final, run concordat cluster raise-level --reason TEXT "
-            "--yes",
-            level_of_stamps));
+        findings.notes.push_back(
+            fmt::format("below feature level {}, the cluster cannot tell its branches from those "
+                        "of a lost cluster. When the upgrade of all nodes is final, run concordat "
+                        "cluster raise-level --reason TEXT --yes",
+                        level_of_stamps));
     }
 }
 
@@ -67,7 +67,8 @@ void add_transfer(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand("transfer", "Hand leadership to another node");
-    command.add_option("--to", arguments->to, "Its id; the most advanced node if absent");
+    command.add_option("--to", arguments->to,
+                       "The new leader's id; by default the most up-to-date node");
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) {
         if (auto missing = missing_consent(arguments->consent, "moves leadership")) {
@@ -89,7 +90,8 @@ void add_transfer(CommandLine& line, CLI::App& group) {
 void add_raise_level(CommandLine& line, CLI::App& group) {
     auto consent = std::make_shared<Consent>();
     CLI::App& command = *group.add_subcommand(
-        "raise-level", "Finish an upgrade: no node can go back afterwards. Then save a backup");
+        "raise-level", "Finalize an upgrade by raising the feature level. This rules out a "
+                       "downgrade. Save a backup afterwards");
     add_consent(command, *consent);
     line.on(command, [consent](Session& session) {
         if (auto missing =
@@ -113,12 +115,12 @@ void add_admission(CommandLine& line, CLI::App& group) {
         Consent consent;
     };
     auto arguments = std::make_shared<Arguments>();
-    CLI::App& command =
-        *group.add_subcommand("add", "Take a node that waits with an empty disk into the group");
+    CLI::App& command = *group.add_subcommand(
+        "add", "Add a running node with an empty data directory to the cluster");
     command.add_option("ID", arguments->node, "The node's id")->required();
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) {
-        if (auto missing = missing_consent(arguments->consent, "changes the group")) {
+        if (auto missing = missing_consent(arguments->consent, "changes the cluster")) {
             return *missing;
         }
         const ExitCode code =
@@ -137,7 +139,7 @@ void add_admission(CommandLine& line, CLI::App& group) {
 
 void add_drain(CommandLine& line) {
     auto consent = std::make_shared<Consent>();
-    CLI::App& group = *line.parser.add_subcommand("node", "One node");
+    CLI::App& group = *line.parser.add_subcommand("node", "Manage a single node");
     group.require_subcommand(1);
     CLI::App& command = *group.add_subcommand(
         "drain", "Make the node at --server not ready and hand its leadership over");
@@ -164,7 +166,7 @@ void add_drain(CommandLine& line) {
 } // namespace
 
 void add_consent(CLI::App& command, Consent& consent) {
-    command.add_flag("--yes", consent.yes, "Do it");
+    command.add_flag("--yes", consent.yes, "Confirm the action");
     command.add_option("--reason", consent.reason, "Why, for the audit trail")->required();
 }
 
@@ -181,18 +183,20 @@ std::optional<ExitCode> missing_consent(const Consent& consent, const std::strin
 }
 
 void add_cluster_commands(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("cluster", "The coordinator cluster");
+    CLI::App& group = *line.parser.add_subcommand("cluster", "Manage the coordinator cluster");
     group.require_subcommand(1);
-    line.on(*group.add_subcommand("status", "Show nodes, leader, log positions and waits")
-                 ->footer("Example:\n  concordat cluster status --server "
-                          "http://node-1:8700,http://node-2:8700"),
-            show_cluster);
+    line.on(
+        *group
+             .add_subcommand("status", "Show nodes, leader, log positions and blocked transactions")
+             ->footer("Example:\n  concordat cluster status --server "
+                      "http://node-1:8700,http://node-2:8700"),
+        show_cluster);
     add_transfer(line, group);
     add_raise_level(line, group);
     add_save_command(line, group);
     add_resize_command(line, group);
     add_nodes_commands(line, group);
-    CLI::App& members = *line.parser.add_subcommand("member", "Nodes of the group");
+    CLI::App& members = *line.parser.add_subcommand("member", "Add and remove nodes");
     members.require_subcommand(1);
     add_admission(line, members);
     add_member_removal(line, members);

@@ -226,7 +226,7 @@ std::string remedy_for(const Roll& roll) {
     if (needed > roll.missing.size()) {
         return empty +
                "Give a majority their disks back. Or use concordatd --restore DIR, on Kubernetes "
-               "the chart's recover.sh, to restore the group from a remaining disk";
+               "the chart's recover.sh, to restore the cluster from a remaining disk";
     }
     return needed == roll.missing.size()
                ? fmt::format("{}To bring it back, start or reconnect {}", empty,
@@ -237,24 +237,25 @@ std::string remedy_for(const Roll& roll) {
 
 std::string describe_standstill(const Survey& survey, const Group& group) {
     if (group.empty()) {
-        return "no node that answers is a member of a group";
+        return "no node that answers is a member of a cluster";
     }
     const Roll roll = call_roll(survey, group);
     if (roll.running.size() >= roll.majority && std::ranges::any_of(group, [](const Witness& node) {
             return node.view->knows_strangers;
         })) {
-        return "the group cannot decide: it has met another group of its name. The state of each "
-               "node says what to delete";
+        return "the cluster cannot decide: it has met another cluster of its name. The state of "
+               "each node says what to delete";
     }
     const std::string count =
         fmt::format("{} of {} voters found, and a majority needs {}", roll.running.size(),
                     roll.running.size() + roll.empty.size() + roll.missing.size(), roll.majority);
     if (roll.silent >= roll.majority) {
-        return fmt::format("no node that answers sees a leader: {}. The others may decide behind a "
-                           "broken network: ask {} from there. If not, the group stands still. {}",
-                           count, name_nodes(roll.missing), remedy_for(roll));
+        return fmt::format(
+            "no node that answers sees a leader: {}. The others may decide behind a broken "
+            "network: ask {} from there. If not, the cluster stands still. {}",
+            count, name_nodes(roll.missing), remedy_for(roll));
     }
-    return fmt::format("the group cannot decide: it has no leader; {}. {}", count,
+    return fmt::format("the cluster cannot decide: it has no leader; {}. {}", count,
                        remedy_for(roll));
 }
 
@@ -266,7 +267,7 @@ void add_members_that_are_out(GroupFindings& findings, const Group& group, const
         const std::string trouble = trouble_of_member(group, listed);
         if (own != nullptr && own->leader == 0 && findings.decides) {
             findings.troubles.push_back(
-                fmt::format("node {} sees no leader, but the group decides: node {} leads",
+                fmt::format("node {} sees no leader, but the cluster decides: node {} leads",
                             listed.id, best.leader));
         } else if (!trouble.empty()) {
             findings.troubles.push_back(fmt::format("node {}: {}", listed.id, trouble));
@@ -291,7 +292,7 @@ std::string describe_split(const Survey& survey) {
             std::ranges::transform(groups, names.begin(), name_group);
             std::ranges::sort(names);
             return fmt::format(
-                "{} groups have the name \"{}\": {}. Keep one, and stop the nodes of the others",
+                "{} clusters have the name \"{}\": {}. Keep one, and stop the nodes of the others",
                 groups.size(), answer.view->cluster, fmt::join(names, " and "));
         }
     }
@@ -304,10 +305,11 @@ std::string describe_other_groups(const Survey& survey) {
         if (answer.view && first.view == nullptr) {
             first = {&answer, &*answer.view};
         } else if (answer.view && answer.view->cluster != first.view->cluster) {
-            return fmt::format(R"({} belongs to the group "{}", and {} to "{}". Name the nodes of )"
-                               "one group in --server and in node.members",
-                               transport::without_user(first.answer->url), first.view->cluster,
-                               transport::without_user(answer.url), answer.view->cluster);
+            return fmt::format(
+                R"({} belongs to the cluster "{}", and {} to "{}". Name the nodes of )"
+                "one cluster in --server and in node.members",
+                transport::without_user(first.answer->url), first.view->cluster,
+                transport::without_user(answer.url), answer.view->cluster);
         }
     }
     return describe_split(survey);
@@ -340,7 +342,7 @@ GroupFindings findings_of(const Survey& survey) {
     findings.decides = view.leader != view.id || view.trouble.empty();
     if (!findings.decides) {
         findings.troubles.push_back(fmt::format(
-            "the group cannot decide: its leader, node {}, lacks a majority or does not serve",
+            "the cluster cannot decide: its leader, node {}, lacks a majority or does not serve",
             view.id));
     }
     if (!view.refuses.empty()) {
@@ -348,8 +350,9 @@ GroupFindings findings_of(const Survey& survey) {
     }
     add_members_that_are_out(findings, group, view);
     if (!shown->view->is_member() || view.find(shown->id) == nullptr) {
-        findings.troubles.push_back(fmt::format("{} is no member of the group that node {} leads",
-                                                transport::without_user(shown->url), view.leader));
+        findings.troubles.push_back(
+            fmt::format("{} is not a member of the cluster that node {} leads",
+                        transport::without_user(shown->url), view.leader));
     }
     return findings;
 }

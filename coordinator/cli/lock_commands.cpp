@@ -84,27 +84,30 @@ void add_run(CommandLine& line, CLI::App& group) {
         *group.add_subcommand("run", "Run a command while the lock is held, on one machine at a "
                                      "time");
     command.add_option("LOCK", run->lock)->required();
-    command.add_option("COMMAND", run->command, "After --")->required();
-    CLI::Option* shared = command.add_flag("--shared", run->shared, "Beside others that share it");
+    command.add_option("COMMAND", run->command, "The command, after --")->required();
+    CLI::Option* shared = command.add_flag("--shared", run->shared, "Take the lock in shared mode");
     command
         .add_option("--slots", run->slots,
-                    "On so many machines at a time; the command finds its slot in "
+                    "Run on up to this many machines at a time; the command finds its slot in "
                     "CONCORDAT_LOCK_SLOT")
         ->check(CLI::Range(1, 1000))
         ->excludes(shared);
-    command.add_flag("--try", run->only_try, "End with 124 when somebody has it");
-    command.add_option("--owner", run->owner, "Who holds it, for people; host and process");
+    command.add_flag("--try", run->only_try, "Exit with 124 if the lock is taken");
+    command.add_option("--owner", run->owner,
+                       "The holder's name in listings; by default host and process");
     command
         .add_option("--once", run->once,
-                    "A name, such as report-2026-01-31: what has ended well under it is not run "
-                    "again")
+                    "Skip the command if it has already succeeded under this name, such as "
+                    "report-2026-01-31")
         ->check(not_empty);
     command.add_flag("--verbose", run->verbose, "Say when there is nothing to do");
-    add_duration(command, "--wait", run->wait, "End with 124 after this time; 24h");
+    add_duration(command, "--wait", run->wait,
+                 "Exit with 124 after waiting this long; default 24h");
     add_duration(command, "--ttl", run->ttl,
-                 "Without an answer for so long the command is killed, and another may have the "
-                 "lock; 15s");
-    add_duration(command, "--delay", run->delay, "Another one may have it so much later; 0s");
+                 "Length of the lease. If it cannot be renewed, the command is killed and loses "
+                 "the lock; default 15s");
+    add_duration(command, "--delay", run->delay,
+                 "Extra time before an expired lock is granted again; default 0s");
     line.on(command, [run, arguments = line.arguments](Session& session) {
         return static_cast<ExitCode>(run_with_lock(session.settings(), *run, arguments));
     });
@@ -118,9 +121,9 @@ void add_list(CommandLine& line, CLI::App& group) {
     };
     const auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand("list", "Locks that are held or waited for");
-    command.add_option("--prefix", arguments->prefix, "Only names that begin so");
+    command.add_option("--prefix", arguments->prefix, "Only names with this prefix");
     command.add_option("--owner", arguments->owner, "Only those that this owner holds");
-    command.add_option("--cursor", arguments->cursor, "Of the previous page");
+    command.add_option("--cursor", arguments->cursor, "Where the previous page ended");
     line.on(command, [arguments](Session& session) {
         std::string target = "/v1/locks?limit=200";
         for (const auto& [name, value] :
@@ -142,9 +145,11 @@ void add_free(CommandLine& line, CLI::App& group) {
     };
     const auto arguments = std::make_shared<Arguments>();
     CLI::App& command =
-        *group.add_subcommand("free", "Take a lock from its holder, who may go on all the same");
+        *group.add_subcommand("free", "Release a lock by force; its holder may still be working");
     command.add_option("LOCK", arguments->lock)->required();
-    command.add_option("--token", arguments->token, "Of the hold to end, as `lock show` says it")
+    command
+        .add_option("--token", arguments->token,
+                    "The holder's fencing token, as `lock show` prints it")
         ->required();
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) {
@@ -165,21 +170,22 @@ void add_free(CommandLine& line, CLI::App& group) {
 } // namespace
 
 void add_lock_commands(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("lock", "Locks between services and machines");
+    CLI::App& group = *line.parser.add_subcommand("lock", "Use and manage distributed locks");
     group.require_subcommand(1);
     add_run(line, group);
     add_list(line, group);
     const auto lock = std::make_shared<std::string>();
-    CLI::App& one = *group.add_subcommand("show", "Who has it");
+    CLI::App& one = *group.add_subcommand("show", "Show the holders of a lock");
     one.add_option("LOCK", *lock)->required();
     line.on(one, [lock](Session& session) {
         return show(session, {.target = lock_path(*lock)}, print_locks);
     });
     add_lock_watch(line, group);
     add_free(line, group);
-    line.on(*group.add_subcommand("sessions", "Who may hold locks"), [](Session& session) {
-        return show(session, {.target = "/v1/sessions?limit=200"}, print_sessions);
-    });
+    line.on(*group.add_subcommand("sessions", "List the sessions of lock clients"),
+            [](Session& session) {
+                return show(session, {.target = "/v1/sessions?limit=200"}, print_sessions);
+            });
 }
 
 } // namespace concordat::cli

@@ -75,7 +75,7 @@ ExitCode watch_lock(Session& session, const std::string& lock) {
 void add_lock_watch(CommandLine& line, CLI::App& group) {
     const auto lock = std::make_shared<std::string>();
     CLI::App& command = *group.add_subcommand(
-        "watch", "Print who has it, and again whenever that or what a holder says has changed");
+        "watch", "Print the holders of a lock, and again whenever they or their values change");
     command.add_option("LOCK", *lock)->required();
     line.on(command, [lock](Session& session) { return watch_lock(session, *lock); });
 }

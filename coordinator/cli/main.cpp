@@ -22,14 +22,14 @@ void add_global_options(CommandLine& line) {
     CLI::App& parser = line.parser;
     parser
         .add_option("-s,--server", line.settings.servers,
-                    "Base URL of a coordinator node; repeat to name others to fall back to")
+                    "Base URL of a coordinator node; repeat to add fallbacks")
         ->envname("CONCORDAT_SERVER")
         ->delimiter(',')
         ->allow_extra_args(false)
         ->default_str(line.settings.servers.front());
     parser
         .add_option("--relay", line.settings.relays,
-                    "Base URL of a concordat-relay; repeat to name others to fall back to")
+                    "Base URL of a concordat-relay; repeat to add fallbacks")
         ->envname("CONCORDAT_RELAY")
         ->delimiter(',')
         ->allow_extra_args(false)
@@ -44,20 +44,20 @@ void add_global_options(CommandLine& line) {
         ->envname("CONCORDAT_TOKEN_FILE");
     parser
         .add_option("--relay-token-file", line.settings.relay_token_file,
-                    "File with the token for a relay's repairs")
+                    "File with the token for a relay's admin routes")
         ->envname("CONCORDAT_RELAY_TOKEN_FILE");
     parser
         .add_option("--ca", line.settings.tls.ca_file,
-                    "PEM file with the authorities of https servers; without it, the system's")
+                    "PEM file with the CAs to trust; by default the system's")
         ->envname("CONCORDAT_CA");
     parser
         .add_option("--certificate", line.settings.tls.certificate_file,
-                    "PEM file with a client certificate, for servers that know callers by it")
+                    "PEM file with a client certificate, for mutual TLS")
         ->envname("CONCORDAT_CERTIFICATE");
     parser.add_option("--key", line.settings.tls.key_file, "PEM file with the certificate's key")
         ->envname("CONCORDAT_KEY");
     parser.add_option("--group", line.settings.group,
-                      "Of several groups, work with this one alone, at its own nodes");
+                      "With sharding, work only with this shard, through its own nodes");
     parser
         .add_option("--timeout", line.settings.timeout_seconds,
                     "Seconds for one request, or a duration such as 2m")
@@ -98,7 +98,7 @@ int run(int argc, char** argv) {
             return static_cast<int>(settings.error());
         }
         line.settings = std::move(*settings);
-        fmt::print(stderr, "concordat: this concerns only group {}\n", line.settings.group);
+        fmt::print(stderr, "concordat: this concerns only shard {}\n", line.settings.group);
     }
     concordat::cli::Session session(line.settings);
     return static_cast<int>(line.action(session));

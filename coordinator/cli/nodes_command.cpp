@@ -133,14 +133,13 @@ ExitCode write_report(const Session& session, const std::filesystem::path& folde
 } // namespace
 
 void add_nodes_commands(CommandLine& line, CLI::App& group) {
-    line.on(*group.add_subcommand("nodes",
-                                  "Ask every node by itself: version, readiness, place in the log, "
-                                  "room on its disk"),
+    line.on(*group.add_subcommand(
+                "nodes", "Show each node's version, readiness, log position and free disk space"),
             show_nodes);
     const auto folder = std::make_shared<std::string>();
     CLI::App& command = *group.add_subcommand(
-        "report", "Write what every node says of itself into a folder, for a question or a report");
-    command.add_option("DIR", *folder, "Where to")->required();
+        "report", "Collect diagnostics from every node into a folder, for a bug report");
+    command.add_option("DIR", *folder, "Output directory")->required();
     line.on(command, [folder](Session& session) { return write_report(session, *folder); });
 }
 

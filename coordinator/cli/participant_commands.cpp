@@ -103,23 +103,25 @@ void add_set(CommandLine& line, CLI::App& group) {
     command.add_option("NAME", arguments->name)->required();
     command
         .add_option("--url", arguments->definition.base_url,
-                    "Base URL of its contract, or of a plain service")
+                    "Base URL of the participant or external HTTP API")
         ->required();
     command.add_option("--tls-name", arguments->definition.tls_name, "Expected certificate name");
-    command.add_option("--call-timeout", arguments->definition.call_timeout, "E.g. 10s");
+    command.add_option("--call-timeout", arguments->definition.call_timeout,
+                       "Time limit for one call, e.g. 10s");
     command.add_option("--max-concurrent-calls", arguments->definition.max_concurrent_calls,
                        "Calls in flight at a time");
     command
         .add_option("--metadata", arguments->metadata,
-                    "KEY=HEADER: it gets that metadata of a transaction in that header; repeat")
+                    "KEY=HEADER: send this metadata of a transaction in this header; repeat")
         ->take_all()
         ->allow_extra_args(false);
     command
         .add_option("--database", arguments->definition.database,
                     "Pin the name to the database with this id; any removes the pin")
         ->check(not_empty);
-    command.add_option("--plain", arguments->plain_file,
-                       "JSON file with the functions of a plain service; - is standard input");
+    command.add_option(
+        "--plain", arguments->plain_file,
+        "JSON file that describes the calls to an external HTTP API; - is standard input");
     line.on(command, [arguments](Session& session) {
         for (const std::string& text : arguments->metadata) {
             std::string key;
@@ -206,8 +208,8 @@ void add_secret(CommandLine& line, CLI::App& group) {
         std::string file;
     };
     auto arguments = std::make_shared<Arguments>();
-    CLI::App& command =
-        *group.add_subcommand("secret", "Print the secret by which a participant knows the nodes");
+    CLI::App& command = *group.add_subcommand(
+        "secret", "Print the secret with which a participant authenticates the nodes");
     command.footer(
         "Example:\n  concordat participant secret inventory --group-secret-file nodes.secret");
     command.add_option("NAME", arguments->name)->required();
@@ -222,12 +224,12 @@ void add_secret(CommandLine& line, CLI::App& group) {
 } // namespace
 
 void add_participant_commands(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("participant", "Registered participants");
+    CLI::App& group = *line.parser.add_subcommand("participant", "Manage participants");
     group.require_subcommand(1);
     auto with_health = std::make_shared<bool>(false);
-    CLI::App& list = *group.add_subcommand("list", "List them");
+    CLI::App& list = *group.add_subcommand("list", "List the registered participants");
     list.add_flag("--health", *with_health,
-                  "And whether they answer or have lost commits, as the leader sees it");
+                  "Also show whether they answer the leader or have lost commits");
     line.on(list, [with_health](Session& session) {
         return show(session,
                     {.target = *with_health ? "/v1/participants?health=true" : "/v1/participants"},
@@ -237,9 +239,9 @@ void add_participant_commands(CommandLine& line) {
     add_pin(line, group);
     add_remove(line, group);
     add_pause_switch(line, group, "pause",
-                     "Refuse new transactions with it, and let its steps of sagas wait");
+                     "Reject new transactions with a participant, and hold its saga steps");
     add_pause_switch(line, group, "resume",
-                     "End a pause, or a restored group's wait for the service");
+                     "End a pause, or a restored cluster's wait for the service");
     add_participant_recheck(line, group);
     add_participant_repaired(line, group);
     add_secret(line, group);

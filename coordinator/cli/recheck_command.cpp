@@ -156,7 +156,7 @@ ExitCode record_repair(Session& session, const RepairArguments& arguments) {
         return ExitCode::usage;
     }
     if (const auto missing = missing_consent(
-            arguments.consent, "tells the group that the data has the effect of lost commits")) {
+            arguments.consent, "tells the cluster that the data has the effect of lost commits")) {
         return *missing;
     }
     Json body{{"reason", arguments.consent.reason}};
@@ -223,13 +223,13 @@ ExitCode clear_recheck(Session& session, const RecheckArguments& arguments) {
 void add_participant_recheck(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<RecheckArguments>();
     CLI::App& command = *group.add_subcommand(
-        "recheck", "List the commits that its database has lost; exits with 1 if there are any, "
+        "recheck", "Scan a participant's database for lost commits; exits with 1 if there are any, "
                    "and with 6 if older ones may be lost");
     command.add_option("NAME", arguments->name)->required()->check(not_empty);
-    command.add_flag("--show", arguments->show, "Print the last list, and start no new recheck");
+    command.add_flag("--show", arguments->show, "Print the last result instead of starting a scan");
     command.add_flag("--clear", arguments->clear, "Clear the list and its alarm without a repair")
         ->excludes("--show");
-    command.add_option("--wait", arguments->wait, "Seconds to wait for the whole list; 600")
+    command.add_option("--wait", arguments->wait, "Seconds to wait for the scan; default 600")
         ->transform(as_seconds)
         ->excludes("--show")
         ->excludes("--clear");
@@ -244,12 +244,14 @@ void add_participant_recheck(CommandLine& line, CLI::App& group) {
 void add_participant_repaired(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<RepairArguments>();
     CLI::App& command = *group.add_subcommand(
-        "repaired", "Record that the data has the effect of a lost commit again");
+        "repaired", "Record that you have repaired the data of a lost commit");
     command.add_option("NAME", arguments->name)->required()->check(not_empty);
     command.add_option("XID", arguments->xid)->check(not_empty);
     command.add_option("--branch", arguments->branch, "Only this branch, as recheck lists it")
         ->needs("XID");
-    command.add_option("--all", arguments->all, "All that recheck has listed, if they are so many")
+    command
+        .add_option("--all", arguments->all,
+                    "All commits that recheck has listed; give their number to confirm")
         ->type_name("COUNT")
         ->excludes("XID");
     add_consent(command, arguments->consent);

@@ -86,8 +86,9 @@ change_until_wanted(Session& session, std::uint64_t wait_seconds,
             fmt::print(stderr, "concordat: waiting: {}\n", trouble);
         }
         if (std::chrono::steady_clock::now() >= until) {
-            fmt::print(stderr, "concordat: the group is not as wanted yet; see concordat cluster "
-                               "status\n");
+            fmt::print(
+                stderr,
+                "concordat: the cluster is not as wanted yet; see concordat cluster status\n");
             return std::nullopt;
         }
         std::this_thread::sleep_for(between_looks);
@@ -95,7 +96,7 @@ change_until_wanted(Session& session, std::uint64_t wait_seconds,
 }
 
 ExitCode resize(Session& session, const WantedGroup& wanted) {
-    if (auto missing = missing_consent(wanted.consent, "changes the group")) {
+    if (auto missing = missing_consent(wanted.consent, "changes the cluster")) {
         return *missing;
     }
     const auto group =
@@ -118,7 +119,7 @@ struct Removal {
 };
 
 ExitCode remove_member(Session& session, const Removal& wanted) {
-    if (auto missing = missing_consent(wanted.consent, "changes the group")) {
+    if (auto missing = missing_consent(wanted.consent, "changes the cluster")) {
         return *missing;
     }
     const ApiRequest request{.method = "DELETE",
@@ -151,9 +152,9 @@ ExitCode remove_member(Session& session, const Removal& wanted) {
 void add_member_removal(CommandLine& line, CLI::App& group) {
     const auto wanted = std::make_shared<Removal>();
     CLI::App& command = *group.add_subcommand(
-        "remove", "Let a node go, and wait until it counts no more and may be switched off");
+        "remove", "Remove a node, and wait until it is safe to switch it off");
     command.add_option("ID", wanted->node, "The node's id")->required();
-    command.add_option("--wait", wanted->wait_seconds, "Seconds until it gives up; 60")
+    command.add_option("--wait", wanted->wait_seconds, "Seconds to wait; default 60")
         ->transform(as_seconds);
     add_consent(command, wanted->consent);
     line.on(command, [wanted](Session& session) { return remove_member(session, *wanted); });
@@ -162,13 +163,12 @@ void add_member_removal(CommandLine& line, CLI::App& group) {
 void add_resize_command(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<WantedGroup>();
     CLI::App& command = *group.add_subcommand(
-        "resize", "Make the nodes 1 to N the group, one change after the other");
+        "resize", "Add or remove nodes, one at a time, until the cluster has nodes 1 to N");
     command.add_option("N", arguments->nodes, "How many nodes")
         ->required()
         ->check(CLI::Range(1, 9));
-    command.add_flag("--only-shrink", arguments->only_shrink, "Let nodes go, and take none in");
-    command.add_option("--wait", arguments->wait_seconds, "Seconds until it gives up")
-        ->transform(as_seconds);
+    command.add_flag("--only-shrink", arguments->only_shrink, "Remove nodes, but add none");
+    command.add_option("--wait", arguments->wait_seconds, "Seconds to wait")->transform(as_seconds);
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) { return resize(session, *arguments); });
 }

@@ -231,8 +231,8 @@ ExitCode for_each_xid(const std::vector<std::string>& xids,
 void add_transaction_retry(CommandLine& line, CLI::App& group) {
     const auto selection = std::make_shared<Selection>();
     CLI::App& command =
-        *group.add_subcommand("retry", "Make every waiting retry due now, by xid or by filter");
-    command.add_option("XID", selection->xids, "One or more");
+        *group.add_subcommand("retry", "Retry waiting calls now, by xid or by filter");
+    command.add_option("XID", selection->xids, "One or more transaction ids");
     command.add_option("--reason", selection->consent.reason, "For the audit trail");
     add_selection(command, *selection);
     line.on(command,
@@ -247,7 +247,7 @@ void add_transaction_abort(CommandLine& line, CLI::App& group) {
         "XID", [selection](const std::string& xid) { selection->xids = {xid}; });
     add_consent(command, selection->consent);
     command.get_option("--reason")->required(false); // a dry run needs none
-    command.add_option("--wait", selection->wait, "Seconds to wait for the decisions; 10")
+    command.add_option("--wait", selection->wait, "Seconds to wait for the decisions; default 10")
         ->transform(as_seconds);
     add_selection(command, *selection);
     line.on(command,

@@ -181,11 +181,11 @@ ExitCode save_state(Session& session, const SaveArguments& arguments) {
 void add_save_command(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<SaveArguments>();
     CLI::App& command = *group.add_subcommand(
-        "save", "Save the group's state into a file, from which concordatd --restore begins anew");
+        "save", "Save a backup of the cluster's state, for concordatd --restore");
     command.footer("Example:\n  concordat cluster save cluster.backup");
     command
         .add_option("FILE", arguments->file,
-                    "Where to; an existing file is replaced, and - is standard output")
+                    "Output file, which is replaced if it exists; - is standard output")
         ->required();
     command.add_flag("--stale", arguments->stale,
                      "Save what the node has, even without a leader; the state may be old");

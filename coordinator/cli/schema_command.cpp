@@ -172,20 +172,21 @@ void add_grant_option(CLI::App& command, std::vector<std::string>& grants) {
 void add_apply(CommandLine& line, CLI::App& group) {
     const auto place = std::make_shared<Place>();
     CLI::App& command = *group.add_subcommand(
-        "apply", "Make what is missing in a service's database; as the owner of its tables");
+        "apply",
+        "Create or upgrade Concordat's tables in a service's database. Run it as their owner");
     command.footer("Example:\n  concordat schema apply --database postgresql://owner@db/orders "
                    "--grant service=shop --grant relay=relay");
     command
         .add_option("--database", place->database,
-                    "libpq connection string, or a mysql:// or mariadb:// URL; "
-                    "passwords belong into --password-file or PGPASSFILE")
+                    "libpq connection string, or a mysql:// or mariadb:// URL; put passwords in "
+                    "--password-file or PGPASSFILE")
         ->envname("CONCORDAT_DATABASE")
         ->required();
     command.add_option("--password-file", place->password_file,
                        "File whose first line is the password");
     command.add_option("--gid-prefix", place->gid_prefix,
-                       "How services without the C++ SDK name their prepared transactions, where "
-                       "several systems share a server");
+                       "Prefix for the names of this database's prepared transactions, if several "
+                       "systems share a server");
     add_grant_option(command, place->grants);
     line.on(command, [place](Session& session) { return apply(*place, session.settings()); });
 }
@@ -254,7 +255,8 @@ void add_print(CommandLine& line, CLI::App& group) {
 } // namespace
 
 void add_schema_command(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("schema", "The tables that participants need");
+    CLI::App& group =
+        *line.parser.add_subcommand("schema", "Manage the tables that participants need");
     group.require_subcommand(1);
     add_apply(line, group);
     add_print(line, group);

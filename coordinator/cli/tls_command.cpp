@@ -57,7 +57,7 @@ std::optional<Credentials> authority_in(const fs::path& folder) {
         return write(folder / "ca", made) ? std::optional(std::move(made)) : std::nullopt;
     }
     if (const auto sound = transport::TlsContext::load({certificate, key, {}}); !sound) {
-        fmt::print(stderr, "concordat: the authority cannot sign: {}\n", sound.error());
+        fmt::print(stderr, "concordat: the CA cannot sign: {}\n", sound.error());
         return std::nullopt;
     }
     return Credentials{read(certificate), read(key)};
@@ -99,12 +99,12 @@ void add_tls_command(CommandLine& line) {
     CLI::App& group = *line.parser.add_subcommand("tls", "Issue single certificates");
     group.require_subcommand(1);
     CLI::App& command = *group.add_subcommand(
-        "init", "Make an authority (once) and a certificate for each host, and print the settings");
-    command.add_option("DIR", wish->folder, "Where the files go")->required();
+        "init", "Create a CA (once) and a certificate for each host, and print the settings");
+    command.add_option("DIR", wish->folder, "Output directory")->required();
     command
-        .add_option("--host", wish->hosts,
-                    "Host name or address of a node or service, with its other names behind "
-                    "commas; repeat for each")
+        .add_option(
+            "--host", wish->hosts,
+            "Host names or addresses of one node or service, separated by commas; repeat for each")
         ->allow_extra_args(false)
         ->default_str(wish->hosts.front());
     command.add_option("--days", wish->days, "How long the certificates are valid");

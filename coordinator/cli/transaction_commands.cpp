@@ -122,12 +122,16 @@ void add_submit(CommandLine& line, CLI::App& group) {
         ->check(CLI::IsMember({"2pc", "3pc"}))
         ->excludes("FILE");
     command
-        .add_option("--txn-timeout", arguments->timeout, "Abort when undecided after it, e.g. 30s")
+        .add_option("--txn-timeout", arguments->timeout,
+                    "Abort if still undecided after this time, e.g. 30s")
         ->excludes("FILE");
     command
-        .add_option("--xid", arguments->xid, "Transaction id; made by the coordinator if absent")
+        .add_option("--xid", arguments->xid,
+                    "Transaction id; by default the coordinator generates one")
         ->check(not_empty);
-    command.add_option("--idempotency-key", arguments->key, "A random one if absent")
+    command
+        .add_option("--idempotency-key", arguments->key,
+                    "Key that makes a retry safe; random by default")
         ->check(not_empty);
     command.add_option("--wait", arguments->wait, "Seconds to wait for the decision")
         ->transform(as_seconds);
@@ -146,7 +150,8 @@ void add_get(CommandLine& line, CLI::App& group) {
     CLI::App& command = *group.add_subcommand("get", "Show a transaction and its timeline");
     command.footer("Example:\n  concordat txn get order-17");
     command.add_option("XID", arguments->xid)->required();
-    command.add_flag("--stale", arguments->stale, "Take the answering node's own state");
+    command.add_flag("--stale", arguments->stale,
+                     "Read the node's own state, which may lag behind");
     line.on(command, [arguments](Session& session) {
         return show(session,
                     {.target = transaction_path(arguments->xid,
@@ -177,13 +182,13 @@ void add_settle(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand(
-        "settle", "Say that a step of a saga, or its undo, was seen to by hand");
+        "settle", "Record that you have handled a saga step, or its undo, by hand");
     command.add_option("XID", arguments->xid)->required();
-    command.add_option("--step", arguments->step, "Its name")->required();
+    command.add_option("--step", arguments->step, "The step's name")->required();
     command.add_option("--reason", arguments->reason, "What was done, for the audit trail")
         ->required();
     command.add_flag("--force", arguments->force, "Its participant will never answer again");
-    command.add_option("--wait", arguments->wait, "Seconds to wait for what follows; 10")
+    command.add_option("--wait", arguments->wait, "Seconds to wait for the saga; default 10")
         ->transform(as_seconds);
     line.on(command, [arguments](Session& session) {
         const auto answer = session.send(
@@ -211,17 +216,18 @@ void add_answer(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     AnswerArguments& answer = arguments->answer;
-    CLI::App& command =
-        *group.add_subcommand("answer", "Say whether a call of a plain service has happened");
+    CLI::App& command = *group.add_subcommand(
+        "answer", "Record whether a call to an external HTTP API took effect");
     command.add_option("XID", arguments->xid)->required();
-    command.add_option("--step", answer.step, "Its name")->required();
-    command.add_flag("--undo", answer.undo, "It is about the undo of the step");
+    command.add_option("--step", answer.step, "The step's name")->required();
+    command.add_flag("--undo", answer.undo, "Answer for the step's undo");
     command.add_option("--call", answer.call, "The call in doubt, as `txn get` names it");
-    auto* done = command.add_flag("--done", answer.is_done, "It has happened");
+    auto* done = command.add_flag("--done", answer.is_done, "The call took effect");
     command.add_option("--result", answer.result, "With --done: the step's result, as JSON")
         ->needs(done);
     command
-        .add_flag("--not-done", arguments->is_not_done, "It has not: it is called again, or closed")
+        .add_flag("--not-done", arguments->is_not_done,
+                  "The call had no effect; it is retried if still needed")
         ->excludes(done);
     command.add_option("--reason", answer.reason, "How you know, for the audit trail")->required();
     line.on(command, [arguments](Session& session) {

@@ -18,15 +18,15 @@ constexpr Filter value_filters[] = {
      "--search"},
     {"--state", "state", "active, precommitted, committing, aborting, committed or aborted"},
     {"--outcome", "outcome", "committed or aborted"},
-    {"--reason", "reason", "Of the decision, e.g. participant_refused or deadline_passed",
+    {"--reason", "reason", "Reason for the decision, e.g. participant_refused or deadline_passed",
      "--decision-reason"},
     {"--participant", "participant", "With a branch at this participant"},
-    {"--older-than", "older_than", "Begun longer ago, e.g. 5m"},
+    {"--older-than", "older_than", "Begun longer ago than this, e.g. 5m"},
     {"--newer-than", "newer_than", "Decided, or else begun, within this time, e.g. 10m"},
     {"--since", "since", "Decided, or else begun, at this time or later: 2026-01-31T08:00:00Z"},
     {"--until", "until", "Decided, or else begun, before this time"},
     {"--metadata", "metadata", "With this value in the metadata, or key=value"},
-    {"--xid-prefix", "xid_prefix", "Xids that begin so"},
+    {"--xid-prefix", "xid_prefix", "Only xids with this prefix"},
 };
 constexpr Filter flag_filters[] = {
     {"--in-doubt", "in_doubt", "Only those in which a participant may be in doubt"},

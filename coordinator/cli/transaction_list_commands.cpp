@@ -70,7 +70,7 @@ ExitCode list_transactions(Session& session, const ListParameters& parameters) {
     print_transactions(answer->body, session.settings().json);
     if (!answer->group.empty() && !parameters.contains("search") &&
         session.settings().group.empty()) {
-        fmt::print(stderr, "concordat: these are of group {}. A SEARCH covers all groups\n",
+        fmt::print(stderr, "concordat: these are of shard {}. A SEARCH covers all shards\n",
                    answer->group);
     }
     if (!is_stale_list(answer->body) || parameters.contains("consistency")) {
@@ -197,7 +197,7 @@ void add_transaction_list(CommandLine& line, CLI::App& group) {
     add_list_filters(command, parameters);
     command.add_flag_callback(
         "--stale", [parameters] { (*parameters)["consistency"] = "stale"; },
-        "Take the answering node's own state");
+        "Read the node's own state, which may lag behind");
     line.on(command,
             [parameters](Session& session) { return list_transactions(session, *parameters); });
 }

@@ -224,12 +224,13 @@ ExitCode resolve_selection(Session& session, const ResolveArguments& arguments) 
 } // namespace
 
 void add_wait_commands(CommandLine& line, CLI::App& group) {
-    line.on(*group.add_subcommand("waits", "List what the group cannot decide, with the commands"),
+    line.on(*group.add_subcommand("waits",
+                                  "List blocked transactions, with the commands that resolve them"),
             [](Session& session) { return show(session, {.target = "/v1/waits"}, print_waits); });
     const auto arguments = std::make_shared<ResolveArguments>();
-    CLI::App& command =
-        *group.add_subcommand("resolve", "Decide a waiting transaction by hand. If the cause is "
-                                         "other_group and you have its backup, restore it first");
+    CLI::App& command = *group.add_subcommand(
+        "resolve", "Decide a blocked transaction by hand. If the cause is other_group and you have "
+                   "that cluster's backup, restore it first");
     command.add_option("XID", arguments->xid)->check(not_empty);
     command.add_flag("--all", arguments->all, "All for which `txn waits` names this command");
     command.add_flag("--commit", arguments->commit, "Commit");
@@ -238,11 +239,11 @@ void add_wait_commands(CommandLine& line, CLI::App& group) {
                      "You have checked that `participant list` shows all services");
     command
         .add_flag("--force", arguments->force,
-                  "Whatever the participants show; check their data first")
+                  "Override what the participants report; check their data first")
         ->excludes("--all");
     command
         .add_option("--branch", arguments->branches,
-                    "NAME:N, a branch that does not ask this group; may be repeated")
+                    "NAME:N, a branch that does not ask this cluster; may be repeated")
         ->allow_extra_args(false)
         ->excludes("--all")
         ->check([](const std::string& text) -> std::string {

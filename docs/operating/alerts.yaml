@@ -18,7 +18,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A file with callers, a secret or headers is broken; a revoked token may still work
+          summary: A node has rejected its access, secret or headers file; a revoked token may still work
       - alert: ConcordatHeuristicOutcome
         expr: sum by (job, group) (increase(concordat_heuristic_alarms_total[1h])) > 0
         labels: {severity: critical}
@@ -51,7 +51,7 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations:
-          summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits
+          summary: Transactions have been unfinished or blocked for too long; see concordat txn list --in-doubt and concordat txn waits
       - alert: ConcordatSagaNeedsHelp
         expr: max by (job, group) (concordat_saga_steps_needing_help) > 0
         for: 1m
@@ -104,18 +104,18 @@ groups:
         expr: min by (job, group) (concordat_tls_authority_days) < 60
         labels: {severity: warning}
         annotations:
-          summary: The authority that signed the nodes' certificate expires within two months, and all its certificates with it
+          summary: The CA that signed the nodes' certificate expires within two months, and all its certificates with it
       - alert: ConcordatPodsUnknown
         expr: max by (job, group) (concordat_pods_unknown) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A node cannot read the number of pods from Kubernetes; scaling down now could stop the group
+          summary: A node cannot read the number of pods from Kubernetes; scaling down now could stop the Concordat cluster
       - alert: ConcordatLeaderChangesOften
         expr: max by (job, group) (increase(concordat_raft_leader_changes_total[15m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: Leadership moves again and again; look for a slow disk or pauses
+          summary: The leader changes often; look for a slow disk or pauses
       - alert: ConcordatOverloaded
         expr: sum by (job, group, reason) (rate(concordat_requests_refused_total[5m])) > 0
         for: 5m
@@ -127,13 +127,13 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A node's disk has less than 500 MB left; without room it takes no new work
+          summary: A node's disk has less than 500 MB left; when it is full, the node accepts no new work
       - alert: ConcordatShortMemory
         expr: min by (job, group) (concordat_xid_memory_seconds) < 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The group forgets xids within a day
+          summary: Transaction ids expire within a day, so a late retry may not get its original outcome
       - alert: ConcordatClocksApart
         expr: max by (job, group) (abs(concordat_clock_seconds - timestamp(concordat_clock_seconds))) > 5
         for: 5m
@@ -172,7 +172,7 @@ groups:
         expr: max by (job, group) (concordat_outbox_dead) > 0
         labels: {severity: warning}
         annotations:
-          summary: A message was taken out of the way and waits for an operator
+          summary: A message was set aside unpublished and waits for an operator
       - alert: ConcordatOutboxPollSlow
         expr: max by (job, group) (concordat_outbox_last_poll_seconds) > 0.01
         for: 10m

@@ -1,23 +1,23 @@
 node:
-  # This node's number in its group, which no other node may share.
+  # This node's id in its cluster. Never run two nodes with the same id.
   id: "1"
-  # Nodes of another cluster name are refused.
+  # Name of the cluster. Nodes with another name are rejected.
   cluster_name: "concordat"
-  # Where the decision log lives; on a disk that honours fsync.
+  # Directory of the decision log. Its disk must honour fsync.
   data_directory: ""
-  # Who founds the group together: "id,peer host:port,api url" separated by ';'. Empty = a single node. Once the data directory holds a log, its members count, and this list only tells their addresses.
+  # The nodes that bootstrap the cluster: "id,peer host:port,api url" separated by ';'. Empty = a single node. Afterwards the log records the members, and this list only supplies their addresses.
   members: ""
-  # A member that is silent for so long gives its place to a node that comes back under its id with an empty disk; 0s: only on command.
+  # After a member has been unreachable for this long, a node with its id and an empty disk replaces it; 0s: only on an operator's command.
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into a folder "former-N" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
-  # 6 = the leader raises an upgraded group to that level once all members understand it. No node can go back to an earlier version then. Empty = only the command raise-level does.
+  # 6 = the leader finalizes an upgrade to that feature level once all members support it. No node can be downgraded afterwards. Empty = wait for concordat cluster raise-level.
   level: ""
-  # How long a stopping node still takes requests after /readyz says so: until load balancers have noticed.
+  # How long a stopping node keeps accepting requests after /readyz starts to fail, so that load balancers can notice.
   drain_notice: "0s"
-  # How long a stopping node waits for what is in flight.
+  # How long a stopping node waits for work in flight.
   drain_deadline: "10s"
-  # How long a stopping node waits for Kubernetes to say whether it stops for good, and for the group to let it go; see kubernetes.stateful_set.
+  # How long a stopping node waits for Kubernetes to say whether it is scaled away, and for the cluster to remove it; see kubernetes.stateful_set.
   leave_deadline: "60s"
 
 api:
@@ -27,61 +27,61 @@ api:
   insecure: "false"
   # File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = every caller may do everything. (a reload takes it)
   access_file: ""
-  # Only the caller that has begun a transaction, and operators, may add to it, commit or abort it; callees still join. Needs api.access_file and level 6.
+  # Only the caller that began a transaction, and operators, may add to it, commit or abort it; called services can still join. Needs api.access_file and feature level 6.
   enforce_owners: "false"
-  # Serve the console, a page for people, at /console/.
+  # Serve the web console at /console/.
   console: "true"
   # Threads for HTTP, 1 to 64. auto = one for every two processors that the node may use, and at most 4.
   io_threads: "auto"
-  # Largest request head.
+  # Maximum size of a request's headers.
   header_limit: "8KiB"
-  # Largest request body. (a reload takes it)
+  # Maximum size of a request's body. (a reload takes it)
   body_limit: "256KiB"
-  # Bodies of requests until they are answered, and of answers until they are sent, but those up to 4KiB; beyond it 503. (a reload takes it)
+  # Memory for the bodies of requests and responses in progress; bodies up to 4KiB do not count. Beyond it the node answers 503. (a reload takes it)
   max_buffered_size: "40MiB"
-  # From the first byte of a request head to its last. (a reload takes it)
+  # Time limit for a request's headers, from their first byte. (a reload takes it)
   header_timeout: "5s"
-  # A connection without a request is closed after this; longer than a load balancer in front keeps its own. (a reload takes it)
+  # An idle connection is closed after this time. Keep it above the idle timeout of your load balancer. (a reload takes it)
   idle_timeout: "75s"
-  # Connections at once. (a reload takes it)
+  # Maximum number of open connections. (a reload takes it)
   max_connections: "16384"
-  # Connections at once from one address; everybody behind a load balancer shares one. (a reload takes it)
+  # Maximum number of connections from one address. All clients behind a load balancer share one address. (a reload takes it)
   max_connections_per_address: "4096"
   # Requests waiting for the core; more are answered 503 overloaded.
   max_queued_requests: "10000"
-  # Transactions without an answer, or connections; with more, new transactions are refused while the node's own threads are behind, but not where it waits for participants.
+  # Above this many unanswered transactions or connections, the node rejects new transactions while its own threads are behind. Waiting for participants does not count as being behind.
   max_busy_transactions: "500"
-  # Longest time that an answer is held back for a decision or a change.
+  # Longest time that a request may wait for a decision or a change.
   max_wait: "60s"
-  # How long requests wait for a leader after one went missing, before they are refused with 503.
+  # How long requests wait for a new leader before they are rejected with 503.
   leader_wait: "3s"
-  # Submissions forwarded at once, and as many steps, lock claims and long polls; more queue.
+  # Submissions that are forwarded concurrently, and as many steps, lock claims and long polls; further ones queue.
   max_forwards: "256"
-  # Readers of /v1/events at once.
+  # Maximum number of readers of /v1/events.
   max_event_streams: "64"
 
 tls:
-  # PEM file with this node's certificate and those that signed it; the API speaks TLS then. New files are taken while the node runs. (a reload takes it)
+  # PEM file with this node's certificate chain; it enables TLS for the API. The node reloads changed files while it runs. (a reload takes it)
   certificate_file: ""
   # PEM file with the certificate's key, without a password; empty = it is in certificate_file. (a reload takes it)
   key_file: ""
-  # PEM file with the authorities that sign participants, nodes and clients; empty = those of the system. Calls of plain services also trust the system's CAs. (a reload takes it)
+  # PEM file with the CAs of participants, nodes and clients; empty = the system's CAs. Calls to external HTTP APIs also trust the system's CAs. (a reload takes it)
   ca_file: ""
-  # Serve connections without TLS, too, while nodes and clients change over.
+  # Also accept connections without TLS, while nodes and clients migrate to it.
   accept_plain: "false"
 
 log:
   # host:port for the other nodes; empty for a single node.
   peer_listen: ""
-  # Silence of the leader after which an election starts.
+  # An election starts when the leader has been silent for this long.
   election_timeout: "500ms"
-  # How often an idle leader is heard.
+  # How often an idle leader sends a heartbeat.
   heartbeat_interval: "50ms"
   # Size at which a new segment file begins.
   segment_size: "64MiB"
-  # Largest log entry (one turn of the core).
+  # Maximum size of a log entry, which holds one batch of changes.
   max_entry_size: "8MiB"
-  # Entries appended and not yet committed.
+  # Maximum number of entries appended but not yet committed.
   max_inflight_entries: "1024"
   # Log bytes after which a snapshot is taken.
   snapshot_after: "96MiB"
@@ -91,9 +91,9 @@ log:
   fsync: "true"
 
 kubernetes:
-  # "namespace/name" of the StatefulSet whose pods the nodes are, with its ordinals as their ids. Its number of replicas then says which of node.members there are: they found the group, join it and leave it. Empty = operators do that.
+  # "namespace/name" of the nodes' StatefulSet, whose pod ordinals are the node ids. Its number of replicas then decides which of node.members bootstrap, join or leave the cluster. Empty = operators add and remove nodes.
   stateful_set: ""
-  # URL of the API server; a pod knows it.
+  # URL of the Kubernetes API server; not needed in a pod.
   api: ""
   # Folder with the files token and ca.crt of an account that may get the StatefulSet.
   credentials: "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -103,9 +103,9 @@ transactions:
   default_timeout: "30s"
   # Longest deadline a client may ask for. (a reload takes it)
   max_timeout: "24h"
-  # Branches of one transaction. (a reload takes it)
+  # Maximum number of branches in one transaction. (a reload takes it)
   max_branches: "64"
-  # Unfinished transactions; more are refused. (a reload takes it)
+  # Maximum number of unfinished transactions. (a reload takes it)
   max_in_flight: "100000"
   # Memory of unfinished transactions, sessions and claims; more are refused. (a reload takes it)
   max_pending_size: "128MiB"
@@ -113,51 +113,51 @@ transactions:
   retry_initial: "50ms"
   # Longest back-off of a participant call. (a reload takes it)
   retry_cap: "5s"
-  # Age at which an unfinished one needs attention; an abort is delivered for so long, then participants ask for it. (a reload takes it)
+  # Age at which an unfinished transaction needs attention. An abort is retried for this long; after that, participants ask for the outcome. (a reload takes it)
   attention_after: "5m"
-  # Finished transactions kept for readers; must be equal on all nodes of a group.
+  # Number of finished transactions whose details are kept; must be equal on all nodes of a cluster.
   finished_retained: "50000"
-  # Texts and steps kept of finished transactions; must be equal on all nodes of a group.
+  # Memory for the texts and steps of finished transactions; must be equal on all nodes of a cluster.
   finished_size: "64MiB"
-  # Outcomes known by xid or key after that, 22 bytes each; must be equal on all nodes.
+  # Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be equal on all nodes.
   remembered: "4000000"
 
 check:
-  # How often the leader runs concordat check for its metric; 0s: only when somebody asks.
+  # How often the leader runs concordat check to update its metric; 0s: only on request.
   interval: "5m"
-  # Guarantees and conditions of concordat check that you do without, separated by ','. (a reload takes it)
+  # Guarantees and conditions of concordat check whose failure you accept, separated by ','. (a reload takes it)
   accept: ""
   # The check fails if the last restore point is older.
   restore_point_age: "36h"
 
 participants:
-  # Largest answer of a participant.
+  # Maximum size of a participant's response.
   answer_limit: "64KiB"
-  # For a connection to a participant.
+  # Time limit for connecting to a participant.
   connect_timeout: "1s"
-  # Operations in one batched call.
+  # Maximum number of operations in one batched call.
   max_batch: "64"
-  # When a participant commits again after so long a pause, the leader repeats its last commits, to notice a database that went back; 0s: never. (a reload takes it)
+  # When a participant commits again after a pause of this length, the leader resends its last commits, to detect a database that has lost them; 0s: never. (a reload takes it)
   recheck_after: "1s"
-  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls. Needs level 6.
+  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls. Needs feature level 6.
   protect_names: "false"
-  # Unknown results in a row that open the breaker.
+  # The circuit breaker opens after this many consecutive calls with an unknown result.
   breaker_failures: "8"
-  # How often an open breaker lets a probe pass.
+  # How often an open circuit breaker allows a trial call.
   breaker_open: "500ms"
   # Calls that may wait for TLS handshakes with one address.
   max_queued: "10000"
   # CIDR networks, separated by ',', that participants may live in; empty = all.
   allowed_networks: ""
-  # File with the group's secret, from which each participant's own is made (concordat participant secret NAME --group-secret-file FILE); calls show it, so that participants obey nobody else. (a reload takes it)
+  # File with the cluster's secret, from which each participant's secret is derived (concordat participant secret NAME --group-secret-file FILE). Participants use theirs to authenticate the nodes' calls. (a reload takes it)
   secret_file: ""
-  # Directory with a file for each plain service that needs credentials, named as the participant: an origin in the first line, and below it the headers that are sent to it. (a reload takes it)
+  # Directory with a file for each external HTTP API that needs credentials, named after the participant. The first line is an origin, and the others are the headers to send to it. (a reload takes it)
   headers_directory: ""
 
 tracing:
-  # Where spans are sent, by OTLP over HTTP: "http://collector:4318"; empty = OTEL_EXPORTER_OTLP_ENDPOINT, and without that one nowhere.
+  # Where spans are sent, by OTLP over HTTP: "http://collector:4318"; empty = OTEL_EXPORTER_OTLP_ENDPOINT. Without either, none are sent.
   endpoint: ""
-  # Of the traces that begin at this node; the others are recorded if their callers' are.
+  # Fraction of the traces that begin at this node to record. Other traces follow their caller's sampling decision.
   share: "1"
 
 logging:

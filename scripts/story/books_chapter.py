@@ -18,7 +18,7 @@ LEFT = "SELECT sku, quantity FROM stock"
 
 def add_up_books(shop: Shop, committed: set[str]) -> None:
     """`committed` has the orders of the earlier chapters."""
-    chapter(f"The books are added up while {len(BUYERS)} customers keep ordering candles")
+    chapter(f"Orders and stock are reconciled while {len(BUYERS)} customers keep ordering candles")
     shop.fill({"candle": CANDLES}, dict.fromkeys(BUYERS, CANDLES))
     with closing(Customers(shop, len(BUYERS), candle_order)) as customers:
         customers.resume()
@@ -28,7 +28,7 @@ def add_up_books(shop: Shop, committed: set[str]) -> None:
     shop.wait_until_settled()
     if wrong := shop.imbalances(committed | customers.committed()):
         raise DemoFailure("the books do not balance:\n" + "\n".join(wrong))
-    done(f"the customers stop: every article and every purse balances, over {len(shop.orders_placed())} orders")
+    done(f"the customers stop: all stock and all balances add up, over {len(shop.orders_placed())} orders")
     expect(shop.postgres.prepared_transactions() == [], "no transaction is left in doubt")
 
 
@@ -54,7 +54,7 @@ def report_through_cut(shop: Shop, customers: Customers) -> None:
         Shop.INVENTORY_PARTICIPANT: shop.postgres.url(Shop.INVENTORY),
     }
     with cut_snapshots(shop.cluster.urls, urls, f"--ca={shop.certificates.authority}") as snapshots:
-        done("concordat snapshot takes a cut: commits wait until both databases have a snapshot")
+        done("concordat snapshot takes a consistent snapshot: commits wait until both databases have a snapshot")
 
         def read(participant: str, query: str) -> dict[str, int]:
             with psycopg.connect(urls[participant]) as session:
@@ -68,4 +68,4 @@ def report_through_cut(shop: Shop, customers: Customers) -> None:
     say(f"   {'article':<10}{'at start':>10}{'sold':>8}{'left':>8}")
     for article, units in shop.stock_at_start.items():
         say(f"   {article:<10}{units:>10}{sold.get(article, 0):>8}{left[article]:>8}")
-    expect(adds_up(shop, sold, left), "through the cut, every article adds up")
+    expect(adds_up(shop, sold, left), "in the consistent snapshot, every article adds up")

@@ -68,7 +68,7 @@ class EventChapter:
         self.events.wait_until_shipped({"event-ben-2"})
         heard = " ".join(record["value"] for record in self.events.records())
         expect("event-ben-2" in heard and "event-ben-1" not in heard and not self.events.shipped()["event-ben-1"],
-               "the lamp is shipped; of the desks nobody ever heard")
+               "the lamp is shipped; no event about the desks was published")
 
     def _kill_the_relay(self) -> None:
         count = len(BURST_CUSTOMERS) * BURST_ORDERS
@@ -106,7 +106,7 @@ class EventChapter:
         repeats = len(records) - len(events)
         expect(len(placed) == len(events) == sum(shipped.values()) and shipped.keys() == placed,
                "each order that exists has one event and one shipment"
-               + (f"; {repeats} came twice, and shipping noticed" if repeats else ""))
+               + (f"; {repeats} arrived twice, and shipping skipped the duplicates" if repeats else ""))
 
     def _relay_the_warehouse(self, mariadb: MysqlServer) -> None:
         topic = "outbox.event.stock"

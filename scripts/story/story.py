@@ -89,17 +89,17 @@ class Story:
         expect(self.shop.balances()["ada"] == 980, "ada has 980 left")
 
     def abort(self) -> None:
-        chapter("Orders abort: one service says no, so nothing happens in the other")
+        chapter("Orders abort: one service votes no, so nothing happens in the other")
         outcome, _ = self.order(Order("order-ben-1", "ben", "desk", 4))
         expect(outcome == "aborted", "ben orders 4 desks, there are 3: aborted, out of stock")
         outcome, _ = self.order(Order("order-penny-1", "penny", "lamp", 2))
-        expect(outcome == "aborted", "penny orders 2 lamps with 15 in her purse: aborted, out of money")
+        expect(outcome == "aborted", "penny orders 2 lamps with a balance of 15: aborted, out of money")
         # The client hears the abort at the first no. The other service may not even have prepared by then.
         wait_until(lambda: all(call("GET", f"{self.cluster.wait_for_leader().url}/v1/transactions/{xid}").member("state") == "aborted"
                                for xid in ("order-ben-1", "order-penny-1")), "both services have aborted", explain=self.shop.log_tails)
         self.shop.wait_until_settled()
         expect(self.shop.stock()["desk"] == 3 and self.shop.balances()["ben"] == 1000
-               and self.shop.balances()["penny"] == 15, "shelves and purses are as they were")
+               and self.shop.balances()["penny"] == 15, "stock and balances are unchanged")
 
     def participant_dies(self) -> None:
         chapter("A service is killed after it voted yes, and restarted")
@@ -116,7 +116,7 @@ class Story:
         expect(client.outcomes() == ["committed"], "the other vote comes in: committed, the decision is durable")
         self.committed.add(order.order_id)
         expect(len(self.postgres.prepared_transactions(Shop.INVENTORY)) == 1,
-               "the dead service's branch waits in PostgreSQL, locks and all")
+               "the dead service's branch stays prepared in PostgreSQL and keeps its locks")
         self.shop.restart_the_dead()
         self.shop.wait_until_settled()
         expect(self.shop.stock()["chair"] == STOCK["chair"] - 3, "restarted, it was told to commit: 3 chairs are gone")

@@ -91,10 +91,10 @@ class TerminationChapter:
         began = time.monotonic()
         wait_until(lambda: not self._prepared(), "the participants have decided", explain=self._logs)
         done(f"the stopped services go on; {1000 * (time.monotonic() - began):.0f} ms later nothing is prepared any more: "
-             "one of them ran a ballot")
+             "they agreed on the outcome among themselves")
         expect(self.order.order_id in self.shop.orders_placed(), "they committed: the order is there,")
         paper = self.mariadb.execute(WAREHOUSE, "SELECT quantity FROM stock WHERE sku = 'wrapping-paper'")
-        expect(paper == [(PAPER - 1,)], f"and {PAPER - 1} sheets of wrapping paper in MariaDB; no coordinator has said a word")
+        expect(paper == [(PAPER - 1,)], f"and {PAPER - 1} sheets of wrapping paper in MariaDB; no coordinator took part")
 
     def _coordinators_return(self, customer: threading.Thread) -> None:
         self.shop.cluster.restart_the_dead()

@@ -27,7 +27,7 @@ class TripChapter:
         self.answer: Answer | None = None
 
     def play(self) -> None:
-        chapter("A trip is a saga: hotel and flight are booked at once, and given back when the payment fails")
+        chapter("A trip is a saga: hotel and flight are booked at once, and cancelled when the payment fails")
         self.agency.start(PLACES, BALANCES)
         done("hotels, flights and payments join, each with its own database; nothing is locked while a trip is booked")
         booked = self.agency.book("ivy", "the-grand", "to-rome", PRICE)
@@ -49,7 +49,7 @@ class TripChapter:
             lock.execute("LOCK TABLE account")  # until both bookings are there
             customer.start()
             wait_until(lambda: len(self.agency.bookings()) == 4, "both are booked", explain=self.agency.log_tails)
-            done(f"jack has {BALANCES['jack']}: his room and his seat are booked, the payment is being looked at")
+            done(f"jack has {BALANCES['jack']}: his room and his seat are booked, the payment is pending")
             hotels.pause()
             lock.rollback()
         wait_until(lambda: self.agency.bookings().count("to-rome") == 1, "the seat is given back", explain=self.agency.log_tails)
@@ -72,13 +72,13 @@ class TripChapter:
         url = self.cluster.wait_for_leader().url
         with contextlib.closing(CardProvider()) as cards:
             call("PUT", f"{url}/v1/participants/cards", {"base_url": cards.url, "plain": FUNCTIONS})
-            done("a card provider that knows nothing of Concordat is registered as a plain service")
+            done("a card provider that knows nothing of Concordat is registered as an external HTTP API")
             trip = call("PUT", f"{url}/v1/transactions/trip-jack", {"protocol": "saga", "wait_for": "completion", "steps": [
                 {"name": "hotel", "participant": "hotels", "payload": {"place": "the-grand"}, "compensation": {}},
                 {"name": "flight", "participant": "flights", "payload": {"place": "to-rome"}, "compensation": {}, "after": []},
                 {"name": "payment", "participant": "cards", "payload": {"amount": PRICE}, "pivot": True}]})
             expect(trip.member("outcome") == "committed" and cards.requests > 1 and list(cards.charges.values()) == [PRICE],
-                   "jack pays by card, and the answer is lost: the call is repeated with its key, and he is charged once")
+                   "jack pays by card, and the answer is lost: the call is retried with its idempotency key, and he is charged once")
             call("DELETE", f"{url}/v1/participants/cards")
 
     def _book_for_jack(self) -> None:

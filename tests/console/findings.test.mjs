@@ -28,7 +28,7 @@ const GROUPS = [
   [LED, [WELL], ["Node 1 is the leader. All 2 nodes work. If one more fails, nothing is decided."]],
   [LED, [WELL, HUNG], ["Node 1 is the leader. 2 of 3 nodes work. If one more fails, nothing is decided. Start node 3.",
     "Node 3 has been unreachable for 2 min, since 1970-01-01 00:58:00 UTC: is connected and does not answer."]],
-  [LED, [FULL, FULL], ["Nothing is decided: the group has no majority. 1 of 3 nodes works. A majority needs 2.",
+  [LED, [FULL, FULL], ["Nothing is decided: the cluster has no majority. 1 of 3 nodes works. A majority needs 2.",
     "The disk of node 2 is full. Free space in its data directory.", "The disk of node 3 is full. Free space in its data directory."]],
   [LED, [WELL, WELL, { ...WELL, votes: false, trouble: "is not ready: it learns" }],
     ["Node 1 is the leader. All 3 nodes work. 1 node may fail.", "Node 4 is not ready: it learns."]],

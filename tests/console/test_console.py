@@ -119,8 +119,8 @@ def test_a_part_of_the_overview_that_fails_hides_no_other(calm: Shop, look: Look
     page.route("**/v1/summary*", give(LOGIN))
     expect(page.get_by_role("region", name="Waiting")).to_contain_text("This cannot be read: a proxy answers instead of this node")
     expect(page.locator("main")).not_to_contain_text(CALM)
-    expect(page.locator(".verdict")).to_contain_text("What waits is not known")
-    expect(page.get_by_role("region", name="Group")).to_contain_text("All 3 nodes work")
+    expect(page.locator(".verdict")).to_contain_text("Waiting transactions are unknown")
+    expect(page.get_by_role("region", name="Cluster")).to_contain_text("All 3 nodes work")
 
 
 def test_a_node_that_does_not_tell_its_name(calm: Shop, look: Look) -> None:

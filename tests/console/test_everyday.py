@@ -105,9 +105,9 @@ def test_chinese_by_the_browser_or_by_a_button(night: Night, look: Look) -> None
     open_causes(page)
     expect(page.get_by_role("row", name="order-31")).to_contain_text("尚未决定：正在等待 shipping")
     page.get_by_role("button", name="English").click()
-    expect(page.get_by_role("region", name="Group")).to_contain_text("All 3 nodes work")
+    expect(page.get_by_role("region", name="Cluster")).to_contain_text("All 3 nodes work")
     page.reload()
-    expect(page.get_by_role("region", name="Group")).to_be_visible()
+    expect(page.get_by_role("region", name="Cluster")).to_be_visible()
     page.get_by_role("button", name="中文").click()
     expect(page.get_by_role("link", name="审计日志")).to_be_visible()
 

@@ -53,7 +53,7 @@ CROWDED = """() => {
 
 
 PAGES = {"": "Overview", "transactions?search=order": "Transactions", "transactions/order-30": "order-30", "participants": "Participants", "locks": "Locks",
-         "transactions/checkout-1": "checkout-1", "group": "Group stack", "check": "Check", "actions": "Audit trail"}
+         "transactions/checkout-1": "checkout-1", "group": "Cluster stack", "check": "Check", "actions": "Audit trail"}
 
 
 @pytest.mark.parametrize(("name", "style", "options"), [

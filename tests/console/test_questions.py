@@ -131,11 +131,11 @@ def test_who_leads(shop: Shop, look: Look) -> None:
     pages = overviews(shop.cluster, look)
 
     def names_the_leader(page: Page) -> bool:
-        return f"Node {shop.cluster.wait_for_leader().number} is the leader." in part(page, "Group").inner_text()
+        return f"Node {shop.cluster.wait_for_leader().number} is the leader." in part(page, "Cluster").inner_text()
 
     for page in pages:
         wait_until(lambda page=page: names_the_leader(page), "the page names the leader")
-        expect(part(page, "Group")).to_contain_text("All 3 nodes work. 1 node may fail.")
+        expect(part(page, "Cluster")).to_contain_text("All 3 nodes work. 1 node may fail.")
     first = shop.cluster.wait_for_leader()
     first.kill()
     for node, page in zip(shop.cluster.nodes, pages, strict=True):
@@ -148,19 +148,19 @@ def test_is_a_node_gone_and_is_there_a_majority(shop: Shop, look: Look) -> None:
     """One node dies, then a second one, under open pages. The page of a dead node leads to the others."""
     one, two, three = shop.cluster.nodes
     first, second, third = overviews(shop.cluster, look)
-    expect(part(first, "Group")).to_contain_text("All 3 nodes work")
+    expect(part(first, "Cluster")).to_contain_text("All 3 nodes work")
     one.kill()
     for page in (second, third):
-        expect(part(page, "Group")).to_contain_text("2 of 3 nodes work. If one more fails, nothing is decided. Start node 1.")
-        expect(part(page, "Group")).to_contain_text(re.compile(rf"Node 1 has been unreachable for \d+ \w+, since {MOMENT}: .*Connection refused"))
-    expect(part(first, "Group")).to_contain_text("The state of the group is not known: this node does not answer.")
-    expect(part(first, "Group").get_by_role("link", name=three.url)).to_be_visible()
+        expect(part(page, "Cluster")).to_contain_text("2 of 3 nodes work. If one more fails, nothing is decided. Start node 1.")
+        expect(part(page, "Cluster")).to_contain_text(re.compile(rf"Node 1 has been unreachable for \d+ \w+, since {MOMENT}: .*Connection refused"))
+    expect(part(first, "Cluster")).to_contain_text("The state of the cluster is not known: this node does not answer.")
+    expect(part(first, "Cluster").get_by_role("link", name=three.url)).to_be_visible()
     expect(first.locator(".sentence.good")).to_have_count(0)
 
     two.kill()
     for page in (third, look(f"{three.url}/console/")):
-        expect(part(page, "Group")).to_contain_text("This node sees no leader. It reaches 1 of 3 nodes, itself included. A majority needs 2.")
-        expect(part(page, "Group")).to_contain_text("If not, nothing is decided. Start node 1 or 2.")
+        expect(part(page, "Cluster")).to_contain_text("This node sees no leader. It reaches 1 of 3 nodes, itself included. A majority needs 2.")
+        expect(part(page, "Cluster")).to_contain_text("If not, nothing is decided. Start node 1 or 2.")
         expect(part(page, "Waiting")).to_contain_text("The leader does not answer")
         expect(page.locator("[data-key=group] .good.sentence, [data-key=waiting] .good")).to_have_count(0)
     third.evaluate("location.hash = '#/transactions/order-16'")
@@ -169,7 +169,7 @@ def test_is_a_node_gone_and_is_there_a_majority(shop: Shop, look: Look) -> None:
 
     shop.cluster.restart_the_dead()
     for page in (first, second, third):
-        expect(part(page, "Group")).to_contain_text("All 3 nodes work")
+        expect(part(page, "Cluster")).to_contain_text("All 3 nodes work")
 
 
 @pytest.fixture
@@ -203,7 +203,7 @@ def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look, leader: in
             (small_disk / "ballast").write_bytes(bytes(8 << 20))
         pages = overviews(cluster, look)
         for page in pages:  # before the log needs a new segment; only an election would show the node that it is full
-            expect(part(page, "Group")).to_contain_text(re.compile("The disk of node 3 (has 0 MiB left|is full)"))
+            expect(part(page, "Cluster")).to_contain_text(re.compile("The disk of node 3 (has 0 MiB left|is full)"))
 
         def is_noticed() -> bool:
             call("POST", f"{cluster.nodes[0].url}/v1/transactions", {"branches": [{"participant": "orders", "payload": "x" * 30_000}]})
@@ -217,8 +217,8 @@ def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look, leader: in
         if leader == 3:
             wait_until(is_known_to_last, "the new leader knows why node 3 confirms nothing", explain=cluster.log_tails)
         for page in pages:
-            expect(part(page, "Group")).to_contain_text("The disk of node 3 is full.")
-            expect(part(page, "Group")).to_contain_text("2 of 3 nodes work. If one more fails, nothing is decided.")
+            expect(part(page, "Cluster")).to_contain_text("The disk of node 3 is full.")
+            expect(part(page, "Cluster")).to_contain_text("2 of 3 nodes work. If one more fails, nothing is decided.")
         (small_disk / "ballast").unlink()
         for page in pages:
-            expect(part(page, "Group")).to_contain_text("All 3 nodes work")
+            expect(part(page, "Cluster")).to_contain_text("All 3 nodes work")

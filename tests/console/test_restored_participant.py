@@ -39,13 +39,13 @@ def expect_audited(page: Page, *actions: str) -> None:
 def test_lost_commits_are_an_alarm_until_it_is_cleared(calm: Shop, look: Look) -> None:
     calm.participants["inventory"].lost.add("order-16")
     page = look(f"{calm.url}/console/#/participants")
-    confirm(row_of(page, "inventory"), "Recheck…")
+    confirm(row_of(page, "inventory"), "Scan…")
     expect(row_of(page, "inventory").locator(".badge.bad")).to_have_text("lost commits")
 
     go_to(page, "Overview")
     page.reload()  # the alarm does not depend on the tab that has started the recheck
     expect(page.locator(".verdict.bad span").first).to_have_text("1 commit is lost at inventory")
-    card = page.get_by_role("region", name="Recheck of inventory")
+    card = page.get_by_role("region", name="Scan of inventory")
     expect(card).to_contain_text(re.compile(r"has finished\. It has checked \d commits?\. Losses before \d{4}-"))
     card.locator("summary").click()
     expect(card.get_by_role("link", name="order-16")).to_have_attribute("href", "#/transactions/order-16")
@@ -76,13 +76,13 @@ def test_sagas_wait_under_a_paused_participant(calm: Shop, look: Look) -> None:
 def test_a_recheck_shows_its_progress_and_does_not_vanish_silently(calm: Shop, look: Look) -> None:
     calm.lose("orders")
     page = look(f"{calm.url}/console/#/participants")
-    confirm(row_of(page, "orders"), "Recheck…")
-    card = page.get_by_role("region", name="Recheck of orders")
+    confirm(row_of(page, "orders"), "Scan…")
+    card = page.get_by_role("region", name="Scan of orders")
     expect(card).to_contain_text(re.compile("is running, with 1 to go.*Last error: "))
     assert call("DELETE", f"{calm.url}/v1/participants/orders/recheck").status == 200
-    expect(card).to_contain_text("The leader no longer has the recheck of orders")
+    expect(card).to_contain_text("The leader no longer has the scan of orders")
     register_participant(calm.cluster, "orders", calm.participants["orders"].url)
-    confirm(card, "Recheck…")
+    confirm(card, "Scan…")
     expect(card).to_contain_text("No lost commit was found at orders")
 
 
@@ -93,11 +93,11 @@ def test_a_short_recheck_and_a_repair_do_not_read_as_no_loss(calm: Shop, look: L
         f"{calm.url}/console/#/participants",
         lambda page: page.route("**/recheck", lambda route: route.fulfill(json=report)),
     )
-    confirm(row_of(page, "orders"), "Recheck…")
-    card = page.get_by_role("region", name="Recheck of orders")
+    confirm(row_of(page, "orders"), "Scan…")
+    card = page.get_by_role("region", name="Scan of orders")
     expect(card).to_contain_text("orders may have lost older commits")
     report |= {"reaches_back": True, "repaired_count": 2}
-    confirm(card, "Recheck…")
+    confirm(card, "Scan…")
     expect(card).to_contain_text(re.compile("of orders are repaired.*2 commits are recorded as repaired"))
 
 

@@ -26,9 +26,9 @@ def test_waits_show_their_commands(tmp_path: Path, look: Callable[..., Page]) ->
                 assert call("GET", url, headers={"Concordat-Branch": "1 stock"}).status == 421
 
         page = look(f"{node.url}/console/", ask)
-        expect(page.locator(".verdict")).to_have_text("4 waits may need an operator")
-        card = page.get_by_role("region", name="The group cannot decide these alone")
-        expect(card).to_contain_text("Branch: stock:1. Another group prepared the branch.")
+        expect(page.locator(".verdict")).to_have_text("4 blocked items may need an operator")
+        card = page.get_by_role("region", name="The cluster cannot decide these alone")
+        expect(card).to_contain_text("Branch: stock:1. Another cluster prepared the branch.")
         card.locator("summary").click()
         expect(card.locator("pre")).to_contain_text([f"concordat txn resolve order-{number} " for number in range(4)])
         expect(page.locator("main")).not_to_contain_text("No transaction is stuck")

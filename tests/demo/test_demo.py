@@ -18,7 +18,7 @@ CHAPTERS = (
     "three-phase commit",
     "saga",
     "Kafka",
-    "The books",
+    "Orders and stock",
 )
 
 
@@ -61,7 +61,7 @@ def test_the_whole_story_is_played_and_nothing_is_left(folder, foreign_variables
     assert len(titles) == len(CHAPTERS), played.stdout
     assert [part for part, title in zip(CHAPTERS, titles) if part not in title] == []
     assert "each order that exists has one event and one shipment" in played.stdout
-    assert "through the cut, every article adds up" in played.stdout
+    assert "in the consistent snapshot, every article adds up" in played.stdout
     assert processes_with(folder) == []
     assert list(folder.iterdir()) == []
 

@@ -83,23 +83,26 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
     };
     const auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand(
-        "check", "Play the coordinator against a running service, and tell what it does wrong");
+        "check",
+        "Test a running service against the participant contract, by acting as its coordinator");
     ContractCheckOptions& options = arguments->options;
-    command.add_option("URL", options.url, "Its base URL; a test system's, for work is done")
+    command
+        .add_option("URL", options.url,
+                    "The service's base URL. Use a test system, because the checks change data")
         ->required();
     command
         .add_option("--yes", options.yes,
-                    "Payload whose work succeeds; $id in it becomes a new name each time")
+                    "Payload that the service accepts; $id in it becomes a new name each time")
         ->required();
-    command.add_option("--no", options.no, "Payload whose work is refused")->required();
-    CLI::Option* const steps = command.add_flag(
-        "--steps", options.steps, "Check how it does steps of sagas, and nothing else");
+    command.add_option("--no", options.no, "Payload that the service rejects")->required();
+    CLI::Option* const steps =
+        command.add_flag("--steps", options.steps, "Check only how it handles saga steps");
     command
         .add_option("--undo", options.undo,
-                    "With --steps: payload that undoes the work of --yes; else that of --yes")
+                    "With --steps: payload that undoes --yes; by default the same payload")
         ->needs(steps);
     command.add_option("--participant", options.participant,
-                       "Its name, if the service takes part under several");
+                       "The participant's name, if the service has several");
     command.add_option("--count", options.count,
                        "Command that prints how many effects the name in $1 has had");
     command.add_option("--restart", options.restart,
@@ -107,8 +110,8 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
     command.add_option("--secret-file", arguments->secret_file,
                        "File with the secret that it expects of coordinators");
     command.add_option("--listen", options.listen,
-                       "Address under which the service reaches this command");
-    command.add_option("--only", options.only, "Only checks whose names have this in them");
+                       "Address at which the service can reach this command");
+    command.add_option("--only", options.only, "Run only the checks whose names contain this text");
     line.on(command, [arguments](Session& session) {
         return check(session, arguments->options, arguments->secret_file);
     });

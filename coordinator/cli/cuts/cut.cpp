@@ -23,7 +23,7 @@ CutFailure refusal_of_cut(const ApiAnswer& answer) {
                          "slow, raise --limit";
         failure.is_transient = true;
     } else if (code == "cut-busy") {
-        failure.remedy = "Other callers take cuts. Raise --attempts, or try again later";
+        failure.remedy = "Other callers are taking snapshots. Raise --attempts, or try again later";
         failure.is_transient = true;
     } else if (code == "cut-broken" || answer.status >= 500 || answer.status == 429) {
         failure.code = ExitCode::unhealthy;
@@ -33,7 +33,7 @@ CutFailure refusal_of_cut(const ApiAnswer& answer) {
         failure.remedy =
             "A snapshot needs the role cut or operator, and a restore point needs operator";
     } else if (answer.status == 404) {
-        failure.remedy = "Cuts need coordinators of version 0.5.0 or later";
+        failure.remedy = "Consistent snapshots need coordinators of version 0.5.0 or later";
     }
     return failure;
 }
@@ -43,7 +43,7 @@ CutResult<Cut> read_opened_cut(const ApiAnswer& answer) {
     Cut cut{.id = cell(document, "cut"), .sagas = {}, .server = answer.server};
     if (cut.id.empty()) {
         return std::unexpected(
-            CutFailure{ExitCode::unhealthy, "the answer names no cut", "Check --server"});
+            CutFailure{ExitCode::unhealthy, "the answer names no snapshot", "Check --server"});
     }
     for (const Json& saga : items(document, "sagas")) {
         if (saga.is_string()) {
@@ -92,7 +92,7 @@ CutResult<> close_cut(Session& session, Cut& cut) {
     }
     return std::unexpected(
         CutFailure{.code = ExitCode::conflict,
-                   .cause = "the cut was not confirmed: " +
+                   .cause = "the snapshot was not confirmed: " +
                             (answer ? describe_problem(*answer) : answer.error()),
                    .remedy = "Raise --limit, up to 2s, or run the command closer to the databases",
                    .is_transient = true});

@@ -32,14 +32,16 @@ void add_cut_options(CLI::App& command, CutArguments& arguments) {
     command
         .add_option(
             "--database", arguments.databases,
-            "PARTICIPANT=URL of its PostgreSQL primary; repeat. Passwords belong into PGPASSFILE")
+            "PARTICIPANT=URL of its PostgreSQL primary; repeat. Put passwords in PGPASSFILE")
         ->required()
         ->take_all()
         ->allow_extra_args(false);
-    command.add_option("--limit", arguments.cut.limit, "How long a cut may hold commits, up to 2s")
+    command
+        .add_option("--limit", arguments.cut.limit,
+                    "How long an attempt may delay commits, up to 2s")
         ->check(check_cut_limit)
         ->capture_default_str();
-    command.add_option("--attempts", arguments.cut.attempts, "How many cuts to try")
+    command.add_option("--attempts", arguments.cut.attempts, "Maximum number of attempts")
         ->check(CLI::Range(1, 1000))
         ->capture_default_str();
 }
@@ -51,8 +53,8 @@ CutResult<Databases> connect_for_cut(const Settings& settings, const CutArgument
                                           "See the requests in docs/guides/cuts.md"});
     }
     if (!settings.group.empty()) {
-        return std::unexpected(
-            CutFailure{ExitCode::usage, "a cut must hold every group", "Leave --group out"});
+        return std::unexpected(CutFailure{
+            ExitCode::usage, "a consistent snapshot must cover every shard", "Leave --group out"});
     }
     return Databases::connect(arguments.databases, settings.timeout_seconds);
 }
@@ -80,10 +82,11 @@ ExitCode run_restore_point(Session& session, const CutArguments& arguments) {
 void add_snapshot(CommandLine& line) {
     const auto arguments = std::make_shared<CutArguments>();
     CLI::App& command = *line.parser.add_subcommand(
-        "snapshot", "Run a report or a dump on snapshots that contain no half transaction");
+        "snapshot", "Run a report or a dump on a consistent snapshot of several databases");
     command
-        .add_option("COMMAND", arguments->command,
-                    "After --; it finds the snapshots in CONCORDAT_SNAPSHOT_<PARTICIPANT>")
+        .add_option(
+            "COMMAND", arguments->command,
+            "The command, after --; it finds the snapshots in CONCORDAT_SNAPSHOT_<PARTICIPANT>")
         ->required();
     add_cut_options(command, *arguments);
     line.on(command, [arguments, words = line.arguments](Session& session) {
@@ -103,15 +106,15 @@ void add_restore_point(CommandLine& line) {
     RestorePointOptions& point = arguments->point;
     CLI::App& command = *line.parser.add_subcommand(
         "restore-point",
-        "Mark a point to which all databases and the group can be restored together");
+        "Mark a point to which all databases and the cluster can be restored together");
     command.footer("Example:\n  concordat restore-point nightly --state nightly.state --database "
                    "orders=postgresql://backup@db/orders");
-    command.add_option("NAME", point.name, "The beginning of its name; the full name is printed")
+    command.add_option("NAME", point.name, "Prefix of the point's name; the full name is printed")
         ->required()
         ->check(check_point_name);
     add_cut_options(command, *arguments);
     command
-        .add_option("--state", point.state_file, "A new file for the group's state at the point")
+        .add_option("--state", point.state_file, "A new file for the cluster's state at the point")
         ->required()
         ->check(not_empty);
     command.add_option("--without", point.without, "A participant that has no --database; repeat")

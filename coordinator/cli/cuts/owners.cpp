@@ -160,7 +160,7 @@ CutFailure unknown_owner(const std::string& name, const RegisteredParticipant& p
     if (!participant.database.empty() && !identity.grant.empty()) {
         remedy = "As the owner, run: " + identity.grant;
     } else if (!participant.is_plain) {
-        remedy += ". Ids need level 6, and a library and tables of version 0.6.0";
+        remedy += ". Ids need feature level 6, and a library and tables of version 0.6.0";
     }
     return database_failure(ExitCode::refused, name,
                             "no id shows that it belongs to this participant", std::move(remedy));
@@ -187,7 +187,7 @@ CutResult<RegisteredParticipants> list_registered(Session& session) {
             return registered;
         }
         failure = {answer->status < 400 ? ExitCode::unhealthy : exit_code_for(answer->status),
-                   describe_problem(*answer), "Check the caller's role, and the group's status"};
+                   describe_problem(*answer), "Check the caller's role, and the cluster's status"};
         if (answer->status < 500) {
             break;
         }

@@ -136,7 +136,7 @@ CutResult<std::string> fetch_cut_state(Session& session, std::string_view cut) {
     }
     return std::unexpected(
         CutFailure{.code = ExitCode::unhealthy,
-                   .cause = "the state of the cut cannot be fetched: " + cause,
+                   .cause = "the state of the snapshot cannot be fetched: " + cause,
                    .remedy = "Only the leader has it. Name every node with --server",
                    .is_transient = true});
 }
@@ -153,7 +153,7 @@ CutResult<CutStates> fetch_cut_states(Session& session, const Cut& cut, const st
     const auto view = parts.size() > 1 ? read_groups(session) : GroupsView{};
     if (parts.size() > 1 && (!view || view->groups.size() < parts.size())) {
         return std::unexpected(CutFailure{ExitCode::unhealthy,
-                                          "the groups of the cut are not known",
+                                          "the shards of the snapshot are not known",
                                           "See concordat group list", true});
     }
     CutStates states;
@@ -226,8 +226,8 @@ void record_point(Session& session, const log::RestorePoint& point) {
         ask_any(session, {.method = "PUT", .target = "/v1/restore-point", .body = body.dump()});
     if (!answer) {
         fmt::print(stderr,
-                   "concordat: note: the point is complete, but the group has not recorded it, "
-                   "which needs level 6: {}\n",
+                   "concordat: note: the point is complete, but the cluster has not recorded it, "
+                   "which needs feature level 6: {}\n",
                    answer.error());
     }
 }
@@ -249,7 +249,7 @@ void print_point(const log::RestorePoint& point, const Cut& cut, const CutStates
     }
     for (const std::string& file : states | std::views::keys | std::views::drop(1)) {
         document["other_states"].push_back(file);
-        fmt::print(stderr, "concordat: {} has the state of group {}\n", file,
+        fmt::print(stderr, "concordat: {} has the state of shard {}\n", file,
                    file.substr(file.rfind('.') + 1));
     }
     for (const std::string& line : log::describe(point)) {

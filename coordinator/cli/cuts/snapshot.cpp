@@ -102,7 +102,7 @@ public:
                     CutFailure{.code = ExitCode::conflict,
                                .cause = fmt::format("{} is committed in only some snapshots", xid),
                                .remedy = "Start all its participants, so that they finish it. "
-                                         "Check that --server names their group",
+                                         "Check that --server names their cluster",
                                .is_transient = true});
             }
         }
@@ -182,7 +182,7 @@ public:
         if (!std::ranges::includes(before, options_.participants)) {
             return std::unexpected(
                 CutFailure{.code = ExitCode::conflict,
-                           .cause = "a participant has registered during the cut",
+                           .cause = "a participant has registered during the snapshot",
                            .remedy = "Raise --attempts",
                            .is_transient = true});
         }
@@ -192,7 +192,7 @@ public:
     /// A failure may name a participant that the caller has not named.
     [[nodiscard]] CutFailure explained(CutFailure failure) const {
         if (failure.is_transient && !why_all_.empty()) {
-            failure.remedy += ". The cut covers all participants, because " + why_all_;
+            failure.remedy += ". The snapshot covers all participants, because " + why_all_;
         }
         return failure;
     }

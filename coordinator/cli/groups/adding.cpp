@@ -21,8 +21,8 @@ std::unexpected<ExitCode> refuse_to_add(const std::string& why) {
 }
 
 std::string needs_level(const std::string& name) {
-    return fmt::format("group {} runs with --dev, or is below level 6. Start it without --dev, or "
-                       "run concordat cluster raise-level --reason TEXT --yes there",
+    return fmt::format("shard {} runs with --dev, or is below feature level 6. Start it without "
+                       "--dev, or run concordat cluster raise-level --reason TEXT --yes there",
                        name);
 }
 
@@ -43,7 +43,7 @@ public:
                     done.error() == ExitCode::unreachable) {
                     return move_in_part();
                 }
-                fmt::print(stderr, "concordat: the list of groups is unchanged\n");
+                fmt::print(stderr, "concordat: the list of shards is unchanged\n");
                 return done;
             }
         }
@@ -51,13 +51,13 @@ public:
         for (const auto step : {&Adding::store_list, &Adding::store_list, &Adding::copy_changed,
                                 &Adding::check_paths}) {
             if (const AddStep done = (this->*step)(); !done) {
-                fmt::print(stderr, "concordat: the groups may refuse requests until this command "
+                fmt::print(stderr, "concordat: the shards may refuse requests until this command "
                                    "succeeds. Correct the cause, and repeat it\n");
                 return done;
             }
         }
         fmt::print(stderr,
-                   "concordat: {} groups share the work. Save a backup of each now: an older one "
+                   "concordat: {} shards share the work. Save a backup of each now: an older one "
                    "lacks this list\n",
                    list_.size());
         return {};
@@ -93,7 +93,7 @@ private:
             return refuse_to_add(needs_level(wanted_.first));
         }
         if (wanted_.name == wanted_.first) {
-            return refuse_to_add("the group at --server is called " + wanted_.first +
+            return refuse_to_add("the shard at --server is called " + wanted_.first +
                                  ": choose another NAME, or another --first");
         }
         list_.push_back({wanted_.first, view->id, own_urls()});
@@ -127,30 +127,30 @@ private:
         for (const std::string& url : wanted_.urls) {
             const auto answer = session.ask(url, {.target = "/v1/groups"});
             if (answer && answer->status == 200 && groups_in(answer->body).id != view->id) {
-                return refuse_to_add("the URLs lead to different groups");
+                return refuse_to_add("the URLs lead to different clusters");
             }
         }
         const auto twin = std::ranges::find(list_, view->id, &ListedGroup::id);
         const std::string twin_name = twin == list_.end() ? "" : twin->name;
         if (!twin_name.empty() && twin_name != wanted_.name) {
-            return refuse_to_add(fmt::format("the URL leads to group {}, or to one that was "
-                                             "restored from its backup. A new group starts empty",
+            return refuse_to_add(fmt::format("the URL leads to shard {}, or to one that was "
+                                             "restored from its backup. A new shard starts empty",
                                              twin->name));
         }
         auto place = std::ranges::find(list_, wanted_.name, &ListedGroup::name);
         if (place == list_.end()) {
             place = list_.insert(place, {wanted_.name, view->id});
         } else if (place->id != view->id && !wanted_.replaces) {
-            return refuse_to_add(fmt::format(
-                "another group is called {}. Only if that one is lost and has no backup, add "
-                "--replace: its requests run again when they are repeated",
-                wanted_.name));
+            return refuse_to_add(
+                fmt::format("another shard is called {}. Only if that one is lost and has no "
+                            "backup, add --replace: its requests run again when they are repeated",
+                            wanted_.name));
         } else if (place->id != view->id) {
             *place = {wanted_.name, view->id};
         }
         moves_ = twin_name == wanted_.name && place->urls != wanted_.urls;
         if (moves_ && has_copy_at(place->urls)) {
-            return refuse_to_add(fmt::format("another copy of group {} still runs at its listed "
+            return refuse_to_add(fmt::format("another copy of shard {} still runs at its listed "
                                              "URLs. Stop it, or isolate this one",
                                              wanted_.name));
         }
@@ -181,7 +181,7 @@ private:
             Session session(settings_for(session_.settings(), group));
             if (const auto answer = ask_any(session, storing_request()); !answer) {
                 fmt::print(stderr,
-                           "concordat: group {0} lacks the new URLs. If it has moved too, run "
+                           "concordat: shard {0} lacks the new URLs. If it has moved too, run "
                            "concordat group add {0} URL. Otherwise repeat this command\n",
                            group.name);
             }
@@ -206,21 +206,21 @@ private:
             }
             const std::string& name = list_[group].name;
             if (view->id != list_[group].id) {
-                return refuse_to_add(fmt::format(
-                    "the URLs of group {0} lead to another group. Correct them first, with "
-                    "concordat group add {0} URL",
-                    name));
+                return refuse_to_add(
+                    fmt::format("the URLs of shard {0} lead to another shard. Correct them first, "
+                                "with concordat group add {0} URL",
+                                name));
             }
             if (!begins_with(list_, view->groups)) {
-                return refuse_to_add(fmt::format("group {0} has another list. If the group at "
+                return refuse_to_add(fmt::format("shard {0} has another list. If the shard at "
                                                  "--server was restored, use a node of {0} instead",
                                                  name));
             }
             if (std::ranges::count(views_, view->xid_number, &GroupsView::xid_number) > 0) {
-                return refuse_to_add(fmt::format(
-                    "the leaders of group {} make the same xids as those of another group. Add a "
-                    "group that starts empty instead",
-                    name));
+                return refuse_to_add(
+                    fmt::format("the leaders of shard {} create the same xids as those of another "
+                                "shard. Add a shard that starts empty instead",
+                                name));
             }
             if (group != 0 && view->groups.empty()) {
                 if (const AddStep unlocked = check_sessions(session, name); !unlocked) {
@@ -239,7 +239,7 @@ private:
         }
         if (!items(parse(answer->body).value_or(Json::object()), "sessions").empty()) {
             return refuse_to_add(fmt::format(
-                "group {} has sessions, and only the first group keeps locks. End them first",
+                "shard {} has sessions, and only the first shard keeps locks. End them first",
                 name));
         }
         return {};
@@ -257,10 +257,10 @@ private:
             copied_.insert(read->begin(), read->end());
             for (const auto& [name, participant] : *read) {
                 if (views_[group].groups.empty() && !is_same_service(copied_[name], participant)) {
-                    return refuse_to_add(fmt::format(
-                        "the participant {} is another service in group {} than in the others. "
-                        "Set or remove it there",
-                        name, list_[group].name));
+                    return refuse_to_add(
+                        fmt::format("the participant {} is another service in shard {} than in the "
+                                    "others. Set or remove it there",
+                                    name, list_[group].name));
                 }
             }
             own.push_back(std::move(*read));
@@ -312,7 +312,7 @@ private:
             }
             views_[group] = groups_in(answer->body);
             if (views_[group].groups.size() != list_.size()) {
-                return refuse_to_add("group " + list_[group].name + " has not confirmed the list");
+                return refuse_to_add("shard " + list_[group].name + " has not confirmed the list");
             }
             list_[group].remembers_from = views_[group].groups[group].remembers_from;
         }
@@ -327,7 +327,7 @@ private:
                 settings.group = list_[to].name;
                 Session session(std::move(settings));
                 if (const auto view = read_groups(session); !view) {
-                    fmt::print(stderr, "concordat: group {} does not reach group {}\n",
+                    fmt::print(stderr, "concordat: shard {} does not reach shard {}\n",
                                list_[from].name, list_[to].name);
                     return std::unexpected(view.error());
                 }

@@ -71,7 +71,7 @@ ExitCode list_groups(Session& session) {
     if (session.settings().json) {
         fmt::print("{}\n", document.dump(-1, ' ', false, Json::error_handler_t::replace));
     } else if (view->groups.empty()) {
-        fmt::print(stderr, "concordat: this group is alone\n");
+        fmt::print(stderr, "concordat: this cluster is not sharded\n");
     } else {
         fmt::print("{}", format_table(rows));
     }
@@ -81,24 +81,26 @@ ExitCode list_groups(Session& session) {
 } // namespace
 
 void add_group_commands(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("group", "Several groups that share the work");
+    CLI::App& group =
+        *line.parser.add_subcommand("group", "Manage shards: clusters that share the load");
     group.require_subcommand(1);
-    line.on(*group.add_subcommand("list", "List them, and ask each for its list"), list_groups);
+    line.on(*group.add_subcommand("list", "List the shards, and check that they agree on the list"),
+            list_groups);
 
     const auto wanted = std::make_shared<NewGroup>();
-    CLI::App& add = *group.add_subcommand("add", "Add a group, or change the URLs of one");
-    add.add_option("NAME", wanted->name, "It decides which requests the group gets")
+    CLI::App& add = *group.add_subcommand("add", "Add a shard, or change its URLs");
+    add.add_option("NAME", wanted->name, "The shard's name, which determines the requests it owns")
         ->required()
         ->check(check_group_name);
-    add.add_option("URL", wanted->urls, "Its nodes, as the other groups reach them")
+    add.add_option("URL", wanted->urls, "Its nodes, as the other shards reach them")
         ->required()
         ->delimiter(',')
         ->check(check_node_url);
     add.add_option("--first", wanted->first,
-                   "The name of the group at --server, if it has none yet")
+                   "Shard name for the cluster at --server, if it has none yet")
         ->check(check_group_name)
         ->capture_default_str();
-    add.add_flag("--replace", wanted->replaces, "It takes the place of a lost group of this name");
+    add.add_flag("--replace", wanted->replaces, "Replace a lost shard of this name");
     line.on(add, [wanted](Session& session) { return add_group(session, *wanted); });
 }
 

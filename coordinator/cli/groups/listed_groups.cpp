@@ -66,7 +66,7 @@ void compare_members_with_list(Session& session, std::uint64_t joining) {
     }
     if (cluster && !std::ranges::is_permutation(urls, own->urls)) {
         fmt::print(stderr,
-                   "concordat: the other groups still use {}. Unless that is a load balancer, run: "
+                   "concordat: the other shards still use {}. Unless that is a load balancer, run: "
                    "concordat group add {} {}\n",
                    fmt::join(own->urls, ","), own->name, fmt::join(urls, ","));
     }
@@ -89,7 +89,7 @@ std::expected<Settings, ExitCode> settings_for(const Settings& settings, const s
     }
     const auto group = std::ranges::find(view->groups, name, &ListedGroup::name);
     if (group == view->groups.end()) {
-        fmt::print(stderr, "concordat: --group names no group of concordat group list\n");
+        fmt::print(stderr, "concordat: --group names no shard of concordat group list\n");
         return std::unexpected(ExitCode::not_found);
     }
     return settings_for(settings, *group);

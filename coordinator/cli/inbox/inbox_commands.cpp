@@ -251,7 +251,7 @@ ExitCode settle_unknown(const InboxSelection& selection) {
 } // namespace
 
 void add_inbox_commands(CommandLine& line) {
-    CLI::App& group = *line.parser.add_subcommand("inbox", "The inbox of one database");
+    CLI::App& group = *line.parser.add_subcommand("inbox", "Manage the inbox of one database");
     group.require_subcommand(1);
     const auto arguments = std::make_shared<InboxArguments>();
     const auto add = [&](const char* name, const char* help,
@@ -259,8 +259,8 @@ void add_inbox_commands(CommandLine& line) {
         CLI::App* const command = group.add_subcommand(name, help);
         command
             ->add_option("--database", arguments->address.database,
-                         "libpq connection string (passwords belong into PGPASSFILE), or a "
-                         "mysql:// or mariadb:// URL")
+                         "libpq connection string (put passwords in PGPASSFILE), or a mysql:// or "
+                         "mariadb:// URL")
             ->envname("CONCORDAT_DATABASE")
             ->required();
         command->add_option("--password-file", arguments->address.password_file,
@@ -280,7 +280,7 @@ void add_inbox_commands(CommandLine& line) {
     auto* const parked = add("parked", "List the records whose handler kept failing", list_parked);
     auto* const retry = add("retry", "Let a consumer apply its parked records", retry_parked);
     auto* const discard = add(
-        "discard", "Give up one record that is parked, or blocks its partition", discard_record);
+        "discard", "Discard one record that is parked, or blocks its partition", discard_record);
     auto* const acknowledge =
         add("acknowledge", "Clear a consumer's errors and lost offsets", acknowledge_problems);
     add("retention", "Let consumers expire old ids. Run it as the owner of the tables",
@@ -301,7 +301,7 @@ void add_inbox_commands(CommandLine& line) {
             ->check(CLI::NonNegativeNumber)
             ->required(command == discard);
     }
-    parked->add_option("--limit", arguments->limit, "The most records to show")
+    parked->add_option("--limit", arguments->limit, "Maximum number of records to show")
         ->check(CLI::Range(1, 100'000))
         ->capture_default_str();
     discard->add_option("--time-ms", arguments->time_ms,

@@ -220,16 +220,15 @@ void add_init_command(CommandLine& line) {
     const auto arguments = std::make_shared<init::Arguments>();
     CLI::App& command = *line.parser.add_subcommand(
         "init", "Write the certificates, tokens and settings of a safe installation");
-    command
-        .add_option("DIR", arguments->directory, "Where the files go; a later run adds services")
+    command.add_option("DIR", arguments->directory, "Output directory; a later run adds services")
         ->required();
     const auto add_list = [&](const char* name, std::vector<std::string>& values, const char* form,
                               const char* help) {
         command.add_option(name, values, help)->type_name(form)->allow_extra_args(false);
     };
-    add_list(
-        "--node", arguments->nodes, "HOST[:8700]",
-        "A coordinator node; repeat for each. Other names of any HOST may follow behind commas");
+    add_list("--node", arguments->nodes, "HOST[:8700]",
+             "A coordinator node; repeat for each. Any HOST may list further names, separated by "
+             "commas");
     add_list("--service", arguments->services, "SERVICE=HOST[:8080]",
              "A participant, and where the nodes reach it; repeat for each");
     add_list("--database", arguments->databases, "SERVICE=URL",

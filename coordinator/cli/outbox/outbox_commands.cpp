@@ -135,7 +135,7 @@ void add_replay(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand(
-        "replay", "Let a parked key go on, refused row first; or publish a dead row after all");
+        "replay", "Resume a parked key, starting with the rejected row; or publish a dead row");
     CLI::Option* topic = add_key(command, arguments->key);
     command.add_option("--dead", arguments->dead, "Id of the dead row")->excludes(topic);
     command
@@ -168,7 +168,7 @@ void add_skip(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand(
-        "skip", "Let a parked key go on without the refused row, which becomes a dead row");
+        "skip", "Resume a parked key without the rejected row, which becomes a dead row");
     add_key(command, arguments->key);
     add_consent(command, arguments->consent);
     on_relay(line, command, [arguments, &command](Session& session) {
@@ -188,11 +188,11 @@ void add_skip(CommandLine& line, CLI::App& group) {
 void add_dead(CommandLine& line, CLI::App& group) {
     auto page = std::make_shared<Page>();
     CLI::App& dead =
-        *group.add_subcommand("dead", "Rows that were taken out of the way: list them");
+        *group.add_subcommand("dead", "List dead rows, which were set aside unpublished");
     add_page(dead, *page);
 
     auto shown = std::make_shared<std::int64_t>();
-    CLI::App& one = *dead.add_subcommand("show", "Show one with its payload");
+    CLI::App& one = *dead.add_subcommand("show", "Show a dead row with its payload");
     one.add_option("ID", *shown)->required();
     on_relay(line, one, [shown](Session& session) {
         return show(session, {.target = fmt::format("/v1/outbox/dead/{}", *shown)}, print_dead_row);
@@ -203,7 +203,7 @@ void add_dead(CommandLine& line, CLI::App& group) {
         Consent consent;
     };
     auto dropped = std::make_shared<Arguments>();
-    CLI::App& drop = *dead.add_subcommand("drop", "Give one up: it will never be published");
+    CLI::App& drop = *dead.add_subcommand("drop", "Discard a dead row: it will never be published");
     drop.add_option("ID", dropped->id)->required();
     add_consent(drop, dropped->consent);
     on_relay(line, drop, [dropped](Session& session) {
@@ -230,9 +230,9 @@ void add_dead(CommandLine& line, CLI::App& group) {
 
 void add_outbox_commands(CommandLine& line) {
     CLI::App& group =
-        *line.parser.add_subcommand("outbox", "The outbox of one database, asked at --relay");
+        *line.parser.add_subcommand("outbox", "Manage the outbox of one database, through --relay");
     group.require_subcommand(1);
-    on_relay(line, *group.add_subcommand("status", "Show backlog, lag, rate, leases and troubles"),
+    on_relay(line, *group.add_subcommand("status", "Show backlog, lag, rate, leases and errors"),
              show_outbox);
     auto page = std::make_shared<Page>();
     CLI::App& parked = *group.add_subcommand("parked", "List keys that wait for an operator");

@@ -117,7 +117,7 @@ void advise_on_listed_urls(const Observations& seen, Report& report) {
         !std::ranges::is_permutation(urls, seen.listed.urls)) {
         report.advise(
             Condition::unlisted_members, {},
-            "the list of groups has other URLs than this group's members, and other groups reach "
+            "the list of shards has other URLs than this shard's members, and other shards reach "
             "and trust only the listed nodes",
             fmt::format("concordat group add {} {}", seen.listed.name, fmt::join(urls, ",")));
     }

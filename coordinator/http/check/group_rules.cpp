@@ -77,7 +77,7 @@ void judge_members(const ClusterView& view, Report& report) {
             {Condition::no_spare_node,
              Verdict::fails,
              {},
-             fmt::format("{} of {} voters work, so the loss of one stops the group", working,
+             fmt::format("{} of {} voters work, so the loss of one stops the cluster", working,
                          voters),
              voters < 3
                  ? "Run at least three nodes. List them in node.members, set "
@@ -91,8 +91,8 @@ void judge_members(const ClusterView& view, Report& report) {
             {Condition::other_group,
              Verdict::fails,
              {fmt::format("node {}", stranger.value())},
-             "a node of another group with this name runs at its address",
-             "Keep one group, and stop the nodes of the other: see concordat cluster status"});
+             "a node of another cluster with this name runs at its address",
+             "Keep one cluster, and stop the nodes of the other: see concordat cluster status"});
     }
     if (view.stamp.empty() && !view.is_dev) {
         report.add(
@@ -100,8 +100,8 @@ void judge_members(const ClusterView& view, Report& report) {
             {Condition::level,
              Verdict::fails,
              {},
-             fmt::format("the group is below level {}, so it cannot tell its own branches "
-                         "and databases from others",
+             fmt::format("the cluster is below feature level {}, so it cannot tell its own "
+                         "branches and databases from others",
                          core::level_of_0_6),
              "Upgrade all nodes, and run concordat cluster raise-level --yes --reason upgraded"});
     }
@@ -173,8 +173,8 @@ void judge_waits(const Observations& seen, Report& report) {
                            {Condition::commit_blocks_cuts,
                             Verdict::fails,
                             {branch.participant.value()},
-                            fmt::format("it has not confirmed the commit of {}, which blocks cuts "
-                                        "and restore points",
+                            fmt::format("it has not confirmed the commit of {}, which blocks "
+                                        "consistent snapshots and restore points",
                                         view.xid.value()),
                             "concordat txn get " + view.xid.value() +
                                 " shows why. Let the service and its database work again. If the "
@@ -203,14 +203,14 @@ void judge_place_in_point(const Service& service, const core::RestorePoint& poin
                     "its server has failed over or was restored since the last restore point, so "
                     "commits may be lost",
                     with_point_command("Run concordat participant recheck " + names.front() +
-                                       ". Then make a restore point")});
+                                       ". Then create a restore point")});
     }
     if (place == point.databases.end()) {
         report.add(
             Guarantee::can_be_restored,
             {Condition::not_in_restore_point, Verdict::fails, names,
              "the last restore point lacks its database, or was made on another server",
-             with_point_command("Take a base backup of its server. Then make a restore point")});
+             with_point_command("Take a base backup of its server. Then create a restore point")});
     }
 }
 
@@ -251,8 +251,8 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
                    {Condition::no_restore_point,
                     Verdict::fails,
                     {},
-                    "the group knows no restore point",
-                    with_point_command("Make restore points regularly")});
+                    "the cluster knows no restore point",
+                    with_point_command("Create restore points regularly")});
         return;
     }
     const core::RestorePoint& point = *seen.restore_point;
@@ -264,7 +264,7 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
                     {},
                     "the " + age,
                     with_point_command(
-                        "Raise check.restore_point_age, or make restore points more often")});
+                        "Raise check.restore_point_age, or create restore points more often")});
     } else {
         report.line(Guarantee::can_be_restored).detail =
             "The " + age + ". Base backups are not checked";
@@ -300,8 +300,8 @@ Report judge(const Observations& seen, const Options& options) {
             {Condition::unlisted_groups,
              Verdict::fails,
              {"group " + group},
-             "it has another list of groups. Without any list it runs the other groups' "
-             "requests again",
+             "it has another list of shards. Without any list it runs the other shards' requests "
+             "again",
              "At a node with the longest list, repeat the last concordat group add NAME URL"});
     }
     judge_losses(seen, options, report);
@@ -315,7 +315,7 @@ Report judge(const Observations& seen, const Options& options) {
     const std::size_t plain = seen.registry.items.size() - participants;
     report.line(Guarantee::one_outcome).detail =
         fmt::format("Participants: {}", participants) +
-        (plain == 0 ? "" : fmt::format(". Plain services, which are not checked: {}", plain));
+        (plain == 0 ? "" : fmt::format(". External HTTP APIs, which are not checked: {}", plain));
     give_advice(seen, report);
     report.accept(options.accepted);
     return report;

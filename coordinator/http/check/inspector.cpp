@@ -230,8 +230,8 @@ private:
             const auto& [name, definition] = service.participants.front();
             if (definition.awaited) {
                 service.facts = std::unexpected(
-                    Silence{"it has not registered since the group was restored",
-                            "Start it with this group's nodes: see concordat txn waits"});
+                    Silence{"it has not registered since the cluster was restored",
+                            "Start it with this cluster's nodes: see concordat txn waits"});
                 continue;
             }
             auto request = request_for_facts("/v1/branches/facts");

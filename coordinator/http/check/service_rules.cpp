@@ -49,10 +49,11 @@ public:
         }
         if (service_.facts->groups > seen_.groups) {
             fails(Guarantee::one_outcome, Condition::unlisted_groups,
-                  fmt::format("the service works for {} groups, and this group knows of {}. A "
-                              "repeated request can run twice, and a cut can show half of one",
-                              service_.facts->groups, seen_.groups),
-                  "For each of the other groups, run concordat group add NAME URL");
+                  fmt::format(
+                      "the service works for {} shards, and this cluster knows of {}. A retry can "
+                      "run twice, and a snapshot can show only part of a transaction",
+                      service_.facts->groups, seen_.groups),
+                  "For each of the other shards, run concordat group add NAME URL");
         }
         judge_registrations();
         judge_tables();
@@ -178,7 +179,7 @@ private:
                             {Condition::no_database_id,
                              Verdict::fails,
                              {name.value()},
-                             "the group does not know its database, so calls can reach another",
+                             "the cluster does not know its database, so calls can reach another",
                              "Restart the service, so that it registers itself. Or run " + pin});
             } else if (definition.database != core::DatabaseId{} &&
                        std::ranges::count(database.ids, expected) == 0) {
@@ -324,14 +325,13 @@ private:
                     Guarantee::nothing_in_doubt,
                     {Condition::forgotten_branch,
                      may_be_of_other_group ? Verdict::unknown : Verdict::fails, service_.names(),
-                     fmt::format("{} is prepared for {}, and this group does not know it", xid,
+                     fmt::format("{} is prepared for {}, and this cluster does not know it", xid,
                                  rough(branch.age)),
-                     fmt::format(
-                         "Let the service reach the group that began it, or restore that group. "
-                         "As a last resort, learn the outcome from the other participants, and add "
-                         "--commit or --abort to concordat txn resolve {} --branch {}:{} --force "
-                         "--yes --reason TEXT",
-                         xid, service_.names().front(), branch.number)});
+                     fmt::format("Let the service reach the cluster that began it, or restore that "
+                                 "cluster. As a last resort, learn the outcome from the other "
+                                 "participants, and add --commit or --abort to concordat txn "
+                                 "resolve {} --branch {}:{} --force --yes --reason TEXT",
+                                 xid, service_.names().front(), branch.number)});
             } else if (core::is_finished(known->state) &&
                        seen_.at - known->finished_at.value_or(core::WallTime{}) >
                            time_to_end_a_branch) {

@@ -26,7 +26,7 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: A file with callers, a secret or headers is broken; a revoked token may still work
+            summary: A node has rejected its access, secret or headers file; a revoked token may still work
             runbook_url: {{ $runbook }}#concordatcredentialsrefused
         - alert: ConcordatHeuristicOutcome
           expr: sum by (job, group) (increase(concordat_heuristic_alarms_total{{ $job }}[1h])) > 0
@@ -65,7 +65,7 @@ spec:
           for: 0m
           labels: {severity: warning}
           annotations:
-            summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits
+            summary: Transactions have been unfinished or blocked for too long; see concordat txn list --in-doubt and concordat txn waits
             runbook_url: {{ $runbook }}#concordattransactionsneedattention
         - alert: ConcordatSagaNeedsHelp
           expr: max by (job, group) (concordat_saga_steps_needing_help{{ $job }}) > 0
@@ -127,7 +127,7 @@ spec:
           expr: min by (job, group) (concordat_tls_authority_days{{ $job }}) < 60
           labels: {severity: warning}
           annotations:
-            summary: The authority that signed the nodes' certificate expires within two months, and all its certificates with it
+            summary: The CA that signed the nodes' certificate expires within two months, and all its certificates with it
             runbook_url: {{ $runbook }}#concordatauthorityexpires
         {{- end }}
         {{- if include "concordat.followsPods" . }}
@@ -136,14 +136,14 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: A node cannot read the number of pods from Kubernetes; scaling down now could stop the group
+            summary: A node cannot read the number of pods from Kubernetes; scaling down now could stop the Concordat cluster
             runbook_url: {{ $runbook }}#concordatpodsunknown
         {{- end }}
         - alert: ConcordatLeaderChangesOften
           expr: max by (job, group) (increase(concordat_raft_leader_changes_total{{ $job }}[15m])) > 5
           labels: {severity: warning}
           annotations:
-            summary: Leadership moves again and again; look for a slow disk or pauses
+            summary: The leader changes often; look for a slow disk or pauses
             runbook_url: {{ $runbook }}#concordatleaderchangesoften
         - alert: ConcordatOverloaded
           expr: sum by (job, group, reason) (rate(concordat_requests_refused_total{{ $job }}[5m])) > 0
@@ -157,14 +157,14 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: A node's disk has less than 500 MB left; without room it takes no new work
+            summary: A node's disk has less than 500 MB left; when it is full, the node accepts no new work
             runbook_url: {{ $runbook }}#concordatdiskfull
         - alert: ConcordatShortMemory
           expr: min by (job, group) (concordat_xid_memory_seconds{{ $job }}) < 86400
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: The group forgets xids within a day
+            summary: Transaction ids expire within a day, so a late retry may not get its original outcome
             runbook_url: {{ $runbook }}#concordatshortmemory
         - alert: ConcordatClocksApart
           expr: max by (job, group) (abs(concordat_clock_seconds{{ $job }} - timestamp(concordat_clock_seconds{{ $job }}))) > 5
@@ -216,7 +216,7 @@ spec:
           expr: max by (job, group) (concordat_outbox_dead{{ $pod }}) > 0
           labels: {severity: warning}
           annotations:
-            summary: A message was taken out of the way and waits for an operator
+            summary: A message was set aside unpublished and waits for an operator
             runbook_url: {{ $runbook }}#a-row-is-dead
         - alert: ConcordatOutboxPollSlow
           expr: max by (job, group) (concordat_outbox_last_poll_seconds{{ $pod }}) > 0.01

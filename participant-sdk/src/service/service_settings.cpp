@@ -75,19 +75,22 @@ void Service::Impl::declare() {
         options.client.coordinators = split(text);
         return std::string();
     };
-    settings.add("database", options.postgres.url, "its URL, such as postgresql://user@host/name");
-    settings.add("coordinator", coordinators, "base URLs, by commas", "coordinators");
+    settings.add("database", options.postgres.url,
+                 "database URL, such as postgresql://user@host/name");
+    settings.add("coordinator", coordinators, "base URLs of the nodes, separated by commas",
+                 "coordinators");
     settings.add(
         "group", [this](const std::string& text) { return read_groups(text, options.groups); },
-        "NAME=URL,URL of each of several groups; +NAME is being added", "groups");
+        "NAME=URL,URL for each shard; +NAME marks one that is being added", "groups");
     settings.add("listen", listen, "address and port");
-    settings.add("name", options.name, "of the participant");
+    settings.add("name", options.name, "the participant's name");
     settings.add("advertise", options.advertise,
-                 "base URL for coordinators, unless it listens there");
+                 "base URL that coordinators call, if it is not the listen address");
     settings.add("instance-url", options.joining.instance_url,
-                 "base URL of this one replica, for repeated joined requests");
+                 "base URL of this replica, for retries of joined requests");
     settings.add_switch(
-        "no-register", [this] { options.registers = false; }, "it is registered by other means");
+        "no-register", [this] { options.registers = false; },
+        "do not register with the coordinators");
     declare_for_connections();
 }
 
@@ -114,12 +117,12 @@ void Service::Impl::declare_for_connections() {
         "token-file", [this](const std::string& file) { return take_token(file); },
         "token for the coordinators");
     settings.add("secret-file", options.participant.secret_file,
-                 "secret that coordinators show: concordat participant secret NAME "
+                 "secret that authenticates coordinators: concordat participant secret NAME "
                  "--group-secret-file FILE");
     settings.add("password-file", options.postgres.password_file, "password for the database");
-    settings.add("certificate", tls.certificate_file, "PEM file; it serves https with it");
+    settings.add("certificate", tls.certificate_file, "PEM file with a certificate; enables https");
     settings.add("key", tls.key_file, "PEM file with the certificate's key");
-    settings.add("ca", tls.ca_file, "PEM file with the authorities that are trusted");
+    settings.add("ca", tls.ca_file, "PEM file with the CAs to trust");
     constexpr long most_workers = 128;
     constexpr long a_day = 24L * 3600 * 1000;
     settings.add("workers",
@@ -129,11 +132,11 @@ void Service::Impl::declare_for_connections() {
                          options.postgres.max_connections = 2 * options.participant.workers + 2;
                      },
                      1, most_workers),
-                 "branches that are worked on at the same time");
+                 "number of branches that are handled concurrently");
     RecoveryOptions& recovery = options.participant.recovery;
     settings.add("recovery-interval-ms",
                  service::number([&](long ms) { recovery.interval = milliseconds(ms); }, 1, a_day),
-                 "between two searches for branches in doubt");
+                 "time between scans for branches in doubt");
     settings.add("recovery-grace-ms",
                  service::number([&](long ms) { recovery.grace = milliseconds(ms); }, 0, a_day),
                  "age at which the coordinators are asked about a branch");

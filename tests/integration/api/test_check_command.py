@@ -239,7 +239,7 @@ def test_a_step_in_doubt_is_named_until_an_operator_answers(start):
         check_until(group.urls, ["saga-needs-help"])
         answer = {"step": "send", "done": True, "reason": "in the outbox"}
         assert call("POST", f"{group.urls[0]}/v1/transactions/letter/answer", answer).status == 200
-        assert "Plain services, which are not checked: 1" in json.dumps(check_until(group.urls, []).guarantees)
+        assert "External HTTP APIs, which are not checked: 1" in json.dumps(check_until(group.urls, []).guarantees)
 
 
 def follow(group, finding, **placeholders):

@@ -123,7 +123,7 @@ def test_a_restart_ends_although_the_api_server_stays_down(tmp_path):
 
 def test_a_group_with_too_few_pods_says_how_many_it_needs(pods, specification):
     """A node says it whether it was ready before or has just started."""
-    advice = "This group has members 1, 2, 3; Kubernetes wants 1 pod: scale to 3"
+    advice = "This cluster has members 1, 2, 3; Kubernetes wants 1 pod: scale to 3"
     pods.scale(3)
     wait_for_members(pods, 3)
     first = pods.nodes[0]

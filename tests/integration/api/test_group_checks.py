@@ -81,7 +81,7 @@ def test_a_blocked_api_port_and_a_lost_majority(tmp_path, specification):
         status_says(
             one,
             UNHEALTHY,
-            "the group cannot decide: it has no leader; 1 of 3 voters found, and a majority needs 2. "
+            "the cluster cannot decide: it has no leader; 1 of 3 voters found, and a majority needs 2. "
             "To bring it back, start or reconnect 1 of the nodes 2 and 3",
         )
         listed = concordat([one.url], "cluster", "nodes")
@@ -102,7 +102,7 @@ def test_a_node_that_is_cut_off_asks_the_others(three_nodes):
         for member, port in zip(node.members, free_ports(3), strict=True):
             node.command = [str(word).replace(member.split(",")[1], f"127.0.0.1:{port}") for word in node.command]
         node.start()
-        status_says(node, UNHEALTHY, f"node {node.number} sees no leader, but the group decides")
+        status_says(node, UNHEALTHY, f"node {node.number} sees no leader, but the cluster decides")
         assert len(concordat([node.url], "cluster", "nodes").stdout.splitlines()) == 4
     finally:
         node.kill()
@@ -119,6 +119,6 @@ def test_a_restored_copy_is_a_second_group(three_nodes, tmp_path):
         copy.start()
         for command in (("cluster", "status"), ("selftest",)):
             ran = concordat([first.url, *copy.urls], *command)
-            told = (ran.stdout + ran.stderr).partition('2 groups have the name "stack"')[2]
+            told = (ran.stdout + ran.stderr).partition('2 clusters have the name "stack"')[2]
             assert ran.returncode == UNHEALTHY
             assert all(url in told for url in three_nodes.urls + copy.urls), ran

@@ -82,9 +82,9 @@ def test_a_wrong_group_is_refused_before_anything_changes(groups):
         return done.stderr
 
     groups.add("b")
-    assert "leads to group b" in refused("c", groups.url("b"))
+    assert "leads to shard b" in refused("c", groups.url("b"))
     assert "--replace" in refused("b", groups.url("c"))
-    assert "different groups" in refused("c", groups.url("c"), groups.url("b"))
+    assert "different clusters" in refused("c", groups.url("c"), groups.url("b"))
     assert "a-z" in refused("C", groups.url("c"))
     register_participant(groups["a"], "stock", "http://127.0.0.1:1")
     register_participant(groups["c"], "stock", "http://127.0.0.1:2")

@@ -197,7 +197,7 @@ def test_the_backup_of_a_group_that_began_empty_is_not_taken_for_the_newest(stop
     save(node, backups / "other")
     node.kill()
     said = refusal(node, "--restore", backups, "--force")
-    assert "several groups" in said and "a-second" in said and "z-first" not in said
+    assert "several clusters" in said and "a-second" in said and "z-first" not in said
     assert "may hold decisions" in refusal(node, "--restore", backups / "a-second", "--replace")
 
 

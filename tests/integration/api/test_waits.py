@@ -274,7 +274,7 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
     assert "AWAITED" in concordat(own, "participant", "list").stdout
     [line] = [one for one in Check(group.urls).guarantees if one["name"] == "survives-crash"]
     assert [service.name] in [
-        one["subjects"] for one in line["findings"] if "since the group was restored" in one["cause"]
+        one["subjects"] for one in line["findings"] if "since the cluster was restored" in one["cause"]
     ]
     for operation in ("prepare", "commit-one-phase", "seal"):
         mute.script(operation, answer(500))

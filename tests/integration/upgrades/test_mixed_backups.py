@@ -24,7 +24,7 @@ def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
         run(program("concordat"), "schema", "apply", "--database", server.url())
         options = [*PATIENT, f"--database=stock={server.url()}", "--state", tmp_path / "state"]
         made = run(program("concordat"), "-s", node.url, "restore-point", "p", *options)
-        assert "the group has not recorded it" in made.stderr
+        assert "the cluster has not recorded it" in made.stderr
         node.kill()
         restored = run(node.command[0], "--data", tmp_path / "new", "--restore", tmp_path / "state")
         assert "1 participants" in restored.stdout

@@ -132,7 +132,7 @@ TEST(Configuration, tells_a_surplus_pod_the_limit) {
     sources.flags.emplace_back("node.members", "1,127.0.0.1:1,http://a:1;2,127.0.0.1:2,http://a:2");
     sources.flags.emplace_back("node.id", "3");
     EXPECT_EQ(resolve(*collect(sources)).error().front(),
-              "node.members: node.id 3 is not among them. This group can have at most 2 pods: "
+              "node.members: node.id 3 is not among them. This cluster can have at most 2 pods: "
               "scale the StatefulSet to 2 or fewer");
 }
 

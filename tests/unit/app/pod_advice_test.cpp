@@ -26,11 +26,11 @@ KnownPods wanting(std::uint64_t replicas) {
 TEST(PodAdvice, names_the_number_of_pods_that_brings_the_group_back) {
     // Purpose: also if the wanted pods would be a majority, but one of them is down.
     EXPECT_EQ(advice_for(leaderless(3, 1), wanting(1)),
-              "This group has members 1, 2, 3; Kubernetes wants 1 pod: scale to 3");
+              "This cluster has members 1, 2, 3; Kubernetes wants 1 pod: scale to 3");
     EXPECT_EQ(advice_for(leaderless(2, 1), wanting(1)),
-              "This group has members 1, 2; Kubernetes wants 1 pod: scale to 2");
+              "This cluster has members 1, 2; Kubernetes wants 1 pod: scale to 2");
     EXPECT_EQ(advice_for(leaderless(5, 2), wanting(3)),
-              "This group has members 1, 2, 3, 4, 5; Kubernetes wants 3 pods: scale to 5");
+              "This cluster has members 1, 2, 3, 4, 5; Kubernetes wants 3 pods: scale to 5");
 }
 
 TEST(PodAdvice, names_the_claims_of_another_group) {

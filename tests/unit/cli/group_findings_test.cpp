@@ -60,7 +60,7 @@ bool is_split(std::vector<NodeAnswer> answers) {
 
 TEST(GroupFindings, tell_groups_apart_by_their_disks) {
     EXPECT_EQ(troubles({member(1, 1, "abc"), member(2, 1, "abc"), member(1, 1, "x", "b")}),
-              "2 groups have the name \"shop\": [node 1 at http://a1, node 2 at http://a2] and "
+              "2 clusters have the name \"shop\": [node 1 at http://a1, node 2 at http://a2] and "
               "[node 1 at http://b1]. Keep one, and stop the nodes of the others");
     EXPECT_TRUE(is_split({member(1, 1, "x??"), member(2, 0, "abc")})) << "one stands still";
     EXPECT_FALSE(is_split({member(1, 1, "abc"), member(1, 1, "abc")})) << "through a balancer";
@@ -95,7 +95,7 @@ TEST(GroupFindings, tell_a_node_that_is_cut_off_from_a_group_that_stands_still) 
     const Survey cut_off{{member(3, 0, "abc"), member(1, 1, "abc"), member(2, 1, "abc")}};
     EXPECT_TRUE(findings_of(cut_off).decides);
     EXPECT_EQ(troubles(cut_off.answers),
-              "node 3 sees no leader, but the group decides: node 1 leads");
+              "node 3 sees no leader, but the cluster decides: node 1 leads");
 
     const NodeAnswer last =
         with(member(3, 0, "abc"), [](auto& view) { view.nodes[0].trouble = "Connection refused"; });
@@ -103,7 +103,7 @@ TEST(GroupFindings, tell_a_node_that_is_cut_off_from_a_group_that_stands_still) 
     EXPECT_FALSE(findings_of(standing).decides);
     EXPECT_EQ(
         troubles(standing.answers),
-        "the group cannot decide: it has no leader; 1 of 3 voters found, and a majority needs 2. "
+        "the cluster cannot decide: it has no leader; 1 of 3 voters found, and a majority needs 2. "
         "To bring it back, start or reconnect 1 of the nodes 1 and 2");
     EXPECT_TRUE(troubles({last, silent(1, "no answer"), silent(2, "no answer")})
                     .contains("The others may decide"));
@@ -112,7 +112,7 @@ TEST(GroupFindings, tell_a_node_that_is_cut_off_from_a_group_that_stands_still) 
 TEST(GroupFindings, blame_another_group_before_the_network) {
     const NodeAnswer aside =
         with(member(1, 0, "a"), [](auto& view) { view.knows_strangers = true; });
-    EXPECT_TRUE(troubles({aside}).contains("another group of its name"));
+    EXPECT_TRUE(troubles({aside}).contains("another cluster of its name"));
     EXPECT_TRUE(troubles({member(1, 0, "a")}).contains("peer port"));
 }
 
