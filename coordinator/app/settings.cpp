@@ -69,7 +69,7 @@ constexpr Setting node_settings[] = {
      parsed<parse_bool, &Configuration::rejoins>},
     {"node.level", "",
      "6 = the leader finalizes an upgrade to that feature level once all members support it. No "
-     "node can be downgraded afterwards. Empty = wait for concordat cluster raise-level.",
+     "node can be downgraded afterwards. Empty = wait for the command raise-level.",
      [](Configuration& c, std::string_view text) {
          c.transactions.wanted_level = core::first_level;
          return text.empty() ? Assigned{}

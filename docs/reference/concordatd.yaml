@@ -11,7 +11,7 @@ node:
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into a folder "former-N" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
-  # 6 = the leader finalizes an upgrade to that feature level once all members support it. No node can be downgraded afterwards. Empty = wait for concordat cluster raise-level.
+  # 6 = the leader finalizes an upgrade to that feature level once all members support it. No node can be downgraded afterwards. Empty = wait for the command raise-level.
   level: ""
   # How long a stopping node keeps accepting requests after /readyz starts to fail, so that load balancers can notice.
   drain_notice: "0s"
