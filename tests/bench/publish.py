@@ -48,10 +48,11 @@ All processes share one machine with {cores} cores ([measurements](docs/performa
 
 - With three nodes, TLS and tokens, two C++ services on PostgreSQL place {production_rate} orders a second. That is
   {production_share} of what their databases reach with prepared transactions and no coordinator.
-  With one node and without TLS, it is {orders_share}.
-- If the participants do nothing, three nodes commit {transaction_rate} transactions a second for 64 clients, or
+  With one node and without TLS, that share is {orders_share}.
+- If the services do no work, three nodes commit {transaction_rate} transactions a second for 64 clients, or
   {saga_rate} sagas that call two external HTTP APIs.
-- Compared with C++, a service in Go reaches {go} of the rate, in Java {java}, in TypeScript {typescript},
+- A separate test runs the same inventory service in each language.
+  In Go it reaches {go} of the C++ version's rate, in Java {java}, in TypeScript {typescript},
   and in Python {python}.
 - From a backlog, the relay publishes {event_rate} events a second from PostgreSQL to Kafka."""
 
@@ -62,7 +63,8 @@ CHINESE = """\
 为数据库仅使用预备事务、不经协调器时的 {production_share}。使用单个节点且不启用 TLS 时为 {orders_share}。
 - 参与者不做任何工作时，三个节点每秒为 64 个客户端提交 {transaction_rate} 个事务，\
 或完成 {saga_rate} 个调用两个外部 HTTP API 的 Saga。
-- 与 C++ 服务相比，Go 服务的吞吐量为其 {go}，Java 为 {java}，TypeScript 为 {typescript}，Python 为 {python}。
+- 另一项测试用各语言运行同一个库存服务。
+  与 C++ 服务相比，Go 服务的吞吐量为其 {go}，Java 为 {java}，TypeScript 为 {typescript}，Python 为 {python}。
 - 处理积压时，中继（relay）每秒从 PostgreSQL 向 Kafka 发布 {event_rate} 个事件。"""
 
 Figures = languages.Figures
