@@ -6849,8 +6849,9 @@ components:
                 retryable: true
                 detail: node 4 is not waiting to be taken in
     XidClosed:
-      description: The transaction ended long ago and its outcome is no longer known; the xid cannot be used
-        again.
+      description: The transaction has ended and its outcome has expired. An xid that the coordinator generated
+        can never be submitted again. An expired xid that a client chose is normally accepted, and may run as a new
+        transaction. Reading an expired xid of either kind returns 404.
       content:
         application/problem+json:
           schema:
