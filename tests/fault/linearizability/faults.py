@@ -95,15 +95,18 @@ class Faults:
 
         def is_accepted(method: str, path: str, body: dict | None = None) -> bool:
             answer = call(method, f"{self.rng.choice(others).url}/v1/cluster/members{path}", body, timeout=10)
-            return answer.status in (200, 202) or "does not belong to the group" in answer.text or "belongs to the group" in answer.text
+            return answer.status in (200, 202) or "does not belong to the group" in answer.text
+
+        def is_back() -> bool:
+            """Asks each time, because a new leader forgets the request, and at first takes the old member for alive."""
+            is_accepted("POST", "", {"id": leaving.number})
+            return call("GET", f"{leaving.url}/readyz", timeout=5).status == 200
 
         def come_back() -> None:
             leaving.kill()
             shutil.rmtree(leaving.data)
             leaving.start()
-            wait_until(lambda: is_accepted("POST", "", {"id": leaving.number}), f"{leaving.name} is taken in again",
-                       explain=self.cluster.log_tails)
-            leaving.wait_until_ready()
+            wait_until(is_back, f"{leaving.name} is taken in again", explain=self.cluster.log_tails)
 
         wait_until(lambda: is_accepted("DELETE", f"/{leaving.number}"), f"{leaving.name} may go",
                    explain=self.cluster.log_tails)
