@@ -38,7 +38,6 @@ GOODS = '{"sku":"sku-{row}","quantity":1}'
 PROCESSES = ("PostgreSQL", "leader", "order", "inventory")
 LIMITS = {"max_connections": 400, "max_prepared_transactions": 400}
 ORDER_TABLES = ("customer_order", "concordat_outbox")
-BRANCH_TABLES = ("concordat_branch", "concordat_outcome", "concordat_use")
 
 
 def figures_of(name: str, *arguments: object) -> dict:
@@ -56,7 +55,6 @@ class Bench:
     seconds: float
     warm_up: float = 2
     credentials: Sequence[object] = ()  # options of the load generator
-    emptied_tables: Sequence[str] = ORDER_TABLES + BRANCH_TABLES
 
     def fill(self) -> None:
         for database, table, name in ((Shop.ORDERS, "customer_balance", "customer"), (Shop.INVENTORY, "stock", "sku")):
@@ -67,11 +65,11 @@ class Bench:
         wait_until(lambda: not self.postgres.prepared_transactions(), "no prepared transaction is left")
 
     def empty(self) -> None:
-        """So that no run pays for the rows of those before it."""
+        """Removes the orders of earlier runs. The records of branches stay, because the nodes take a missing one for a lost commit."""
         self.wait_until_settled()
         for database in (Shop.ORDERS, Shop.INVENTORY):
             for table, in self.postgres.execute(database, "SELECT tablename FROM pg_tables"):
-                if table in self.emptied_tables:
+                if table in ORDER_TABLES:
                     self.postgres.execute(database, f"TRUNCATE {table}")
         self.postgres.execute("postgres", "CHECKPOINT")
 
@@ -126,12 +124,11 @@ def started(seconds: float, build: Path | None = None) -> Iterator[Bench]:
 
 @contextmanager
 def started_for_production(seconds: float) -> Iterator[Bench]:
-    """The records of branches are kept here, because the nodes' spot checks would report a missing one as a lost commit."""
     with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres, ExitStack() as stack:
         site = Site(stack, Path(folder), postgres=postgres)
         client = site.files / "services" / "order"
         credentials = ("--ca", client / "ca.crt", "--token-file", client / "token")
-        bench = Bench(postgres, site.leader, [site.order, site.inventory], seconds, credentials=credentials, emptied_tables=ORDER_TABLES)
+        bench = Bench(postgres, site.leader, [site.order, site.inventory], seconds, credentials=credentials)
         bench.fill()
         yield bench
 
