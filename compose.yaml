@@ -16,7 +16,7 @@ x-check: &check
 
 # One service builds each image, because two builds of one tag collide. No registry has these images.
 x-node: &node
-  image: concordat:0.6.0
+  image: concordat:0.7.0
   pull_policy: never
   healthcheck:
     <<: *check
@@ -30,7 +30,7 @@ x-node-settings: &node-settings
   CONCORDAT_LOGGING__FORMAT: text
 
 x-example: &example
-  image: concordat-examples:0.6.0
+  image: concordat-examples:0.7.0
   pull_policy: never
 
 x-participant-settings: &participant-settings
