@@ -28,8 +28,6 @@ class NodeLog : public DecisionLog {
 public:
     /// Ends as a killed process would: nothing that waits is written or sent any more.
     virtual void abandon() = 0;
-    /// Port of the peer transport; 0 for a single node.
-    [[nodiscard]] virtual std::uint16_t peer_port() const = 0;
 };
 
 std::expected<std::unique_ptr<NodeLog>, OpenError> open_node_log(Options options,

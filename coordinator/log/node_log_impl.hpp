@@ -54,9 +54,6 @@ public:
     [[nodiscard]] Status status() const override;
     void stop() override;
     void abandon() override;
-    [[nodiscard]] std::uint16_t peer_port() const override {
-        return transport_ ? transport_->port() : std::uint16_t{0};
-    }
 
 private:
     void post(std::function<void()> function);
