@@ -1386,7 +1386,7 @@ paths:
                         branch: 1
                       age_ms: 75000
                       needs_attention: true
-                      detail: Another group prepared the branch.
+                      detail: Another cluster prepared the branch.
                       command: 'concordat txn resolve order-17 --abort --reason TEXT --yes # or --commit'
         '400':
           $ref: '#/components/responses/InvalidRequest'
@@ -6545,7 +6545,7 @@ components:
                 code: route-not-found
                 effect: none
                 retryable: false
-                detail: the group has recorded no restore point
+                detail: the cluster has recorded no restore point
     MethodNotAllowed:
       description: The path has no such method.
       headers:
@@ -6847,7 +6847,7 @@ components:
                 code: member-refused
                 effect: none
                 retryable: true
-                detail: node 4 is not waiting to be taken in
+                detail: node 4 is not waiting to be added
     XidClosed:
       description: The transaction has ended and its outcome has expired. An xid that the coordinator generated
         can never be submitted again. An expired xid that a client chose is normally accepted, and may run as a new

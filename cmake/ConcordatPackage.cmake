@@ -87,7 +87,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_DAEMON_PACKAGE_NAME concordatd)
 set(CPACK_DEBIAN_DAEMON_DESCRIPTION
     "Distributed transaction coordinator\n\
-A node of a group that carries transactions through several services by two- or\n\
+A node of a cluster that carries transactions through several services by two- or\n\
 three-phase commit, and keeps every decision in a replicated log. With the\n\
 operator's command line, concordat.")
 set(CPACK_DEBIAN_RELAY_PACKAGE_NAME concordat-relay)

@@ -32,7 +32,7 @@ std::string state_of(const Json& node) {
 std::string state_of_newcomer(const std::string& id, bool has_leader) {
     const std::string state = "no member, its disk is empty; ";
     return has_leader ? state + "to take it in: concordat member add " + id + " --reason TEXT --yes"
-                      : state + "a group without a leader takes nobody in";
+                      : state + "a cluster without a leader adds no member";
 }
 
 void print_fact(std::string_view name, const std::string& value) {
@@ -475,7 +475,7 @@ void print_cluster(const std::string& body, bool json,
     }
     for (const Json& stranger : items(*document, "strangers")) {
         rows.push_back({stranger.dump(), "", "", "", "", "", "", "", "",
-                        "its data directory belongs to another group of this name"});
+                        "its data directory belongs to another cluster of this name"});
     }
     fmt::print("\n{}", format_table(rows));
 }

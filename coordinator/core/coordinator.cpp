@@ -70,7 +70,7 @@ void Coordinator::serve(RequestToken token, Request&& request) {
             turn_.reject(token,
                          is_one_of<Request, BeginRequest> ? RejectCode::other_list
                                                           : RejectCode::cut_broken,
-                         "a group is being added: try again");
+                         "a shard is being added: try again");
             return;
         }
     }

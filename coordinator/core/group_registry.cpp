@@ -83,12 +83,11 @@ void GroupRegistry::reply_later(RequestToken token, IfLost if_lost) {
 
 const char* GroupRegistry::objection_to(const GroupList& wanted) const {
     if (state_.stamp().empty()) {
-        return "several groups need level 6: run `concordat cluster raise-level --reason TEXT "
-               "--yes` first. A node "
-               "with --dev cannot have it";
+        return "several shards need level 6: run `concordat cluster raise-level --reason TEXT "
+               "--yes` first. A node with --dev cannot have it";
     }
     if (wanted.own == wanted.groups.size()) {
-        return "the list lacks the id of this group";
+        return "the list lacks the id of this shard";
     }
     const GroupList* known = latest();
     if (known == nullptr) {
@@ -99,7 +98,7 @@ const char* GroupRegistry::objection_to(const GroupList& wanted) const {
                                                  &GroupList::Group::name, &GroupList::Group::name)
                                    .in1 == known->groups.end();
     return continues ? nullptr
-                     : "the list does not continue the one that this group has. Groups are never "
+                     : "the list does not continue the one that this shard has. Shards are never "
                        "renamed, reordered or removed";
 }
 

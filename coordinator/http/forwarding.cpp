@@ -91,7 +91,7 @@ void Api::forward(const ExchangePtr& exchange) {
     const Hop hop{place_of(view, view.leader, has_moved), Sender::member, view.leader, has_moved};
     const auto code = view.role == "candidate" ? ProblemCode::no_quorum : ProblemCode::no_leader;
     if (view.has_left && sender != Sender::client) {
-        refuse(*exchange, Problem{code, "the group has let this node go"});
+        refuse(*exchange, Problem{code, "the cluster has removed this node"});
     } else if (view.has_left) {
         send_to_any(exchange, urls_of_other_members(view), turn_);
     } else if (!view.leader || *view.leader == view.self) {

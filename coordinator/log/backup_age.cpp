@@ -37,8 +37,8 @@ std::string warning_about_age(const core::SnapshotContent& backup, core::WallTim
     if (now - newest > usual_outcome_retention) {
         return fmt::format(
             "warning: the backup's last transaction is {} days old, and participants keep outcomes "
-            "for {} by default. If the group has worked since, they may have forgotten commits: "
-            "use a newer backup, or compare the books\n",
+            "for {} by default. If the cluster has worked since, they may have forgotten commits: "
+            "use a newer backup, or reconcile your data\n",
             std::chrono::floor<std::chrono::days>(now - newest).count(),
             usual_outcome_retention.count());
     }

@@ -214,13 +214,13 @@ std::string_view why_still_needed(const BackupFacts& former, const BackupFacts& 
     // A restore skips 1,024 entries for each millisecond since 1970, or since the last restore.
     constexpr std::uint64_t leap_of_a_restore = 1ULL << 32U;
     if (former.group != next.group) {
-        return "a state of another group";
+        return "a state of another cluster";
     }
     if (former.entry > next.entry) {
         return "a later entry";
     }
     const bool was_restored_since = next.restored && next.entry - former.entry > leap_of_a_restore;
-    return was_restored_since ? "a state from before the group was restored" : "";
+    return was_restored_since ? "a state from before the cluster was restored" : "";
 }
 
 } // namespace

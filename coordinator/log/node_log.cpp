@@ -146,14 +146,14 @@ void NodeLogImpl::transfer_leadership(std::optional<core::NodeId> to) {
 
 std::expected<void, std::string> NodeLogImpl::add_member(core::NodeId node) {
     if (!transport_) {
-        return std::unexpected("this node does not lead a group that could take others in");
+        return std::unexpected("this node does not lead a cluster that could add members");
     }
     return replica_.add_member(node.value());
 }
 
 std::expected<void, std::string> NodeLogImpl::remove_member(core::NodeId node) {
     if (!transport_) {
-        return std::unexpected("this node does not lead a group of several members");
+        return std::unexpected("this node does not lead a cluster of several members");
     }
     return replica_.remove_member(node.value());
 }
@@ -222,7 +222,7 @@ Status NodeLogImpl::status() const {
         } else if (health.trouble.empty() && !peer_condition.empty()) {
             health.trouble = "is not ready: " + peer_condition;
         } else if (health.trouble.empty() && transport_->health(peer).leaves) {
-            health.trouble = "stops for good, and waits until the group has let it go";
+            health.trouble = "stops for good, and waits until the cluster has removed it";
         }
     }
     status.newcomers = replica_.newcomers();
@@ -274,7 +274,7 @@ std::string check(const Options& options) {
         return "the node's id must be positive and one of the members";
     }
     if (options.members.size() > 1 && options.peer_listen_address.empty()) {
-        return "a group of several members needs a peer listen address";
+        return "a cluster of several members needs a peer listen address";
     }
     if (options.heartbeat_interval.count() <= 0 ||
         options.election_timeout < 2 * options.heartbeat_interval) {

@@ -263,7 +263,7 @@ std::string NodeLogImpl::what_election_waits_for() const {
     }
     std::ranges::sort(voters);
     std::ranges::sort(missing);
-    return fmt::format("this node reaches too few members to know what is decided. The group has "
+    return fmt::format("this node reaches too few members to know what is decided. The cluster has "
                        "the members {}, and needs {} more of {}{}",
                        fmt::join(voters, ", "), majority - reached, fmt::join(missing, ", "),
                        troubles);

@@ -151,20 +151,20 @@ std::vector<std::string> urls_in(const SnapshotMetadata& metadata) {
 std::string whom_it_calls(const core::SnapshotContent& content, const std::string& original,
                           bool has_urls) {
     if (content.stamp.empty()) {
-        return "warning: this backup is below level 6, so it is unprotected: the new group calls "
-               "all participants at once. Do not start it while the original group runs";
+        return "warning: this backup is below level 6, so it is unprotected: the new cluster calls "
+               "all participants at once. Do not start it while the original cluster runs";
     }
     if (!original.empty()) {
         return fmt::format(
-            "warning: the original group seems to answer still, at {}. The new group calls no "
+            "warning: the original cluster seems to answer still, at {}. The new cluster calls no "
             "participant until it registers there, or until: concordat participant resume NAME",
             original);
     }
     return fmt::format(
-        "{}. The new group waits for services that renew their registration, and calls the other "
+        "{}. The new cluster waits for services that renew their registration, and calls the other "
         "participants at once",
-        has_urls ? "the original group was not found at its members' URLs"
-                 : "warning: the backup names no URL at which to look for the original group");
+        has_urls ? "the original cluster was not found at its members' URLs"
+                 : "warning: the backup names no URL at which to look for the original cluster");
 }
 
 /// The addresses of a configuration must differ, whatever the settings say.

@@ -10,15 +10,15 @@ namespace concordat::core {
 namespace {
 
 constexpr const char* not_known_any_more =
-    "this group was restored and may have lost the transaction: its participants know the outcome, "
-    "if there is one";
+    "this cluster was restored and may have lost the transaction: its participants know the "
+    "outcome, if there is one";
 
 constexpr const char* of_another_run =
     "the branch lacks the current stamp, and the log may have gone back since its prepare: its "
     "peers know the outcome, if there is one";
 
-constexpr const char* forgotten_perhaps = "the branch is older than the memory of this group: its "
-                                          "peers know the outcome, if there is one";
+constexpr const char* forgotten_perhaps = "the branch is older than the memory of this cluster: "
+                                          "its peers know the outcome, if there is one";
 /// A younger branch is not forgotten. A leader before 0.7.0 may have lost its BEGIN, and it must
 /// not wait for all of its peers.
 constexpr Duration min_forgotten_age = std::chrono::minutes{1};
@@ -170,14 +170,14 @@ void Transactions::serve(RequestToken token, const InquiryRequest& request) {
     case InquiryVerdict::other_group:
         waits_.note(ListedWait::Cause::other_group, request);
         turn_.reject(token, RejectCode::misdirected,
-                     "the branch belongs to group " + to_text(request.stamp.group) +
-                         ", and this is group " +
+                     "the branch belongs to cluster " + to_text(request.stamp.group) +
+                         ", and this is cluster " +
                          to_text(state_.stamp().empty() ? state_.group() : state_.stamp().group),
                      xid);
         return;
     case InquiryVerdict::service_awaited:
         turn_.reject(token, RejectCode::misdirected,
-                     "this group was restored, and '" + request.participant.value() +
+                     "this cluster was restored, and '" + request.participant.value() +
                          "' has not registered here",
                      xid);
         return;

@@ -208,7 +208,7 @@ void send_current_state(Api& api, const ExchangePtr& exchange) {
             }
             api->refuse(*exchange, {.code = ProblemCode::not_ready,
                                     .detail = "the state of this node may be old: " + why_not +
-                                              ". Ask another node. If the group is lost, use "
+                                              ". Ask another node. If the cluster is lost, use "
                                               "consistency=stale (cluster save --stale)"});
         });
 }

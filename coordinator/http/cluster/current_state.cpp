@@ -154,7 +154,7 @@ void wait_until_current(Api& api, const ExchangePtr& exchange,
     if (!view.waits_for.empty()) {
         done(view.waits_for);
     } else if (view.has_left) {
-        done("this node was removed from the group");
+        done("this node was removed from the cluster");
     } else if (!view.replayed) {
         done("the log is being replayed");
     } else {

@@ -71,7 +71,7 @@ void append_participant_names(std::string& out, wire::ObjectWriter& writer, std:
 transport::Response render_restore_point(const core::RestorePointReply& reply) {
     if (!reply.point) {
         return render({.code = ProblemCode::route_not_found,
-                       .detail = "the group has recorded no restore point"});
+                       .detail = "the cluster has recorded no restore point"});
     }
     transport::Response response;
     std::string& out = response.body;

@@ -21,7 +21,7 @@ transport::Response as_half_done(transport::Response problem) {
     if (document.is_object()) {
         document["effect"] = "unknown";
         document["detail"] = document.value("detail", "") +
-                             ". Other groups have carried the request out, so repeat it";
+                             ". Other shards have carried the request out, so repeat it";
         problem.body = document.dump();
     }
     return problem;

@@ -98,9 +98,9 @@ bool close_cuts(Api& api, const ExchangePtr& exchange) {
         requests.push_back(closing(*exchange, std::string_view(cut)));
     }
     if (requests.size() != exchange->groups->groups.size()) {
-        api.refuse(*exchange, {.code = ProblemCode::cut_broken,
-                               .detail = "it has not held every group: discard the snapshots, and "
-                                         "cut again"});
+        api.refuse(*exchange,
+                   {.code = ProblemCode::cut_broken,
+                    .detail = "it has not held every shard: discard the snapshots, and try again"});
         return true;
     }
     send_all(api, exchange, std::move(requests),

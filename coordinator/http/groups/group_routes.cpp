@@ -53,7 +53,7 @@ ListedGroup read_listed_group(wire::JsonReader& reader) {
         reader.complain_about("name", "must match [a-z0-9-]{1,16}");
     }
     if (is_object && group.id == core::GroupId{}) {
-        reader.complain_about("id", "must be the id that GET /v1/groups gives at that group");
+        reader.complain_about("id", "must be the id that GET /v1/groups gives at that shard");
     }
     if (is_object && (group.urls.empty() || group.urls.size() > max_group_urls)) {
         reader.complain_about("urls", "must name 1 to 9 nodes");
@@ -69,7 +69,7 @@ Decoded<core::PutGroupsRequest> decode_group_list(std::string_view body) {
         if (std::ranges::any_of(out.groups, [&group](const ListedGroup& other) {
                 return other.name == group.name || other.id == group.id;
             })) {
-            reader.complain("has the name or the id of another group");
+            reader.complain("has the name or the id of another shard");
         }
         if (index <= core::max_groups) {
             out.groups.push_back(std::move(group));
@@ -83,7 +83,7 @@ Decoded<core::PutGroupsRequest> decode_group_list(std::string_view body) {
         }
     });
     if (is_object && (out.groups.size() < 2 || out.groups.size() > core::max_groups)) {
-        reader.complain_about("groups", "must list 2 to 64 groups");
+        reader.complain_about("groups", "must list 2 to 64 shards");
     }
     return finished(reader, std::move(out));
 }

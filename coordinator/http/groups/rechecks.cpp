@@ -55,7 +55,7 @@ transport::Response sum_of(const std::vector<transport::Response>& answers) try 
     return {.status = answers.front().status, .headers = {}, .body = sum.dump()};
 } catch (const Recheck::exception&) {
     return render(
-        {.code = ProblemCode::internal_error, .detail = "a group's recheck is unreadable"});
+        {.code = ProblemCode::internal_error, .detail = "a shard's recheck is unreadable"});
 }
 
 void sum_rechecks(Api& api, const ExchangePtr& exchange, const transport::Request& request) {

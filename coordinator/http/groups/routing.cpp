@@ -44,7 +44,7 @@ void search_all_groups(Api& api, const ExchangePtr& exchange) {
                    relay(*self, exchange, owner, exchange->request);
                } else {
                    self->refuse(*exchange, {.code = ProblemCode::transaction_not_found,
-                                            .detail = "no group has such a transaction"});
+                                            .detail = "no shard has such a transaction"});
                }
            });
 }
@@ -82,12 +82,12 @@ bool refuses_other_list(Api& api, const ExchangePtr& exchange, const Address& ad
         api.refuse(
             *exchange,
             {.code = ProblemCode::not_ready,
-             .detail = has_same_list
-                           ? "the URL of group " + std::string(address.group) + " leads to group " +
-                                 list->groups[list->own].name
-                           : "the groups have different lists. If this lasts, repeat the "
-                             "last `concordat group add NAME URL`. If a group has lost its disks, "
-                             "restore it first"});
+             .detail =
+                 has_same_list
+                     ? "the URL of group " + std::string(address.group) + " leads to group " +
+                           list->groups[list->own].name
+                     : "the shards have different lists. If this lasts, repeat the last `concordat "
+                       "group add NAME URL`. If a shard has lost its disks, restore it first"});
     }
     return true;
 }
@@ -100,12 +100,12 @@ bool goes_to_named_group(Api& api, const ExchangePtr& exchange, std::string_view
         api.forward(exchange);
     } else if (!group) {
         api.refuse(*exchange, {{Complaint::Place::header, group_header,
-                                "names no group of the list: see concordat group list"}});
+                                "names no shard of the list: see concordat group list"}});
     } else if (*group != list->own && exchange->route->reach == Reach::own_group) {
         api.refuse(
             *exchange,
             {{Complaint::Place::header, group_header,
-              "names another group, but a stream is not relayed: ask a node of that group"}});
+              "names another shard, but a stream is not relayed: ask a node of that shard"}});
     } else if (*group != list->own) {
         relay(api, exchange, *group, exchange->request);
     }

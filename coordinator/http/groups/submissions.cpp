@@ -163,11 +163,11 @@ void repeat_anywhere(Api& api, const ExchangePtr& exchange, const Spelling& xid)
     search(api, exchange, wanted_anywhere(*exchange->groups, xid),
            [self = api.shared_from_this(), exchange, xid](const Found& found) {
                if (found.xid.empty() && xid.names_stranger) {
-                   self->refuse(*exchange,
-                                {.code = ProblemCode::not_ready,
-                                 .detail =
-                                     "the xid ends with ._ and the name of a group that is "
-                                     "not in the list of the nodes: see concordat group list"});
+                   self->refuse(
+                       *exchange,
+                       {.code = ProblemCode::not_ready,
+                        .detail = "the xid ends with ._ and the name of a shard that is not in the "
+                                  "list of the nodes: see concordat group list"});
                    return;
                }
                relay(*self, exchange, found.group,

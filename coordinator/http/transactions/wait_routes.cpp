@@ -55,13 +55,13 @@ WaitTexts texts_of(const core::ListedWait& wait) {
     switch (wait.cause) {
     case Cause::other_group:
         return {"other_group",
-                "Another group prepared the branch. Start the transaction's other participants. If "
-                "the wait stays, bring that group back or restore its backup. Resolve only if both "
-                "are lost, and add --all-registered when every service has registered here.",
+                "Another cluster prepared the branch. Start the transaction's other participants. "
+                "If the wait stays, bring that cluster back or restore its backup. Resolve only if "
+                "both are lost, and add --all-registered when every service has registered here.",
                 resolve};
     case Cause::unknown_history:
         return {"unknown_history",
-                "The group may have lost or forgotten the outcome. The wait ends when the other "
+                "The cluster may have lost or forgotten the outcome. The wait ends when the other "
                 "participants answer the branch; its service logs those that it cannot reach. "
                 "Resolve only if the list of participants is complete.",
                 resolve_unknown};
@@ -80,7 +80,7 @@ WaitTexts texts_of(const core::ListedWait& wait) {
     case Cause::awaited_service:
         return {"awaited_service",
                 "The service has not registered since the restore, and may still belong to the "
-                "original group. Resume it only if that group is gone.",
+                "original cluster. Resume it only if that cluster is gone.",
                 "concordat participant resume " + wait.service.value()};
     case Cause::other_database:
         return {"other_database",

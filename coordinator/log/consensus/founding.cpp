@@ -170,8 +170,8 @@ std::string Founding::obstacle(const Introduction& other) const {
                 return node_of(member.id) == self_;
             });
         return fmt::format(
-            "node {} belongs to a group already, and this node's data directory is empty. The "
-            "group takes this node in {}after: concordat member add {} --reason TEXT --yes",
+            "node {} belongs to a cluster already, and this node's data directory is empty. The "
+            "cluster adds this node {}after: concordat member add {} --reason TEXT --yes",
             node_of(other.id),
             has_a_place
                 ? fmt::format("when it has missed node {} for some time, or at once ", self_)
@@ -185,9 +185,9 @@ std::string Founding::obstacle(const Introduction& other) const {
     const bool has_agreed = other.standing == Standing::agreed;
     if ((has_agreed && !has(other.founders, self_, incarnation_)) ||
         (!agreed_.empty() && !has(agreed_, other.id, other.incarnation))) {
-        return fmt::format("a disk was lost while the group was being founded (node {} or this "
-                           "one). If the group has never served anybody, stop all its nodes, "
-                           "delete their data directories and start them again",
+        return fmt::format("a disk was lost while the cluster was being bootstrapped (node {} or "
+                           "this one). If the cluster has never served a request, stop all its "
+                           "nodes, delete their data directories and start them again",
                            other.id);
     }
     return {};
@@ -200,7 +200,7 @@ std::string Founding::waits_for() const {
         }
     }
     if (list_.empty()) {
-        return "it is not known yet which nodes found the group";
+        return "it is not known yet which nodes bootstrap the cluster";
     }
     std::vector<Founder> silent;
     std::vector<Founder> undecided;
@@ -216,13 +216,13 @@ std::string Founding::waits_for() const {
         }
     }
     if (!silent.empty()) {
-        return fmt::format("a new group begins when all its members are there; no word yet from "
-                           "node {}",
-                           ids_of(silent));
+        return fmt::format(
+            "a new cluster begins when all its members are there; no word yet from node {}",
+            ids_of(silent));
     }
     return undecided.empty()
-               ? "the group is being founded"
-               : fmt::format("the group begins when node {} has agreed to it", ids_of(undecided));
+               ? "the cluster is being bootstrapped"
+               : fmt::format("the cluster begins when node {} has agreed to it", ids_of(undecided));
 }
 
 Introduction introduction_of_member(const Identity& identity, const KnownPeers& known,

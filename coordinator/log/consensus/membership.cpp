@@ -137,12 +137,12 @@ std::expected<void, std::string> Membership::admit(NodeName node, const Members&
         return {};
     }
     if (predecessor != nullptr && is_alive(predecessor->id, now)) {
-        return std::unexpected(fmt::format("node {} belongs to the group, and is there", node));
+        return std::unexpected(fmt::format("node {} belongs to the cluster, and is there", node));
     }
     if (newcomer == present.end()) {
         return std::unexpected(
-            fmt::format("node {} is not waiting to be taken in: start it with an empty data "
-                        "directory and the members of this group in its settings",
+            fmt::format("node {} is not waiting to be added: start it with an empty data directory "
+                        "and the members of this cluster in its settings",
                         node));
     }
     wanted_.insert(node);
@@ -154,7 +154,7 @@ std::expected<void, std::string> Membership::remove(NodeName node, const Members
                                                     Milliseconds now) {
     const VotingMember* member = named(members, node);
     if (member == nullptr) {
-        return std::unexpected(fmt::format("node {} does not belong to the group", node));
+        return std::unexpected(fmt::format("node {} does not belong to the cluster", node));
     }
     if (member->votes && !can_go_on_without(member->id, members, now)) {
         return std::unexpected(

@@ -17,7 +17,7 @@
 namespace concordat::log {
 
 /// How members refuse one that the group has let go. It may not have got the log entry that says
-/// so.
+/// so. Nodes of every version compare this text, so it must not change.
 inline constexpr std::string_view no_member = "the node is no member of the group";
 
 /// Of a snapshot that is on its way to this node.

@@ -71,7 +71,7 @@ asio::awaitable<bool> TcpPeerTransport::is_let_in(PeerConnection& connection) {
     }
     std::string reason = connection.end();
     if (opened == PeerConnection::Opened::plain) {
-        reason = "the group speaks TLS, and this node does not";
+        reason = "the cluster speaks TLS, and this node does not";
         std::string bytes;
         encode_frame(Refusal{reason}, bytes);
         co_await connection.answer_unread(bytes);

@@ -334,20 +334,20 @@ std::string Replica::absence() const {
         return fmt::format(
             "node {} leads without entry {}, which this node knows to be committed: a disk was "
             "replaced by an older copy, and decisions are lost. They are still here: restore the "
-            "group from this node's data directory, or delete it to go on without them",
+            "cluster from this node's data directory, or delete it to go on without them",
             node_of(lost->leader), lost->index);
     }
     const std::vector<VotingMember>& members = engine_->members();
     const auto own = std::ranges::find(members, self(), &VotingMember::id);
     const bool votes = own != members.end() && own->votes;
     if (engine_started_ && !votes && !has_left()) {
-        return "the group has taken this node in, which learns the log first";
+        return "the cluster has added this node, which learns the log first";
     }
     if (has_left()) {
-        return "the group has let this node go";
+        return "the cluster has removed this node";
     }
     return engine_->awaits_greetings() && members.size() == 1
-               ? "this node asks the other nodes of its settings whether they have a group"
+               ? "this node asks the other nodes of its settings whether they have a cluster"
                : "";
 }
 

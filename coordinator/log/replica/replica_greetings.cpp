@@ -65,7 +65,7 @@ void Replica::greeted(Peer peer, const LogStanding& other, const KnownMembers& k
 
 std::string Replica::trouble_with(Peer peer) const {
     if (const auto lost = knows_more_.find(peer); lost != knows_more_.end()) {
-        return fmt::format("knows entry {} to be committed, which the group has lost: a disk was "
+        return fmt::format("knows entry {} to be committed, which the cluster has lost: a disk was "
                            "replaced by an older copy",
                            lost->second);
     }

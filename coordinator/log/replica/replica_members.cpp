@@ -234,14 +234,14 @@ void Replica::tend_members() {
 
 std::expected<void, std::string> Replica::add_member(NodeName node) {
     if (!membership_ || engine_->role() != Role::leader) {
-        return std::unexpected("this node does not lead a group that could take others in");
+        return std::unexpected("this node does not lead a cluster that could add members");
     }
     return membership_->admit(node, engine_->members(), time());
 }
 
 std::expected<void, std::string> Replica::remove_member(NodeName node) {
     if (!membership_ || engine_->role() != Role::leader) {
-        return std::unexpected("this node does not lead a group of several members");
+        return std::unexpected("this node does not lead a cluster of several members");
     }
     return membership_->remove(node, engine_->members(), time());
 }

@@ -107,10 +107,9 @@ std::string Replica::rivalry() const {
         return {};
     }
     return fmt::format(
-        "another group of this cluster's name runs on {0}, so this node decides "
-        "nothing. To keep that group, stop this node and run concordatd --set-aside any. "
-        "To keep this node's group, do so with {0} and start them again; if they are "
-        "gone for good, restart this node",
+        "another cluster of the same name runs on {0}, so this node decides nothing. To keep that "
+        "cluster, stop this node and run concordatd --set-aside any. To keep this node's cluster, "
+        "do so with {0} and start them again; if they are gone for good, restart this node",
         text_of(other_groups_.rivals()));
 }
 

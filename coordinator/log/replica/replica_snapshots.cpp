@@ -15,7 +15,7 @@ namespace concordat::log {
 
 void Replica::take_snapshot(SnapshotDone done) {
     if (!engine_started_) {
-        done(std::unexpected("this node takes no part in a group"));
+        done(std::unexpected("this node takes no part in a cluster"));
         return;
     }
     own_snapshots_.request(std::move(done));

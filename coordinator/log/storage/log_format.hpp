@@ -68,7 +68,7 @@ decode_record(const SegmentHeader& segment, std::string_view bytes, std::uint64_
 /// What to do about a damaged data directory.
 inline constexpr std::string_view rejoin =
     "The node must not vote with it: restore the disk, or keep it for analysis and start the node "
-    "with an empty data directory. Its group takes it in anew.";
+    "with an empty data directory. Its cluster adds it again.";
 
 /// About a directory that is whole, and not for this node.
 inline constexpr std::string_view use_own = "Point the node at its own data directory.";

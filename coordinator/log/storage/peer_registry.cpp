@@ -19,7 +19,7 @@ std::optional<std::string> PeerRegistry::validation_error(Peer peer, std::uint64
         }
         return fmt::format("node {} is known as incarnation {:016x} and came as {:016x}: its data "
                            "directory is not the one that it had. Delete it and start the node "
-                           "again; the group takes it in anew",
+                           "again; the cluster adds it again",
                            node_of(peer), found->second, incarnation);
     }
     KnownPeers extended = known;

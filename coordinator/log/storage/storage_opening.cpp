@@ -44,8 +44,8 @@ std::expected<Storage::Opened, std::string> Storage::open(FileSystem& files, Sto
     if (contains(*names, rescued_file)) {
         return std::unexpected(fmt::format(
             "{}: files of this directory vanished while the node was running, and this file holds "
-            "the state that the node had. If a majority of the group has lost its files, restore "
-            "the group from the newest of these files (concordatd --inspect, --restore). {}",
+            "the state that the node had. If a majority of the cluster has lost its files, restore "
+            "the cluster from the newest of these files (concordatd --inspect, --restore). {}",
             (directory / rescued_file).string(), rejoin));
     }
     const bool founds = contains(*names, founding_file);
@@ -98,10 +98,9 @@ std::expected<void, std::string> Storage::restore(FileSystem& files, StorageOpti
         return std::unexpected(names.error().message);
     }
     if (holds_log(*names)) {
-        return std::unexpected(
-            fmt::format("{}: holds a node's log. Move it away, and keep it until "
-                        "the new group works",
-                        directory.string()));
+        return std::unexpected(fmt::format(
+            "{}: holds a node's log. Move it away, and keep it until the new cluster works",
+            directory.string()));
     }
     if (auto cleared = storage.clear(*names); !cleared) {
         return cleared;
@@ -149,10 +148,11 @@ std::expected<void, std::string> Storage::wait_for_others() {
         return own;
     }
     if (!options_.founds_with_others) {
-        return std::unexpected(fmt::format(
-            "{}: this node was to found a group with others, and now has no list of members. Give "
-            "it the list back, or delete the directory if the group has never served anybody.",
-            (directory / founding_file).string()));
+        return std::unexpected(
+            fmt::format("{}: this node was to bootstrap a cluster with others, and now has no list "
+                        "of members. Give it the list back, or delete the directory if the cluster "
+                        "has never served a request.",
+                        (directory / founding_file).string()));
     }
     identity_ = record->identity;
     founding_ = std::move(*record);

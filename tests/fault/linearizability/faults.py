@@ -95,7 +95,7 @@ class Faults:
 
         def is_accepted(method: str, path: str, body: dict | None = None) -> bool:
             answer = call(method, f"{self.rng.choice(others).url}/v1/cluster/members{path}", body, timeout=10)
-            return answer.status in (200, 202) or "does not belong to the group" in answer.text
+            return answer.status in (200, 202) or "does not belong to the cluster" in answer.text
 
         def is_back() -> bool:
             """Asks each time, because a new leader forgets the request, and at first takes the old member for alive."""

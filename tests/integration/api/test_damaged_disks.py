@@ -53,7 +53,7 @@ def test_a_snapshot_does_not_replace_decisions_that_its_sender_lacks(tmp_path, s
             "the node reports the loss",
             explain=three.log_tails,
         )
-        assert "which the group has lost" in view(leader).json["nodes"][witness.number - 1]["trouble"]
+        assert "which the cluster has lost" in view(leader).json["nodes"][witness.number - 1]["trouble"]
         assert view(witness).json["snapshot_index"] == 0
 
 

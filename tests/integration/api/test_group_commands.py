@@ -206,7 +206,7 @@ def test_a_new_group_breaks_an_open_cut(groups, api):
     for names in ("ab", "abc"):
         cut = call("POST", f"{groups.url('a')}/v1/cuts", {"limit": "200ms"}).json["cut"]
         groups.store_list(names, at=names)
-        assert "every group" in api.problem("DELETE", f"/v1/cuts/{cut}", 409, "cut-broken")["detail"]
+        assert "every shard" in api.problem("DELETE", f"/v1/cuts/{cut}", 409, "cut-broken")["detail"]
 
 
 def test_the_check_covers_all_groups(groups):

@@ -375,7 +375,7 @@ def test_a_search_finds_a_long_xid_and_the_metadata_that_names_it(shop):
 
 def test_the_event_stream_of_another_group_is_refused(shop):
     got = call("GET", f"{shop.groups.url('a')}/v1/events", timeout=10, headers={"Concordat-Group": "b"})
-    assert (got.status, "ask a node of that group" in got.text) == (400, True)
+    assert (got.status, "ask a node of that shard" in got.text) == (400, True)
 
 
 def test_a_search_pages_through_all_groups(shop):

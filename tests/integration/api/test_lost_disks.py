@@ -55,7 +55,7 @@ def test_two_of_three_disks_are_lost(tmp_path, specification, make_participant, 
                 wait_for_word(three, node, f"no word yet from node {survivor.number}", xid)
             survivor.start()
         for node in lost:
-            wait_for_word(three, node, f"node {survivor.number} belongs to a group already", xid)
+            wait_for_word(three, node, f"node {survivor.number} belongs to a cluster already", xid)
 
 
 def test_a_disk_of_another_group_is_refused_and_not_ready(tmp_path, specification):
@@ -75,7 +75,7 @@ def test_a_disk_of_another_group_is_refused_and_not_ready(tmp_path, specificatio
 
         def refused():
             answer = call("GET", f"{wrong.url}/readyz", timeout=5)
-            return answer.status == 503 and "another group of this cluster's name" in (answer.member("detail") or "")
+            return answer.status == 503 and "another cluster of the same name" in (answer.member("detail") or "")
 
         wait_until(refused, "it is not ready and says why", explain=three.log_tails)
         for node in three.nodes:
@@ -103,6 +103,6 @@ def test_longer_list_makes_no_second_leader(tmp_path, specification, make_partic
         first.wait_until_ready()
         wait_until(first.is_serving_leader, "the first node leads", explain=three.log_tails)
         for node in three.nodes[1:]:
-            wait_for_word(three, node, "node 1 belongs to a group already", xid)
+            wait_for_word(three, node, "node 1 belongs to a cluster already", xid)
         assert outcomes(three, xid)[1] == "committed"
         wait_until(lambda: "which changes nothing" in first.log_text(), "the log tells of it", explain=first.log_tail)

@@ -79,7 +79,7 @@ def test_command_replaces_at_once(tmp_path, specification, make_participant, xid
         lost = three.follower()
         leader = three.wait_for_leader()
         refused = concordat(leader, "member", "add", lost.number, "--yes", "--reason", "test")
-        assert "belongs to the group, and is there" in refused.stderr
+        assert "belongs to the cluster, and is there" in refused.stderr
         lost.kill()
         shutil.rmtree(lost.data)
         lost.start()
@@ -135,7 +135,7 @@ def test_group_grows_from_one_and_shrinks(tmp_path, specification, make_particip
         kept = concordat(rest[0], "cluster", "resize", last, "--only-shrink", "--yes", "--reason", "as it is")
         assert kept.stdout == "the group has 2 nodes\n"
         refused = concordat(rest[0], "member", "remove", 9, "--yes", "--reason", "typing mistake")
-        assert "node 9 does not belong to the group" in refused.stderr
+        assert "node 9 does not belong to the cluster" in refused.stderr
 
 
 @pytest.mark.parametrize("goes", ["follower", "leader"])

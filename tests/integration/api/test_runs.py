@@ -50,7 +50,7 @@ def test_elections_keep_the_run_and_a_start_of_a_majority_does_not(tmp_path):
         first = three.nodes[0]
         offline(first, "--save", tmp_path / "saved")
         first.data.rename(tmp_path / "old")
-        assert "the original group was not found" in offline(first, "--restore", tmp_path / "saved")
+        assert "the original cluster was not found" in offline(first, "--restore", tmp_path / "saved")
         first.start()
         stamps.append(stamp_of(three))
     assert len(set(stamps)) == 4

@@ -18,7 +18,7 @@ def commit(node, specification, xid):
 
 
 def wait_for_rivals(cluster, node, rivals):
-    words = f"another group of this cluster's name runs on {rivals},"
+    words = f"another cluster of the same name runs on {rivals},"
     wait_until(
         lambda: words in (call("GET", f"{node.url}/readyz", timeout=5).member("detail") or ""),
         f"node {node.number} says: {words}",
@@ -80,7 +80,7 @@ def test_a_group_founded_beside_old_volumes_stops_when_they_return(tmp_path, spe
             check=False,
         )
         assert status.returncode != 0
-        assert status.stdout.count("belongs to another group") == 2, status.stdout
+        assert status.stdout.count("belongs to another cluster") == 2, status.stdout
         assert "data-nodes-2, data-nodes-3" in status.stdout + status.stderr
 
         empty(first)

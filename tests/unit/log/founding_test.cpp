@@ -175,7 +175,7 @@ TEST(Founding, says_what_is_in_the_way) {
     EXPECT_EQ(first.waits_for(), "node 3 lists the members 1, 2, 3, 4, 5, this node 1, 2, 3");
     EXPECT_FALSE(first.proposal());
     first.hear(introduction_of_member({"test", 3, 30}, {{1, 11}}));
-    EXPECT_TRUE(first.waits_for().starts_with("node 3 belongs to a group")) << first.waits_for();
+    EXPECT_TRUE(first.waits_for().starts_with("node 3 belongs to a cluster")) << first.waits_for();
     EXPECT_FALSE(first.proposal());
 }
 
@@ -185,7 +185,7 @@ TEST(Founding, is_done_by_the_nodes_that_are_chosen) {
     Founding first = newcomer(1);
     first.choose({});
     EXPECT_FALSE(first.proposal());
-    EXPECT_EQ(first.waits_for(), "it is not known yet which nodes found the group");
+    EXPECT_EQ(first.waits_for(), "it is not known yet which nodes bootstrap the cluster");
     ASSERT_EQ(first.introduction().founders.size(), 1U) << "others learn where it is";
     Founding fourth = newcomer(4);
     fourth.choose({1, 2, 3, 4, 5});
@@ -204,7 +204,7 @@ TEST(Founding, leaves_it_to_a_group_that_is_there) {
     first.choose({1});
     first.hear(introduction_of_member({"test", 3, 30}, {{1, 11}, {2, 20}}));
     EXPECT_FALSE(first.proposal());
-    EXPECT_TRUE(first.waits_for().starts_with("node 3 belongs to a group")) << first.waits_for();
+    EXPECT_TRUE(first.waits_for().starts_with("node 3 belongs to a cluster")) << first.waits_for();
 }
 
 } // namespace

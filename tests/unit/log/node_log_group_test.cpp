@@ -315,7 +315,7 @@ TEST(NodeLogGroup, a_member_with_the_disk_of_another_group_says_that_it_is_refus
     EXPECT_TRUE(group.run_until([&] {
         const std::string cause = waits_for(wrong);
         return cause.starts_with("the other members refuse this node: ") ||
-               cause.starts_with("another group of this cluster's name runs on nodes ");
+               cause.starts_with("another cluster of the same name runs on nodes ");
     })) << waits_for(wrong);
     ASSERT_TRUE(group.run_until([&] {
         return told(group, leader, wrong).trouble.starts_with("is refused: ");
@@ -354,7 +354,7 @@ TEST(NodeLogGroup, is_not_founded_again_while_one_disk_holds_its_log) {
             return group.node((survivor + 1) % 3)
                 .log()
                 .status()
-                .waits_for.starts_with(fmt::format("node {} belongs to a group", survivor + 1));
+                .waits_for.starts_with(fmt::format("node {} belongs to a cluster", survivor + 1));
         };
         EXPECT_TRUE(group.run_until(is_told));
         EXPECT_FALSE(one_leads());

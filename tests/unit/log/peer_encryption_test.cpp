@@ -79,7 +79,7 @@ TEST_F(EncryptedPeers, tell_a_plain_node_what_it_lacks) {
     trouble_of_2_holds(*first, "no TLS with it");
     EXPECT_TRUE(inbox2_.wait([&] { return !inbox2_.refusals.empty(); }));
     EXPECT_EQ(inbox2_.refusals.front(),
-              "refuses this node: the group speaks TLS, and this node does not");
+              "refuses this node: the cluster speaks TLS, and this node does not");
 }
 
 TEST_F(EncryptedPeers, change_over_one_by_one) {

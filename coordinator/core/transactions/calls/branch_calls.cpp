@@ -182,7 +182,8 @@ std::vector<ParticipantCall> BranchCalls::take() {
         const bool brings_result =
             branch.step == StepState::running || branch.step == StepState::reserving;
         if (branch.lane->is_awaited) {
-            put_off(branch, "the group was restored, and the service has not registered here yet");
+            put_off(branch,
+                    "the cluster was restored, and the service has not registered here yet");
         } else if (must_park(branch)) {
             scheduler_.park(branch);
             if (branch.lane->is_paused && branch.last_error.empty()) {

@@ -85,10 +85,10 @@ void Cuts::serve(RequestToken token, const EndCutRequest& request) {
     if (unbroken_.cut != request.cut) {
         turn_.reject(token, RejectCode::cut_broken,
                      "its limit has passed, or the leader has changed: discard the snapshots, and "
-                     "cut again");
+                     "try again");
     } else if (ended_by_ != request.caller) { // its snapshots may be later than the end
         turn_.reject(token, RejectCode::cut_broken,
-                     "another caller has ended it: discard the snapshots, and cut again");
+                     "another caller has ended it: discard the snapshots, and try again");
     } else if (turn_.has_room(token)) {
         turn_.after_commit(token, IfLost::nothing, Xid{},
                            [this, token, reply = unbroken_] { turn_.reply(token, reply); });

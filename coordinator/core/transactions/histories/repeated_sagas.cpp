@@ -52,7 +52,7 @@ void SagaDriver::warn_of_undos_elsewhere(VolatileTransaction& transaction) {
 
 void SagaDriver::ask_to_compare_books(const VolatileBranch& branch, std::string doubt) {
     VolatileTransaction& transaction = *branch.transaction;
-    doubt += ": compare the books";
+    doubt += ": reconcile your data";
     live_.note(transaction, EventKind::alarm, &branch, doubt);
     life_.raise({transaction.xid, action_of(transaction, step_of(branch)).spec.step->name,
                  std::move(doubt)});

@@ -225,7 +225,7 @@ std::optional<Rejected> Resolutions::objection(const Job& job) const {
     if (live != nullptr && !logged && (live->stage != Stage::sealing || live->decision)) {
         return rejected(
             RejectCode::nothing_to_settle,
-            "the group is deciding this transaction; `txn get` shows what it waits for");
+            "the cluster is deciding this transaction; `txn get` shows what it waits for");
     }
     const bool is_later_use =
         is_witnessed && job.witnesses.size() == 1 && may_be_later_use(job.request.xid);

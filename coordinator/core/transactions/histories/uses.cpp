@@ -12,7 +12,7 @@ constexpr const char* used_by_other_request =
     "another request was submitted under this xid before: begin a new transaction";
 
 constexpr const char* used_at_other_databases =
-    "this xid was used before, when a participant had another database: compare the books";
+    "this xid was used before, when a participant had another database: reconcile your data";
 
 /// The lowest bits of a nonce count the bound branches, and the next ones are a hash of their ids.
 constexpr std::uint64_t count_mask = 0x3F;

@@ -67,8 +67,8 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
     }
     if (transaction->begin.protocol != Protocol::three_phase ||
         !coordinator_accepts(transaction->branches.size())) {
-        turn_.reject(token, RejectCode::invalid_request, "the coordinator group is not an acceptor",
-                     xid);
+        turn_.reject(token, RejectCode::invalid_request,
+                     "the coordinator cluster is not an acceptor", xid);
         return;
     }
     if (!turn_.has_room(token)) {

@@ -143,9 +143,9 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
         life_.raise({request.xid, step->step->name,
                      std::string(run.undo ? "the hook of its undo" : "its hook") + " says " +
                          (is_done ? "done" : "refused") +
-                         ", and nobody waits for that: compare the books"});
+                         ", and nobody waits for that: reconcile your data"});
         turn_.reject(token, RejectCode::nothing_to_settle,
-                     "the saga does not wait for this answer; an operator must compare the books",
+                     "the saga does not wait for this answer; an operator must reconcile the data",
                      request.xid);
     }
 }

@@ -164,7 +164,7 @@ void SagaDriver::resume(const TransactionRecord& record) {
             life_.set_deadline(transaction, record.begin);
         } else if (record.begin.mode == Mode::submit && !transaction.saga->plan.decides_first()) {
             abort(transaction, DecisionReason::operator_aborted,
-                  "the group was restored from an earlier state");
+                  "the cluster was restored from an earlier state");
             return; // sealing finds out whether it was committed
         } // Whether it was committed, only its program or a person can tell.
     }

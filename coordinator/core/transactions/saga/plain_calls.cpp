@@ -133,9 +133,8 @@ void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step
     if (is_lost(action) && !is_decided) {
         action.plain->was_done = known.how == StepEnd::done;
         resume_at(action, StepState::running);
-        plain_.doubt(action,
-                     "the group was restored from an earlier state: compare the books, then "
-                     "abort the saga or answer for its steps");
+        plain_.doubt(action, "the cluster was restored from an earlier state: reconcile your data, "
+                             "then abort the saga or answer for its steps");
     }
 }
 

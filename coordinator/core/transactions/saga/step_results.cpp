@@ -215,7 +215,7 @@ void SagaDriver::refused_after_decision(VolatileBranch& branch, std::string reas
         if (step_of(branch) >= branch.transaction->saga->steps_taken_over) {
             // There was none. A participant before 0.5.0 cannot tell its service's words from this.
             const std::string detail = "the participant says that an operator has settled the "
-                                       "step, and this leader knows of none: compare the books";
+                                       "step, and this leader knows of none: reconcile your data";
             VolatileTransaction& transaction = *branch.transaction;
             live_.note(transaction, EventKind::alarm, &branch, detail);
             life_.raise(
