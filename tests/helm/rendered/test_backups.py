@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-
 import manual
 import pytest
 import yaml
@@ -71,12 +69,9 @@ def test_containers_for_backups_run_only_there_and_only_ours_gets_the_token():
     assert [variable["name"] for variable in point["env"]] == ["TZ", "POD", "ORDERS"]
 
 
-def test_the_command_prunes_unless_the_image_is_too_old(tmp_path):
-    chart = shutil.copytree(CHART, tmp_path / "concordat")
-    about = yaml.safe_load((chart / "Chart.yaml").read_text(encoding="utf-8"))
-    (chart / "Chart.yaml").write_text(yaml.safe_dump({**about, "appVersion": "0.6.0"}), encoding="utf-8")
+def test_the_command_prunes_unless_the_image_is_too_old():
     for tag, keep in (("", ["--keep", "24"]), ("0.5.0", [])):
-        [save] = backup_pod(render({**BACKUP, "image": {"tag": tag}}, chart=chart))["containers"]
+        [save] = backup_pod(render({**BACKUP, "image": {"tag": tag}}))["containers"]
         assert save["args"] == ["cluster", "save", "/backups/shop-latest.state", *keep]
 
 
