@@ -5,6 +5,7 @@ Without `strict` it has the verdict that handlers.py declares for the store.
 
 import contextlib
 import itertools
+import threading
 
 import pytest
 import stage
@@ -34,6 +35,8 @@ from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
 pytestmark = pytest.mark.timeout(func_only=True)
 
 VARIANTS = {"postgresql": (POSTGRES,), "mysql": (MYSQL, MYSQL_READ_COMMITTED)}
+# Callers of one handler queue for a row. If all stores play at once, these waits exceed their time limit.
+CONTENDED_STORES_AT_A_TIME = 4
 
 
 @pytest.fixture(scope="module")
@@ -64,10 +67,12 @@ def strict(stores, node, group, tmp_path_factory):
 def compare(stores, node, peer, name, scene):
     """Calls `scene(store, comparison, variant)` wherever the handler applies, and reports all failures."""
     handler = HANDLERS[name]
+    turn = threading.Semaphore(CONTENDED_STORES_AT_A_TIME if handler.callers > 1 else len(stores))
 
     def play(store):
-        for variant in (one for one in VARIANTS[store.kind] if one in handler.on):
-            scene(store, Comparison(store, node, peer, handler, variant), variant)
+        with turn:
+            for variant in (one for one in VARIANTS[store.kind] if one in handler.on):
+                scene(store, Comparison(store, node, peer, handler, variant), variant)
 
     def takes_part(store):
         return store.joins and handler.applies_to(store)

@@ -87,6 +87,7 @@ def test_branches_of_a_batch_share_round_trips(heard: RoundTrips, shop: Shop) ->
     wait_until(lambda: ask("prepare"), "all have voted")
     assert trips_with("INSERT INTO concordat_branch (")[0] == [
         "BEGIN", "SET LOCAL synchronous_commit = off", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT"]
+    heard.trips.clear()  # A slow prepare is repeated, which also updates its row.
     wait_until(lambda: ask("pre-commit"), "all have accepted the decision of quorum 3PC")
     assert trips_with("UPDATE concordat_branch") == [
         ["BEGIN", "SET LOCAL enable_seqscan = off", "UPDATE concordat_branch SET", "COMMIT"]]
