@@ -51,7 +51,7 @@ ROOMS = {
         "call_scheduler.hpp": ("volatile_transaction.hpp",),
     },
     "cuts/": {},
-    "histories/": {"earlier_uses.hpp": ("volatile_transaction.hpp",), "uses.hpp": ("begin.cpp", "calls/")},
+    "histories/": {"earlier_uses.hpp": ("volatile_transaction.hpp",), "uses.hpp": ("begin.cpp", "calls/", "rechecks/")},
     "lists/": {},
     "rechecks/": {"last_commits.hpp": ("records/",)},
 }

@@ -83,6 +83,27 @@ protected:
         }
         return causes;
     }
+    /// Scans "a", which has its step as the work of `first`, and no undo. Counts the lost commits.
+    std::size_t losses_if_done_by(const Use& first) {
+        calls.clear();
+        ask(RecheckRequest{ParticipantName{"a"}, RecheckRequest::Action::start});
+        for (; !calls.empty(); calls.pop_front()) {
+            const CallKey key = calls.front().key;
+            if (key.branch.value() != undo) {
+                answer(0, done,
+                       calls.front().tells_use ? std::optional{FirstUse{first, true}}
+                                               : std::nullopt);
+            } else if (key.operation == Operation::commit) {
+                answer(undo, CallResult::Refused{"no such branch"});
+            } else {
+                answer(undo, CallResult::Done{});
+            }
+        }
+        ask(RecheckRequest{ParticipantName{"a"}, RecheckRequest::Action::read});
+        const auto& report = std::get<RecheckReply>(replies.back().second);
+        EXPECT_EQ(report.checked, 1U);
+        return report.lost_count;
+    }
     static CallResult::Unknown stranger(DatabaseId id) { return {"421", {}, std::vector{id}}; }
 
     static constexpr std::uint16_t undo = 32768;
@@ -163,6 +184,19 @@ TEST_F(Uses, the_next_leader_knows_that_a_step_is_of_an_earlier_use) {
     answer(1, tombstone);
     ASSERT_NE(latest(undo), nullptr);
     EXPECT_TRUE(std::get<UndoInput>(latest(undo)->input).step_age);
+}
+
+TEST_F(Uses, a_scan_expects_no_undo_for_the_step_of_another_request) {
+    submit(Protocol::saga);
+    pass_deadline();
+    Use other = earlier;
+    ++other.digest;
+    answer(0, done, FirstUse{other, true});
+    answer(1, tombstone);
+    pass_deadline();
+    ASSERT_EQ(state(), TransactionState::aborted);
+    EXPECT_EQ(losses_if_done_by(other), 0U);
+    EXPECT_EQ(losses_if_done_by(own), 1U);
 }
 
 TEST_F(Uses, an_abort_without_a_proof_undoes_nothing_and_raises_alarms) {

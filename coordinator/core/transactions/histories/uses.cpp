@@ -32,19 +32,6 @@ std::uint64_t folded(std::uint64_t hash, std::string_view digest) noexcept {
     return hash;
 }
 
-Use use_of(const VolatileBranch& branch, const ReplicatedState& state) {
-    const Begin& begin = branch.transaction->begin;
-    Use use{{state.stamp().group, begin.run}, begin.nonce};
-    if (begin.nonce != 0) {
-        const Digest& digest = begin.digest;
-        use.digest = folded(0xcbf29ce484222325U, digest.value.empty() ? digest.text : digest.value);
-        if (branch.spec.step) { // the request of an interactive saga does not cover its steps
-            use.digest = folded(use.digest, branch.spec.step->digest);
-        }
-    }
-    return use;
-}
-
 bool is_tombstone(const CallResult::Answer& answer) {
     const auto* voted = std::get_if<CallResult::Voted>(&answer);
     const auto* decided = std::get_if<CallResult::Decided>(&answer);
@@ -166,13 +153,30 @@ std::uint64_t make_nonce(std::uint64_t random, const std::vector<BranchSpec>& br
            (count & count_mask);
 }
 
+Use use_of(const Begin& begin, const BranchSpec& branch, const ReplicatedState& state) {
+    Use use{{state.stamp().group, begin.run}, begin.nonce};
+    if (begin.nonce != 0) {
+        const Digest& digest = begin.digest;
+        use.digest = folded(0xcbf29ce484222325U, digest.value.empty() ? digest.text : digest.value);
+        if (branch.step) { // the request of an interactive saga does not cover its steps
+            use.digest = folded(use.digest, branch.step->digest);
+        }
+    }
+    return use;
+}
+
+bool is_unrelated(const Use& first, const Use& own) noexcept {
+    const WorkOrigin origin = origin_of(first, own);
+    return origin == WorkOrigin::other_request || origin == WorkOrigin::other_databases;
+}
+
 void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call) {
     const VolatileTransaction& transaction = *branch.transaction;
     call.database = branch.spec.database;
     const Operation operation = branch.operation;
     if (operation == Operation::prepare || operation == Operation::commit_one_phase ||
         operation == Operation::seal || (operation == Operation::abort && !branch.may_roll_back)) {
-        call.use = use_of(branch, state);
+        call.use = use_of(transaction.begin, branch.spec, state);
         // Only a participant with an id is known to accept the member.
         call.tells_use = !call.use.stamp.empty() && !(transaction.saga && undoes(branch)) &&
                          (call.database != DatabaseId{} || call.target->database != DatabaseId{});
@@ -193,7 +197,7 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
         return;
     }
     const FirstUse& first = *result.first_use;
-    const Use own = use_of(branch, state);
+    const Use own = use_of(transaction.begin, branch.spec, state);
     switch (origin_of(first.use, own)) {
     case WorkOrigin::other_request:
         result.answer = as_refusal(branch.operation, used_by_other_request);

@@ -21,6 +21,12 @@ namespace concordat::core {
 [[nodiscard]] std::uint64_t make_nonce(std::uint64_t random,
                                        const std::vector<BranchSpec>& branches) noexcept;
 
+[[nodiscard]] Use use_of(const Begin& begin, const BranchSpec& branch,
+                         const ReplicatedState& state);
+
+/// Says whether `first` did its work for another request, or at other databases.
+[[nodiscard]] bool is_unrelated(const Use& first, const Use& own) noexcept;
+
 /// Sets the use and the database of a call that has its target.
 void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call);
 

@@ -1,5 +1,6 @@
 #include "coordinator/core/transactions/rechecks/probes.hpp"
 
+#include "coordinator/core/transactions/histories/uses.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/two_phase/plan.hpp"
 
@@ -73,8 +74,9 @@ bool goes_to_next_run(BranchNumber& branch) {
 /// The database lacks the undo.
 Finding judge_step(Probe& probe, BranchNumber& step, const CallResult& result) {
     if (acknowledges_commit(result)) {
-        probe.asks_for_step = false;
-        probe.operation = Operation::commit;
+        // `learn` does not say who did the step. `seal` does, and leaves a done step as it is.
+        probe.asks_for_step = probe.use.has_value();
+        probe.operation = probe.use ? Operation::seal : Operation::commit;
         return probe.is_old ? Finding::absent : Finding::ask_again;
     }
     if (tells_of_abort(result)) {
@@ -85,6 +87,20 @@ Finding judge_step(Probe& probe, BranchNumber& step, const CallResult& result) {
         return Finding::failed;
     }
     return probe.is_certain ? Finding::absent : Finding::unclear;
+}
+
+/// The step is done and the undo is not. The saga owed no undo for the work of another request.
+Finding judge_origin(Probe& probe, const Use& own, const CallResult& result) {
+    if (std::holds_alternative<CallResult::Later>(result.answer) ||
+        std::holds_alternative<CallResult::Unknown>(result.answer)) {
+        return Finding::failed;
+    }
+    if (tells_of_abort(result) || (result.first_use && is_unrelated(result.first_use->use, own))) {
+        return Finding::unclear;
+    }
+    probe.asks_for_step = false;
+    probe.operation = Operation::commit;
+    return Finding::ask_again;
 }
 
 /// `learn` has shown no outcome, and a COMMIT could raise a false alarm at the participant.
@@ -157,6 +173,9 @@ bool acknowledges_commit(const CallResult& result) {
 }
 
 Finding judge(Probe& probe, const CallResult& result, bool is_spot_check) {
+    if (probe.operation == Operation::seal && probe.use) {
+        return judge_origin(probe, *probe.use, result);
+    }
     if (probe.asks_for_step && probe.step) {
         return judge_step(probe, *probe.step, result);
     }

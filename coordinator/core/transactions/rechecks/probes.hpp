@@ -32,6 +32,8 @@ struct Probe {
     bool asks_for_step = false; ///< the database lacks the undo
     bool is_certain = true;     ///< false: the log does not say whether the step was ever done
     bool is_old = false;        ///< the participant may have deleted its outcome
+    /// Set if the step's work may belong to another request, which had the xid earlier.
+    std::optional<Use> use{};
     /// Rises with the age of finished transactions. 0: the answer says nothing about older ones.
     std::size_t depth = 0;
     Operation operation = Operation::learn;

@@ -1,5 +1,6 @@
 #include "coordinator/core/transactions/rechecks/rechecks.hpp"
 
+#include "coordinator/core/transactions/histories/uses.hpp"
 #include "coordinator/core/transactions/saga/plan.hpp"
 
 #include <algorithm>
@@ -330,6 +331,12 @@ bool Rechecks::add_probes(const ParticipantName& participant, const TransactionR
             probe.step.reset(); // the data has its effect, although the database has no outcome
         }
         const ParticipantDefinition* known = state_.find_participant(participant);
+        // Only a participant with a database id stores uses.
+        if (probe.step && !probe.is_certain && record.begin.nonce != 0 && known != nullptr &&
+            known->database != DatabaseId{}) {
+            const BranchSpec& step = record.begin.branches[step_run_of(*probe.step).step];
+            probe.use = use_of(record.begin, step, state_);
+        }
         if (known != nullptr && !known->metadata_headers.empty()) {
             probe.metadata = record.begin.metadata;
         }
@@ -370,6 +377,10 @@ void Rechecks::send(const ParticipantName& participant, Work& work,
         call.group = state_.group();
         call.epoch = state_.epoch();
         call.timeout = known->second->call_timeout;
+        if (probe.operation == Operation::seal && probe.use) {
+            call.use = *probe.use;
+            call.tells_use = true;
+        }
         sent_.emplace(std::pair{call.key.xid, call.key.branch},
                       Sent{participant, std::move(probe), work.recheck});
         work.waiting.pop_front();
