@@ -4,6 +4,7 @@
 
 #include <poll.h>
 #include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -25,7 +26,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr rlim_t memory_bytes = rlim_t{2} << 30U;
-constexpr rlim_t stuck_seconds = 10; ///< of one run, which needs less than a tenth of a second
+constexpr time_t stuck_seconds = 10; ///< of one run, which needs less than a tenth of a second
 constexpr std::string_view assertion_text = "assertion failed: ";
 constexpr int poll_milliseconds = 100;
 
@@ -134,10 +135,11 @@ private:
     }
 
     /// A busy machine must not make a run look stuck, so what counts is the processor's time.
+    /// The timer is relative, because the kernel's clocks of processor time drift apart.
     static void limit_processor_time() {
-        const auto used = static_cast<rlim_t>(std::clock() / CLOCKS_PER_SEC);
-        const rlimit processor{used + stuck_seconds, RLIM_INFINITY};
-        ::setrlimit(RLIMIT_CPU, &processor);
+        itimerval timer{};
+        timer.it_value.tv_sec = stuck_seconds;
+        ::setitimer(ITIMER_PROF, &timer, nullptr);
     }
 
     static void tell(int pipe, const std::string& line) {
@@ -171,7 +173,7 @@ private:
             return;
         }
         const auto assertion = last_words_.find(assertion_text);
-        if (WTERMSIG(status) == SIGXCPU) {
+        if (WTERMSIG(status) == SIGPROF) {
             caught("stuck: a run did not end");
         } else if (assertion != std::string::npos) {
             caught("assertion: " + last_words_.substr(assertion + assertion_text.size()));
