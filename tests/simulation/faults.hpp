@@ -34,6 +34,9 @@ enum class Course : std::uint8_t {
     /// A committed saga is forgotten and submitted again, while the participant of its step on hold
     /// is down until after the deadline. In some runs the other one is too, or the body differs.
     reused_saga,
+    /// The group is restored while sagas are half done. Clients repeat them while the service that
+    /// has done its step is down, and the other service refuses some.
+    half_done_sagas,
     /// The leader commits an entry that one follower lacks. It returns at once with an old copy of
     /// its disk, before the other follower knows that the entry is committed. Then a follower does.
     old_leader_disk,

@@ -66,6 +66,33 @@ void World::reuse_a_saga() {
     come_to_rest();
 }
 
+void World::repeat_half_done_sagas() {
+    upgrade_participants();
+    group_may_be_restored_ = true;
+    bring_up();
+    timeline_.run_until(timeline_.now() + 5'000);
+    const log::SnapshotMetadata saved = node(1).saved_as();
+    core::SnapshotContent content = node(1).state().capture();
+    timeline_.inject(Fault::participant_crash, "alpha");
+    participants_.at("alpha")->crash();
+    for (int number = 0; number < 20; ++number) {
+        const core::Xid xid{"half-done-" + std::to_string(number)};
+        Order& order = orders_[xid.value()];
+        order.xid = xid;
+        order.begin = saga_with_a_hold(xid);
+        proceed(xid.value());
+    }
+    timeline_.run_until(timeline_.now() + timeline_.between(100, 1'500));
+    timeline_.inject(Fault::participant_crash, "beta");
+    participants_.at("beta")->crash();
+    restore_group(saved, std::move(content));
+    faults_on_ = true; // so that alpha refuses some steps
+    participants_.at("alpha")->start();
+    timeline_.run_until(timeline_.now() + timeline_.between(1'000, 9'000));
+    heal();
+    come_to_rest();
+}
+
 void World::set_back_the_leader() {
     bring_up();
     go_without_trouble();

@@ -232,7 +232,7 @@ void expect_no_violation(const char* course) {
 }
 
 TEST(Simulation, halves_no_commit_that_the_group_has_no_record_of) {
-    for (const char* course : {"empty_group", "old_disks", "repeated_commits"}) {
+    for (const char* course : {"empty_group", "old_disks", "repeated_commits", "half_done_sagas"}) {
         expect_no_violation(course);
     }
 }

@@ -129,6 +129,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"plain_services", Course::plain_services},
         {"plain_restored", Course::plain_restored},
         {"reused_saga", Course::reused_saga},
+        {"half_done_sagas", Course::half_done_sagas},
         {"old_leader_disk", Course::old_leader_disk},
         {"only_voter_disk", Course::only_voter_disk},
         {"flash_sale", Course::flash_sale},

@@ -67,6 +67,9 @@ void World::follow(Course course) {
     case Course::reused_saga:
         reuse_a_saga();
         break;
+    case Course::half_done_sagas:
+        repeat_half_done_sagas();
+        break;
     case Course::old_leader_disk:
         set_back_the_leader();
         break;

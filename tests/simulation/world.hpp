@@ -150,6 +150,7 @@ private:
     void lose_a_majority();
     void lose_all_and_restore();
     void reuse_a_saga();
+    void repeat_half_done_sagas();
     void set_back_the_leader();
     void set_back_the_only_voter();
     void slow_down_leaders();

@@ -102,7 +102,7 @@ HISTORIES = [
         "lost_step_not_sealed",
         "S3",
         "a repeated saga closes a step that a lost group may have done, if its service is down",
-        "restore",
+        "histories",
         ("S3",),
         (
             expression(

@@ -26,9 +26,9 @@ void run_operators(std::uint64_t seed) {
 
 void run_histories(std::uint64_t seed) {
     using simulation::Course;
-    for (const Course course :
-         {Course::empty_group, Course::old_disks, Course::repeated_commits,
-          Course::moved_participants, Course::second_database, Course::reused_saga}) {
+    for (const Course course : {Course::empty_group, Course::old_disks, Course::repeated_commits,
+                                Course::moved_participants, Course::second_database,
+                                Course::reused_saga, Course::half_done_sagas}) {
         static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
     }
 }
