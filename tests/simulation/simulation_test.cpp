@@ -232,9 +232,13 @@ void expect_no_violation(const char* course) {
 }
 
 TEST(Simulation, halves_no_commit_that_the_group_has_no_record_of) {
-    for (const char* course : {"empty_group", "old_disks", "repeated_commits", "half_done_sagas"}) {
+    for (const char* course : {"empty_group", "old_disks", "repeated_commits"}) {
         expect_no_violation(course);
     }
+}
+
+TEST(Simulation, undoes_the_steps_that_a_lost_group_has_left) {
+    expect_no_violation("half_done_sagas");
 }
 
 TEST(Simulation, ends_the_branches_of_participants_that_have_moved) {

@@ -26,7 +26,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr rlim_t memory_bytes = rlim_t{2} << 30U;
-constexpr time_t stuck_seconds = 10; ///< of one run, which needs less than a tenth of a second
+constexpr time_t stuck_seconds = 10; ///< of one run, which needs a few seconds at most
 constexpr std::string_view assertion_text = "assertion failed: ";
 constexpr int poll_milliseconds = 100;
 
@@ -135,7 +135,7 @@ private:
     }
 
     /// A busy machine must not make a run look stuck, so what counts is the processor's time.
-    /// The timer is relative, because the kernel's clocks of processor time drift apart.
+    /// RLIMIT_CPU would need the time used so far, and its clock drifts from std::clock().
     static void limit_processor_time() {
         itimerval timer{};
         timer.it_value.tv_sec = stuck_seconds;
