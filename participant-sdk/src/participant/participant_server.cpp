@@ -42,6 +42,8 @@ transport::Response to_transport(HttpResponse&& plain) {
     for (const auto& [name, value] : plain.headers) {
         if (transport::equals_ignoring_case(name, "content-type")) {
             response.content_type = value;
+        } else if (transport::equals_ignoring_case(name, "connection")) {
+            response.close = response.close || transport::equals_ignoring_case(value, "close");
         } else {
             response.headers.add(name, value);
         }

@@ -275,6 +275,11 @@ void Service::Impl::set_up_routes() {
                       .headers = {{"Content-Type", "text/plain; version=0.0.4"}},
                       .body = participant_->metrics()};
         }
+        // A Kubernetes Service moves no open connection, so the client would go on sending requests
+        // here until they are interrupted. Its next connection reaches another replica.
+        if (is_draining_) {
+            answer.headers.emplace_back("Connection", "close");
+        }
         return answer;
     };
     server.not_ready = [this, own = std::move(server.not_ready)] {

@@ -1,9 +1,11 @@
 """How a service starts that the SDK runs as a whole: what it waits for, and what it says when a setting is missing."""
 
 import hashlib
+import http.client
 import shutil
 import signal
 import subprocess
+from contextlib import closing
 
 import psycopg
 import pytest
@@ -183,6 +185,33 @@ def test_a_service_turns_unready_before_it_stops(postgres, tmp_path):
         wait_until(lambda: call("GET", f"{url}/readyz").status == 503, "it is not ready", explain=service.log_tail)
         assert call("PUT", f"{url}/stock/lamp", {"quantity": 1}).status == 200
         assert service.terminate() == -signal.SIGTERM
+    finally:
+        service.kill()
+
+
+def test_a_stopping_service_closes_the_connections_of_its_clients(postgres, tmp_path):
+    """A Kubernetes Service moves no open connection. The coordinators keep theirs, to deliver the last decisions."""
+    postgres.create_database("closes")
+    (port,) = free_ports(1)
+    url = f"http://127.0.0.1:{port}"
+    command = [*alone(postgres.url("closes")), "--listen", f"127.0.0.1:{port}", "--drain-notice-ms", 600_000]
+    service = Program(INVENTORY, command, tmp_path / "closes.log")
+
+    def stays_open(method, target, body):
+        with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+            connection.request(method, target, body, {"Content-Type": "application/json"})
+            answer = connection.getresponse()
+            assert answer.status == 200, answer.read()
+            return not answer.will_close
+
+    try:
+        service.start()
+        service.wait_for_url(f"{url}/readyz")
+        assert stays_open("PUT", "/stock/lamp", '{"quantity": 1}')
+        service.send_signal(signal.SIGTERM)
+        wait_until(lambda: call("GET", f"{url}/readyz").status == 503, "it is not ready", explain=service.log_tail)
+        assert not stays_open("PUT", "/stock/lamp", '{"quantity": 1}')
+        assert stays_open("POST", "/v1/branches/last/0/abort", '{"operation": "abort", "epoch": 1, "attempt": 1}')
     finally:
         service.kill()
 
