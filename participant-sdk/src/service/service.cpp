@@ -275,9 +275,14 @@ void Service::Impl::set_up_routes() {
                       .headers = {{"Content-Type", "text/plain; version=0.0.4"}},
                       .body = participant_->metrics()};
         }
-        // A Kubernetes Service moves no open connection, so the client would go on sending requests
-        // here until they are interrupted. Its next connection reaches another replica.
-        if (is_draining_) {
+        return answer;
+    };
+    // A Kubernetes Service moves no open connection, so a client would keep sending requests to a
+    // stopping replica until they are interrupted. Calls in a transaction keep their connection,
+    // because their branch may still be open here.
+    server.service = [this, routes = std::move(server.service)](const HttpRequest& request) {
+        HttpResponse answer = routes(request);
+        if ((is_draining_ || is_stopping_) && !request.header(service::transaction_header)) {
             answer.headers.emplace_back("Connection", "close");
         }
         return answer;
@@ -329,7 +334,7 @@ std::string Service::Impl::why_not_ready() {
 
 bool Service::Impl::wait(milliseconds time) {
     std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, time, [this] { return is_stopping_; });
+    return changed_.wait_for(lock, time, [this] { return is_stopping_.load(); });
 }
 
 void Service::Impl::give_notice() {

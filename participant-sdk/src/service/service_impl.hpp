@@ -93,7 +93,7 @@ private:
 
     std::mutex mutex_;
     std::condition_variable changed_;
-    bool is_stopping_ = false;
+    std::atomic<bool> is_stopping_{false}; ///< Set under the mutex.
     std::atomic<bool> is_draining_{false};
     /// One for each group. Set under the mutex.
     std::vector<std::unique_ptr<service::Registration>> registrations_;

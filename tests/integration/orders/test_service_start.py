@@ -189,6 +189,14 @@ def test_a_service_turns_unready_before_it_stops(postgres, tmp_path):
         service.kill()
 
 
+def stays_open(port, method, target, body, headers=()):
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request(method, target, body, {"Content-Type": "application/json", **dict(headers)})
+        answer = connection.getresponse()
+        assert answer.status == 200, answer.read()
+        return not answer.will_close
+
+
 def test_a_stopping_service_closes_the_connections_of_its_clients(postgres, tmp_path):
     """A Kubernetes Service moves no open connection. The coordinators keep theirs, to deliver the last decisions."""
     postgres.create_database("closes")
@@ -196,22 +204,15 @@ def test_a_stopping_service_closes_the_connections_of_its_clients(postgres, tmp_
     url = f"http://127.0.0.1:{port}"
     command = [*alone(postgres.url("closes")), "--listen", f"127.0.0.1:{port}", "--drain-notice-ms", 600_000]
     service = Program(INVENTORY, command, tmp_path / "closes.log")
-
-    def stays_open(method, target, body):
-        with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-            connection.request(method, target, body, {"Content-Type": "application/json"})
-            answer = connection.getresponse()
-            assert answer.status == 200, answer.read()
-            return not answer.will_close
-
     try:
         service.start()
         service.wait_for_url(f"{url}/readyz")
-        assert stays_open("PUT", "/stock/lamp", '{"quantity": 1}')
+        assert stays_open(port, "PUT", "/stock/lamp", '{"quantity": 1}')
         service.send_signal(signal.SIGTERM)
         wait_until(lambda: call("GET", f"{url}/readyz").status == 503, "it is not ready", explain=service.log_tail)
-        assert not stays_open("PUT", "/stock/lamp", '{"quantity": 1}')
-        assert stays_open("POST", "/v1/branches/last/0/abort", '{"operation": "abort", "epoch": 1, "attempt": 1}')
+        assert not stays_open(port, "PUT", "/stock/lamp", '{"quantity": 1}')
+        assert stays_open(port, "GET", "/metrics", None, {"Concordat-Transaction": "open"})
+        assert stays_open(port, "POST", "/v1/branches/last/0/abort", '{"operation": "abort", "epoch": 1, "attempt": 1}')
     finally:
         service.kill()
 
@@ -236,6 +237,7 @@ def test_prepared_branches_end_before_a_stop_and_before_the_tables(postgres, sho
             assert send("prepare", sku, sku).member("vote") == "yes"
         first.send_signal(signal.SIGTERM)
         wait_until(lambda: send("commit-one-phase", "new").status == 503, "it puts new work off", explain=first.log_tail)
+        assert not stays_open(port, "GET", "/metrics", None), "clients must leave also without a drain notice"
         assert send("commit", "awaited").status == 200
         first.kill()
         with psycopg.connect(postgres.url("leaves")) as session:
