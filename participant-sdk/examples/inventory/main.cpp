@@ -78,8 +78,11 @@ int main(int argc, char** argv) {
         }
         return request.method == "PUT" ? put_stock(shelves, sku, request) : get_stock(shelves, sku);
     };
+    // After a conflict, the coordinator prepares this service before the order service. The shorter
+    // lock timeout here ends a deadlock by aborting the transaction that locked in the other order.
     concordat::Service service({.name = "inventory",
                                 .tables = schema,
+                                .postgres = {.lock_timeout = std::chrono::seconds(2)},
                                 .server = {.service = example::routes(route)},
                                 .strict = true});
     service.work(concordat::typed(take_goods), concordat::typed(put_goods_back));

@@ -106,9 +106,12 @@ Shelves shelves_on(const std::shared_ptr<concordat::MysqlDatabase>& database,
 }
 
 Opened open_stock(const concordat::ServiceOptions& service, Shelves& shelves) {
+    const auto lock_timeout =
+        std::chrono::ceil<std::chrono::seconds>(service.postgres.lock_timeout);
     const concordat::MysqlOptions options{.url = service.postgres.url,
                                           .password_file = service.postgres.password_file,
-                                          .max_connections = service.postgres.max_connections};
+                                          .max_connections = service.postgres.max_connections,
+                                          .lock_timeout = lock_timeout};
     const auto database = std::make_shared<concordat::MysqlDatabase>(options);
     // DDL may wait for prepared branches, which only the running service can end.
     if (!database->run({"SELECT 1 FROM stock LIMIT 0"})) {
