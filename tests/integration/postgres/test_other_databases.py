@@ -114,7 +114,8 @@ def test_a_lost_step_is_listed_and_not_refunded(bank):
     assert recheck.returncode != 0 and "pay" in recheck.stdout
     abort(bank)
     bank.wait(lambda: "no record of the step" in bank.ask().text or bank.books()["debit"], "the undo is tried")
-    assert "concordat_saga_steps_needing_help 1" in call("GET", f"{bank.node.url}/metrics").text
+    metrics = f"{bank.node.url}/metrics"
+    bank.wait(lambda: "concordat_saga_steps_needing_help 1" in call("GET", metrics).text, "the gauge shows the step")
     concordat(bank.node, "txn", "settle", "pay", "--step", "debit", "--reason", "lost")
     bank.wait(lambda: bank.ask().member("state") == "aborted", "the saga ends")
     assert bank.books() == {"debit": 0, "credit": 0}
