@@ -28,7 +28,8 @@ def clone(tmp_path_factory):
 def run(clone, test):
     for report in clone.glob(REPORTS):
         report.unlink()
-    word = "unit" if test.startswith("tests/unit/") else test  # scripts/test cannot choose a single test in C++.
+    folder = test.split("/")[1]
+    word = folder if folder in ("unit", "golden") else test  # scripts/test cannot choose a single test in C++.
     return subprocess.run([clone / "scripts/test", word], capture_output=True, text=True, check=False)
 
 

@@ -26,8 +26,9 @@ StepResult effect_of(const VolatileBranch& branch, CallResult::Decided& decided)
             .result = decided.result ? std::move(*decided.result) : nullptr};
 }
 
-/// A participant forgets the result of a step that is undone. After a restore the log may lack that
-/// result too, and the calls that have used it can then not be repeated with the same payload.
+/// A participant forgets the result of a step that is undone. The log may lack that result too,
+/// after a restore, a change of leader or the expiry of the xid. The calls that have used it can
+/// then not be repeated with the same payload.
 bool has_lost_input(const VolatileBranch& branch, const SagaProgress& now) {
     const Saga& saga = *branch.transaction->saga;
     bool lacks_result = false;
@@ -35,6 +36,16 @@ bool has_lost_input(const VolatileBranch& branch, const SagaProgress& now) {
         lacks_result |= (branch.spec.step->uses & step_bit(step)) != 0 && !saga.results[step];
     }
     return lacks_result && (saga.plan.before(step_of(branch)) & now.done & now.closed) != 0;
+}
+
+/// An undo begins only when the steps that have used its step's result are undone or settled
+/// (SagaPlan::to_undo). An operator who settles a step does not wait for those.
+bool uses_undone_step(const VolatileBranch& branch, const SagaProgress& now) {
+    StepSet undone = now.done & now.closed;
+    for (const VolatileBranch& other : branch.transaction->branches) {
+        undone &= ~(other.step == StepState::settled ? step_bit(step_of(other)) : 0);
+    }
+    return (branch.spec.step->uses & undone) != 0;
 }
 
 } // namespace
@@ -232,13 +243,18 @@ StepResult ParticipantSteps::ask_for_result(VolatileBranch& branch) {
     const SagaProgress now = progress_of(*branch.transaction);
     if (!undoes(branch) && (branch.spec.step->uses & ~(now.done | now.closed | now.settled)) != 0) {
         calls_.again_later(branch, "it is done, and waits for the result of a step that it uses");
-    } else if (!undoes(branch) && !branch.spec.step->undo && state_.is_restored() &&
-               has_lost_input(branch, now)) {
-        return {.kind =
-                    StepResult::Kind::done}; // The saga has aborted, and no undo needs the result.
-    } else {
-        calls_.start(branch, Operation::commit_one_phase);
+        return {};
     }
+    if (!undoes(branch) && has_lost_input(branch, now)) {
+        if (!branch.spec.step->undo) { // The saga has aborted, and no undo needs the result.
+            return {.kind = StepResult::Kind::done};
+        }
+        if (uses_undone_step(branch, now)) { // Its own undo has left no mark in this database.
+            branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
+            return {.kind = StepResult::Kind::closed};
+        }
+    }
+    calls_.start(branch, Operation::commit_one_phase);
     return {};
 }
 
