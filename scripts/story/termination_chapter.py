@@ -44,8 +44,7 @@ class TerminationChapter:
         chapter("All coordinators are killed, and the participants decide by themselves (three-phase commit)")
         self._join()
         customer = threading.Thread(target=self._insist, daemon=True)
-        customer.start()
-        self._stand_still_after_pre_commit()
+        self._stand_still_after_pre_commit(customer)
         self._decide_alone()
         self._coordinators_return(customer)
         self._leave()
@@ -68,25 +67,28 @@ class TerminationChapter:
         call("PUT", f"{self.url}/stock/wrapping-paper", {"quantity": PAPER})
         done(f"a third service joins: the warehouse, with {PAPER} sheets of wrapping paper in MariaDB")
 
-    def _stand_still_after_pre_commit(self) -> None:
-        self.shop.orders.pause()
+    def _stand_still_after_pre_commit(self, customer: threading.Thread) -> None:
+        # After a lock timeout, the leader prepares branches in the order of their services' names.
+        # Only the last one can be stopped without holding up the other votes.
+        self.warehouse.pause()
+        customer.start()
         wait_until(lambda: self._view().get("votes") == 2, "two votes", explain=self._logs)
-        for one in (self.shop.inventory, self.warehouse):
+        for one in self.shop.services:
             one.pause()
-        self.shop.orders.resume()
-        wait_until(lambda: self._view().get("phases", [""])[0] == "precommitted",
-                   "the order service has accepted the pre-commit", explain=self._logs)
+        self.warehouse.resume()
+        wait_until(lambda: self._view().get("phases", [""])[-1] == "precommitted",
+                   "the warehouse has accepted the pre-commit", explain=self._logs)
         view = self._view()
         expect(view["state"] == "precommitted",
                "hana orders 2 lamps, gift-wrapped: all three services voted yes, pre-commit is in the log")
-        done("the order service has accepted it; inventory and warehouse are stopped (SIGSTOP), so nothing is decided")
+        done("the warehouse has accepted it; order service and inventory are stopped (SIGSTOP), so nothing is decided")
         for node in self.shop.cluster.nodes:
             node.kill()
         done("kill -9 node 1, node 2, node 3: no coordinator is left")
         expect(len(self._prepared()) == 3, "two branches are prepared in PostgreSQL, and one is reserved in MariaDB")
 
     def _decide_alone(self) -> None:
-        for one in (self.shop.inventory, self.warehouse):
+        for one in self.shop.services:
             one.resume()
         began = time.monotonic()
         wait_until(lambda: not self._prepared(), "the participants have decided", explain=self._logs)
