@@ -39,7 +39,7 @@ bool has_lost_input(const VolatileBranch& branch, const SagaProgress& now) {
 }
 
 /// An undo begins only when the steps that have used its step's result are undone or settled
-/// (SagaPlan::to_undo). An operator who settles a step does not wait for those.
+/// (SagaPlan::to_undo). A settled step proves nothing, because a settlement does not wait for them.
 bool uses_undone_step(const VolatileBranch& branch, const SagaProgress& now) {
     StepSet undone = now.done & now.closed;
     for (const VolatileBranch& other : branch.transaction->branches) {
@@ -246,10 +246,10 @@ StepResult ParticipantSteps::ask_for_result(VolatileBranch& branch) {
         return {};
     }
     if (!undoes(branch) && has_lost_input(branch, now)) {
-        if (!branch.spec.step->undo) { // The saga has aborted, and no undo needs the result.
+        if (!branch.spec.step->undo) { // The saga has aborted, and this step has nothing to undo.
             return {.kind = StepResult::Kind::done};
         }
-        if (uses_undone_step(branch, now)) { // Its own undo has left no mark in this database.
+        if (uses_undone_step(branch, now)) { // This step is then undone or settled, too.
             branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
             return {.kind = StepResult::Kind::closed};
         }
