@@ -22,7 +22,7 @@ def story(monkeypatch, tmp_path):
 
 
 def test_three_phase_commit_is_shown_after_a_lock_timeout(story):
-    """After a lock conflict, the leader prepares branches one after another, so a stopped service delays later votes."""
+    """After a lock conflict, the leader prepares branches in turn, so a stopped service delays later votes."""
     shop = story.shop
     with psycopg.connect(shop.postgres.url(shop.INVENTORY)) as holder:
         holder.execute("SELECT FROM stock WHERE sku = 'lamp' FOR UPDATE")
