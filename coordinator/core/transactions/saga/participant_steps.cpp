@@ -40,8 +40,9 @@ bool has_lost_input(const VolatileBranch& branch, const SagaProgress& now) {
 
 /// An undo begins only when the steps that have used its step's result are undone or settled
 /// (SagaPlan::to_undo). A settled step proves nothing, because a settlement does not wait for them.
+/// Nor does a step in `may_be_undone`, which may have been settled instead.
 bool uses_undone_step(const VolatileBranch& branch, const SagaProgress& now) {
-    StepSet undone = now.done & now.closed;
+    StepSet undone = now.done & now.closed & ~branch.transaction->saga->may_be_undone;
     for (const VolatileBranch& other : branch.transaction->branches) {
         undone &= ~(other.step == StepState::settled ? step_bit(step_of(other)) : 0);
     }
