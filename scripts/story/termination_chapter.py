@@ -81,7 +81,7 @@ class TerminationChapter:
         view = self._view()
         expect(view["state"] == "precommitted",
                "hana orders 2 lamps, gift-wrapped: all three services voted yes, pre-commit is in the log")
-        done("the warehouse has accepted it; order service and inventory are stopped (SIGSTOP), so nothing is decided")
+        done("only the warehouse has stored the pre-commit: the others are stopped (SIGSTOP), so nothing is decided")
         for node in self.shop.cluster.nodes:
             node.kill()
         done("kill -9 node 1, node 2, node 3: no coordinator is left")
@@ -94,9 +94,9 @@ class TerminationChapter:
         wait_until(lambda: not self._prepared(), "the participants have decided", explain=self._logs)
         done(f"the stopped services go on; {1000 * (time.monotonic() - began):.0f} ms later nothing is prepared any more: "
              "they agreed on the outcome among themselves")
-        expect(self.order.order_id in self.shop.orders_placed(), "they committed: the order is there,")
+        expect(self.order.order_id in self.shop.orders_placed(), "they committed: the order is recorded")
         paper = self.mariadb.execute(WAREHOUSE, "SELECT quantity FROM stock WHERE sku = 'wrapping-paper'")
-        expect(paper == [(PAPER - 1,)], f"and {PAPER - 1} sheets of wrapping paper in MariaDB; no coordinator took part")
+        expect(paper == [(PAPER - 1,)], f"the warehouse has {PAPER - 1} sheets left in MariaDB; no coordinator took part")
 
     def _coordinators_return(self, customer: threading.Thread) -> None:
         self.shop.cluster.restart_the_dead()
@@ -106,7 +106,7 @@ class TerminationChapter:
         view = self._view()
         expect((view["outcome"], view["reason"]) == ("committed", "participants_terminated"),
                "the coordinators are started again, learn the outcome and report it: "
-               f"{view['outcome']}, {view['reason']}")
+               f"{view['outcome']}, decided by the participants ({view['reason']})")
         customer.join(60)
         expect(self.outcome == "committed", "hana, who has been asking all the time, is told: committed")
 
