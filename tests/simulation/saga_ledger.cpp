@@ -371,9 +371,13 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     if (!std::holds_alternative<core::CallResult::Unknown>(result.answer) &&
         !std::holds_alternative<core::CallResult::Later>(result.answer)) {
         silence_.erase(about);
-        found->second.steps.at(run.step).fails_since.reset();
-        found->second.steps.at(run.step).is_awaited = false;
-        hear_of_hold(found->second, found->second.steps.at(run.step), result);
+        Step& step = found->second.steps.at(run.step);
+        // An undo that has overtaken this step may still wait in the queue of its participant.
+        step.is_stuck |= step.is_awaited && found->second.decision == core::Outcome::aborted &&
+                         is_held_up(found->second, run.step);
+        step.fails_since.reset();
+        step.is_awaited = false;
+        hear_of_hold(found->second, step, result);
         note_undoing(xid, found->second);
         return;
     }
