@@ -357,7 +357,8 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
 
 void SagaLedger::asked(std::uint64_t node, const core::CallKey& call, Milliseconds now) {
     const core::StepRun run = core::step_run_of(call.branch);
-    silence_.try_emplace({node, call.xid.value(), run.step, run.undo}, now);
+    const std::tuple about{node, call.xid.value(), run.step, run.undo};
+    silence_.try_emplace(about, now).first->second.attempt = call.attempt;
 }
 
 void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milliseconds now) {
@@ -370,19 +371,23 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     const std::tuple about{node, xid, run.step, run.undo};
     if (!std::holds_alternative<core::CallResult::Unknown>(result.answer) &&
         !std::holds_alternative<core::CallResult::Later>(result.answer)) {
-        silence_.erase(about);
         Step& step = found->second.steps.at(run.step);
-        // An undo that has overtaken this step may still wait in the queue of its participant.
-        step.is_stuck |= step.is_awaited && found->second.decision == core::Outcome::aborted &&
-                         is_held_up(found->second, run.step);
-        step.fails_since.reset();
-        step.is_awaited = false;
+        if (const auto silence = silence_.find(about);
+            silence == silence_.end() || silence->second.attempt == result.key.attempt) {
+            silence_.erase(about);
+            // An undo that has overtaken this step may still wait in the queue of its participant.
+            step.is_stuck |= step.is_awaited && found->second.decision == core::Outcome::aborted &&
+                             is_held_up(found->second, run.step);
+            step.fails_since.reset();
+            step.is_awaited = false;
+        }
         hear_of_hold(found->second, step, result);
         note_undoing(xid, found->second);
         return;
     }
     // The first call may have waited for its turn.
-    const Milliseconds since = silence_.try_emplace(about, now).first->second;
+    const Milliseconds since =
+        silence_.try_emplace(about, now, result.key.attempt).first->second.since;
     found->second.steps.at(run.step).is_stuck |= now - since >= silence_holds_up / 2;
     if (Step& step = found->second.steps.at(run.step); !step.is_awaited) {
         step.fails_since = since;

@@ -173,6 +173,12 @@ private:
         [[nodiscard]] bool must_stay() const { return was_committed && has_ids; }
     };
 
+    /// A node hears nothing about a step, or about its undo.
+    struct Silence {
+        Milliseconds since = 0;
+        std::uint32_t attempt = 0; ///< The latest one. The node drops the answers to earlier ones.
+    };
+
     void check_ending_of_hold(const Saga& saga, const core::ParticipantCall& call) const;
     static void hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result);
     static void check_end(const std::string& xid, const Saga& saga, const Step& step);
@@ -190,8 +196,8 @@ private:
     std::set<std::string> undoing_;
     std::set<std::pair<std::string, std::string>> needing_help_;
     std::map<std::string, std::int64_t> booked_;
-    /// Since when a node hears nothing about a step, or about its undo.
-    std::map<std::tuple<std::uint64_t, std::string, std::uint16_t, bool>, Milliseconds> silence_;
+    /// By node, xid, step, and whether it is about the undo.
+    std::map<std::tuple<std::uint64_t, std::string, std::uint16_t, bool>, Silence> silence_;
 };
 
 /// What a step books: its payload, also where results or what it undoes stand beside it.
