@@ -51,6 +51,8 @@ void Ledger::applied(const log::Entry& entry, const std::vector<core::Command>& 
             sagas_.ending(end->xid.value());
         } else if (const auto* ended = std::get_if<core::StepEnded>(&command)) {
             sagas_.step_ended(*ended);
+        } else if (const auto* put = std::get_if<core::PutParticipant>(&command)) {
+            sagas_.registered(*put);
         }
         const core::Applied done =
             state_.apply(core::LogIndex{entry.index}, core::Command{command});

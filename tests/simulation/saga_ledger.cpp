@@ -194,7 +194,14 @@ void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step&
     }
 }
 
+void SagaLedger::registered(const core::PutParticipant& put) {
+    if (!put.definition.awaited) {
+        registered_at_.try_emplace(put.name, timeline_.now());
+    }
+}
+
 void SagaLedger::restored(const core::ReplicatedState& state) {
+    registered_at_.clear();
     for (auto& [xid, saga] : sagas_) {
         const core::TransactionRecord* record = state.find(core::Xid{xid});
         saga.is_begun = record != nullptr;
@@ -375,9 +382,12 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
         if (const auto silence = silence_.find(about);
             silence == silence_.end() || silence->second.attempt == result.key.attempt) {
             silence_.erase(about);
-            // An undo that has overtaken this step may still wait in the queue of its participant.
+            // If the service has registered late, an undo may have overtaken this step, and may
+            // still wait in the queue of its participant.
+            const auto registered = registered_at_.find(step.spec.participant);
             step.is_stuck |= step.is_awaited && found->second.decision == core::Outcome::aborted &&
-                             is_held_up(found->second, run.step);
+                             registered != registered_at_.end() && step.fails_since &&
+                             registered->second - *step.fails_since >= silence_holds_up * 3 / 4;
             step.fails_since.reset();
             step.is_awaited = false;
         }

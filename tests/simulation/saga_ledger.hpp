@@ -40,6 +40,7 @@ public:
     void announced(const core::StepBegun& begun) const;
     void step_ended(const core::StepEnded& ended);
     void ending(const std::string& xid);
+    void registered(const core::PutParticipant& put);
     /// The group goes on from this state. It may have lost sagas, or how far they had come.
     void restored(const core::ReplicatedState& state);
 
@@ -196,6 +197,8 @@ private:
     std::set<std::string> undoing_;
     std::set<std::pair<std::string, std::string>> needing_help_;
     std::map<std::string, std::int64_t> booked_;
+    /// When each service has first registered since the latest restore.
+    std::map<core::ParticipantName, Milliseconds> registered_at_;
     /// By node, xid, step, and whether it is about the undo.
     std::map<std::tuple<std::uint64_t, std::string, std::uint16_t, bool>, Silence> silence_;
 };
