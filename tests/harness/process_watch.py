@@ -6,6 +6,7 @@ or calls check() in its loop.
     watch = Watch("relay", log_tail)
     process = watch.popen(command)      # or watch.follow(pid) for a server that detaches itself
     process.kill()                      # SIGKILL, SIGTERM and SIGINT through this object make the exit expected
+    process.send_signal(signal.SIGSTOP) # returns when all threads have stopped; freeze(pid) for other processes
     watch.expect_exit()                 # this run may end: a refused start, a kill by another program
     watch.allow_exits(-9)               # every run may end with this code: a crash point
 
@@ -30,6 +31,9 @@ from typing import Any
 
 _ENDING_SIGNALS = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
 _LONGEST_PAUSE_SECONDS = 0.2
+_FREEZE_SECONDS = 90
+_STOPPED = ("T", "t")
+_ENDED = ("Z", "X")
 
 
 class StackFailure(Exception):
@@ -40,13 +44,31 @@ class ProcessEnded(StackFailure):
     """A process has ended that the test neither killed nor expected to end."""
 
 
+def _state_of(task: Path) -> str:
+    """The kernel's letter for the state of a process or thread, given its folder in /proc."""
+    try:
+        return (task / "stat").read_text().rsplit(")", 1)[1].split()[0]
+    except (FileNotFoundError, ProcessLookupError):
+        return "X"
+
+
 def is_alive(pid: int) -> bool:
     """False for a process that has ended, also when its parent has not collected it yet."""
-    try:
-        state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-    return state not in ("Z", "X")
+    return _state_of(Path(f"/proc/{pid}")) not in _ENDED
+
+
+def freeze(pid: int) -> None:
+    """Sends SIGSTOP, and returns when every thread has stopped or ended.
+
+    The kernel gives the signal to one thread. The others go on answering until that thread gets a processor.
+    """
+    deadline = time.monotonic() + _FREEZE_SECONDS
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        os.kill(pid, signal.SIGSTOP)
+        while any(_state_of(thread) not in _STOPPED + _ENDED for thread in Path(f"/proc/{pid}/task").iterdir()):
+            if time.monotonic() > deadline:
+                raise StackFailure(f"process {pid} did not stop within {_FREEZE_SECONDS} s")
+            time.sleep(0.001)
 
 
 class _Group:
@@ -195,7 +217,10 @@ class _Process(subprocess.Popen):
     def send_signal(self, number: int) -> None:
         if number in _ENDING_SIGNALS:
             self.run.release()
-        super().send_signal(number)
+        if number == signal.SIGSTOP and self.poll() is None:
+            freeze(self.pid)
+        else:
+            super().send_signal(number)
 
 
 def check() -> None:

@@ -5,6 +5,8 @@ import contextlib
 import os
 import signal
 
+from process_watch import freeze
+
 # The cluster does not wait long for the session of a broker that was killed.
 SOON_BACK = {"broker.session.timeout.ms": "2000", "broker.heartbeat.interval.ms": "300"}
 SETTINGS = {
@@ -20,17 +22,14 @@ SETTINGS = {
 @contextlib.contextmanager
 def standing_still(pids):
     """SIGSTOP: connections stay open, nothing is answered, clocks go on."""
-
-    def tell_all(number):
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):  # a backend that has just ended
-                os.kill(pid, number)
-
     try:
-        tell_all(signal.SIGSTOP)
+        for pid in pids:
+            freeze(pid)
         yield
     finally:
-        tell_all(signal.SIGCONT)
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):  # a backend that has just ended
+                os.kill(pid, signal.SIGCONT)
 
 
 class Victims:

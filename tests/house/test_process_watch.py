@@ -103,6 +103,26 @@ def test_a_signal_that_should_not_end_the_process_excuses_nothing(start):
         wait_in_vain()
 
 
+WITH_THREADS = """
+import signal, threading
+for _ in range(16):
+    threading.Thread(target=signal.pause).start()
+print("ready", flush=True)
+signal.pause()
+"""
+
+
+def test_a_pause_returns_when_every_thread_has_stopped(start):
+    program = start(f"exec {sys.executable} -c '{WITH_THREADS}'")
+    wait_until(lambda: "ready" in program.log_tail(), "its threads", SECONDS)
+    threads = list(Path(f"/proc/{program.pid}/task").iterdir())
+    assert len(threads) == 17
+    for _ in range(50):
+        program.pause()
+        assert all("T (stopped)" in (thread / "status").read_text() for thread in reversed(threads))
+        program.resume()
+
+
 def test_kill_and_restart_do_not_hide_an_earlier_exit(start):
     program = start(ENDS)
     os.waitid(os.P_PID, program.pid, os.WEXITED | os.WNOWAIT)
