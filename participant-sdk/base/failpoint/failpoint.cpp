@@ -99,7 +99,8 @@ void carry_out(const Order& order) {
     if (order.action == "kill") {
         ::kill(::getpid(), SIGKILL);
     } else if (order.action == "stop") {
-        ::kill(::getpid(), SIGSTOP);
+        // kill() would signal the main thread, and this one would run past the point meanwhile.
+        static_cast<void>(::raise(SIGSTOP));
         return;
     }
     for (;;) {
