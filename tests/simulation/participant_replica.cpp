@@ -287,13 +287,15 @@ void Replica::hand_out_places() {
 // mostly nothing is left to do.
 wire::BranchAnswer Replica::run_in_batch(const wire::BranchRequest& request) {
     std::vector<wire::BranchRequest> batch{request};
+    bool is_second = false;
     const auto latest = latest_.find(request.operation);
     if (latest != latest_.end() && host_.timeline().chance(200)) {
-        batch.insert(batch.begin() + (host_.timeline().chance(500) ? 0 : 1), latest->second);
+        is_second = host_.timeline().chance(500);
+        batch.insert(is_second ? batch.begin() : batch.end(), latest->second);
     }
     latest_.insert_or_assign(request.operation, request);
     const auto answers = delivery_.run_all(batch);
-    return answers[batch.front().xid == request.xid ? 0 : 1];
+    return answers[is_second ? 1 : 0];
 }
 
 // As for the prepares of a batch: this one, now and then with the one before, which may be over.
