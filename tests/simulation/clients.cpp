@@ -395,11 +395,13 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
             ledger_.sagas().told_committed(xid, *pending.branch);
         }
     } else if (const auto* no = std::get_if<core::Rejected>(&reply)) {
+        const bool is_unknown = no->code == core::RejectCode::transaction_not_found ||
+                                no->code == core::RejectCode::xid_closed;
         if (no->code == core::RejectCode::already_decided && pending.wanted) {
             ledger_.told(pending.xid, *pending.wanted == core::Outcome::committed
                                           ? core::Outcome::aborted
                                           : core::Outcome::committed);
-        } else if (no->code == core::RejectCode::transaction_not_found && pending.is_read) {
+        } else if (is_unknown && (pending.is_read || pending.kind == PendingRequest::Kind::order)) {
             ledger_.read_not_found(pending.xid, pending.known);
         }
     }
@@ -524,9 +526,6 @@ void World::rejected(Order& order, const PendingRequest& pending, const core::Re
         return;
     case core::RejectCode::transaction_not_found:
     case core::RejectCode::xid_closed:
-        if (pending.known.begun && !ledger_.may_be_forgotten(pending.xid)) {
-            throw Violation("I8: " + pending.xid + " was begun, and nobody knows it");
-        }
         order.step = Order::Step::done; // it took too long, its record is forgotten
         return;
     default:

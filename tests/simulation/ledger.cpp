@@ -426,7 +426,7 @@ Ledger::Knowledge Ledger::known(const std::string& xid) const {
 
 void Ledger::read_not_found(const std::string& xid, const Knowledge& known) const {
     if (known.begun && begun_.contains(xid) && !may_be_forgotten(xid)) {
-        throw Violation("I8: " + xid + " was begun, and a later read does not find it");
+        throw Violation("I8: " + xid + " was begun, and a later request does not find it");
     }
 }
 
