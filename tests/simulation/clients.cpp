@@ -543,6 +543,9 @@ void World::give_up_orders() {
         if (xid && !exempt::repetition_after_restore.covers(
                        plain_ || !ledger_.sagas().is_lost(xid->value()))) {
             order.step = Order::Step::begin;
+            for (core::LockWish& lock : order.begin.locks) {
+                lock.token = 0; // exempt::token_after_restore
+            }
             try_again(name);
         } else {
             order.step = Order::Step::done;
