@@ -31,7 +31,7 @@ import time
 from pathlib import Path
 
 from ports import free_ports
-from process_watch import Watch, is_alive
+from process_watch import Watch, freeze, is_alive
 from sessions import Sessions
 
 START_SECONDS = 60
@@ -162,8 +162,7 @@ class PostgresCluster:
         self.watch.release()
         self.sessions.close()
         # It must not start another backend between the census and its end: that one would go on beside the next server.
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(self.pid(), signal.SIGSTOP)
+        freeze(self.pid())
         pids = self.pids()
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):

@@ -10,6 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 import pytest
 from branch_process import Answer, Database
 from postgres import UNSYNCED, PostgresCluster
+from process_watch import freeze
 from stack import wait_until
 from standby import Standby
 
@@ -122,7 +123,7 @@ def test_vote_that_is_repeated_holds_after_the_fail_over(pool: ThreadPoolExecuto
             assert replicas[0].prepare("before", INSERT).vote == "yes"
             frozen = standby.pids()
             for pid in frozen:
-                os.kill(pid, signal.SIGSTOP)
+                freeze(pid)
             votes = [pool.submit(replicas[0].prepare, "x", INSERT)]
             wait_until(lambda: "concordat:x:0" in database.prepared(), "the branch to be listed")
             votes.append(pool.submit(replicas[1].prepare, "x", INSERT))

@@ -9,6 +9,7 @@ import pytest
 
 from conftest import Outbox, assert_in_order, backends, first_deliveries, values_by_key, write_events
 from postgres import PostgresCluster
+from process_watch import freeze
 from relay_process import MockCluster, pause, records
 from stack import wait_until
 
@@ -176,7 +177,7 @@ def test_relay_whose_new_connections_hang_falls_silent_before_its_leases_end(out
         outbox.wait_empty()
         wait_until(lambda: relay.metric("rows_at_kafka") == 0, relay.log)  # or the last of these is taken for the next one
         outbox.kafka.pause()
-        os.kill(outbox.postgres.pid(), signal.SIGSTOP)
+        freeze(outbox.postgres.pid())
         try:
             outbox.publish(topic, "key-0", "100", held)
             wait_until(lambda: relay.metric("rows_at_kafka") == 1, relay.log)
@@ -240,7 +241,7 @@ def test_late_rows_are_read_although_the_leases_ran_out_while_the_statement_was_
         outbox.publish(topic, "other", "1")
         outbox.wait_empty()  # and the position is behind the row that is not there yet
         reader = reader_of(outbox)
-        os.kill(reader, signal.SIGSTOP)
+        freeze(reader)
         try:
             polls = relay.metric("polls_total")
             lock.execute("LOCK TABLE concordat_outbox_relay")  # nobody renews a lease now
