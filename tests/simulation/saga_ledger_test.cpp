@@ -72,11 +72,9 @@ protected:
         ends(second_undo, Outcome::aborted);
     }
     void ask_to_settle() { ledger_.settling(xid_, "b", false); }
-    void store_tombstone(Operation operation = Operation::abort) {
+    void store_tombstone() {
         ends(next_second_undo, Outcome::aborted);
-        hear(key(next_second_undo, operation), operation == Operation::abort
-                                                   ? CallResult::Answer{CallResult::Done{}}
-                                                   : CallResult::Answer{CallResult::Decided{}});
+        hear(key(next_second_undo, Operation::abort), CallResult::Done{});
     }
     void end_saga() {
         ends(first_undo, Outcome::committed);
@@ -96,6 +94,10 @@ TEST_F(LostSettlement, counts_by_its_tombstone_at_a_service_without_seal) {
 TEST_F(LostSettlement, does_not_count_without_a_tombstone) {
     refuse_undo(true);
     ask_to_settle();
+    hear(key(next_second_undo, Operation::learn), CallResult::Done{});
+    hear(key(next_second_undo, Operation::abort), CallResult::NotKnown{});
+    hear(key(second_step, Operation::abort),
+         CallResult::Done{}); // This call is not about the undo.
     EXPECT_THAT([&] { end_saga(); }, violates("S3"));
 }
 
@@ -108,7 +110,8 @@ TEST_F(LostSettlement, does_not_count_without_an_operators_request) {
 TEST_F(LostSettlement, does_not_count_at_a_service_with_seal) {
     refuse_undo(true);
     ask_to_settle();
-    store_tombstone(Operation::seal);
+    ends(next_second_undo, Outcome::aborted);
+    hear(key(next_second_undo, Operation::seal), CallResult::Decided{Outcome::aborted, {}});
     EXPECT_THAT([&] { end_saga(); }, violates("S3"));
 }
 
@@ -117,6 +120,15 @@ TEST_F(LostSettlement, does_not_count_for_a_step_that_can_be_repeated) {
     ask_to_settle();
     store_tombstone();
     EXPECT_THAT([&] { end_saga(); }, violates("S3"));
+}
+
+TEST_F(LostSettlement, does_not_count_if_the_input_was_settled_instead_of_undone) {
+    refuse_undo(true);
+    ask_to_settle();
+    store_tombstone();
+    ledger_.settling(xid_, "a", false);
+    ledger_.step_ended({.xid = core::Xid{xid_}, .step = 0, .how = core::StepEnd::settled});
+    EXPECT_THAT([&] { ledger_.ending(xid_); }, violates("S3"));
 }
 
 /// The undo of a is called while b is still in effect.
