@@ -401,7 +401,7 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
             ledger_.told(pending.xid, *pending.wanted == core::Outcome::committed
                                           ? core::Outcome::aborted
                                           : core::Outcome::committed);
-        } else if (is_unknown && (pending.is_read || pending.kind == PendingRequest::Kind::order)) {
+        } else if (is_unknown && pending.kind == PendingRequest::Kind::order) {
             ledger_.read_not_found(pending.xid, pending.known);
         }
     }
@@ -544,7 +544,9 @@ void World::give_up_orders() {
                        plain_ || !ledger_.sagas().is_lost(xid->value()))) {
             order.step = Order::Step::begin;
             for (core::LockWish& lock : order.begin.locks) {
-                lock.token = 0; // exempt::token_after_restore
+                if (exempt::token_after_restore.covers(lock.token == ledger_.token_of(lock.name))) {
+                    lock.token = 0;
+                }
             }
             try_again(name);
         } else {

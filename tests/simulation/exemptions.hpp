@@ -57,8 +57,8 @@ inline constexpr Exemption lost_history{"#most-disks-are-lost"};
 inline constexpr Exemption repetition_after_restore{"#without-database-ids"};
 /// Deadlines of sagas, locks and the order of steps and undos are not checked.
 inline constexpr Exemption restored_work{"#most-disks-are-lost"};
-/// Clients submit a lost saga again without the fencing tokens of their locks.
-inline constexpr Exemption token_after_restore{"#most-disks-are-lost"};
+/// The retry of a lost saga names no fencing token that the restored group would accept.
+inline constexpr Exemption token_after_restore{"#retries-with-locks-after-a-restore"};
 /// Before a restore, nothing at a plain service is settled or gets a new key.
 inline constexpr Exemption restored_plain_calls{"#external-calls-after-a-restore"};
 /// Random faults take one disk at a time.

@@ -105,7 +105,7 @@ private:
         std::optional<core::BranchNumber> branch;     ///< of an inquiry
         std::optional<core::Outcome> wanted;          ///< of a request to decide
         std::function<void(const core::Reply&)> hear; ///< of a participant
-        Ledger::Knowledge known; ///< what a read that starts now must not contradict
+        Ledger::Knowledge known; ///< what a request that starts now must not contradict
     };
     /// One voter more, one less, or one instead of another.
     struct MemberChange {
