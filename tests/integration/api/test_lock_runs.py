@@ -7,6 +7,7 @@ import uuid
 from pathlib import Path
 
 import pytest
+from process_watch import freeze
 from stack import Cluster, call, program, wait_until
 
 
@@ -114,9 +115,10 @@ def test_a_run_that_is_killed_by_name_leaves_nothing(job, tmp_path):
     named = [pid for pid in family_of(dies.pid) for file in ("comm", "cmdline")
              if any(word in Path(f"/proc/{pid}/{file}").read_text() for word in ("concordat", job.name, "sleep"))]
     try:
-        for number in (signal.SIGSTOP, signal.SIGKILL):  # none of them sees the end of another
-            for pid in reversed(dict.fromkeys(named)):
-                os.kill(pid, number)
+        for pid in reversed(dict.fromkeys(named)):  # none of them sees the end of another
+            freeze(pid)
+        for pid in reversed(dict.fromkeys(named)):
+            os.kill(pid, signal.SIGKILL)
         assert job(f"kill -0 {worker} 2> /dev/null || echo alone >> out").wait(60) == 0
         assert job.lines() == ["alone"]
     finally:
