@@ -364,7 +364,12 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
     const std::optional<Milliseconds>& fails_since = saga.steps[step].fails_since;
     const bool has_failed_for_long =
         fails_since && timeline_.now() - *fails_since >= silence_holds_up * 3 / 4;
-    bool held_up = saga.steps[step].is_stuck || may_be_silent || has_failed_for_long;
+    // The calls that find out about a step may be parked before the saga is decided.
+    const std::optional<Milliseconds>& asked_at = saga.steps[step].first_asked_at;
+    const bool may_be_parked = calls_may_be_parked_ && !saga.steps[step].is_logged_as_done &&
+                               asked_at && timeline_.now() >= *asked_at + silence_holds_up;
+    bool held_up =
+        saga.steps[step].is_stuck || may_be_silent || has_failed_for_long || may_be_parked;
     for (std::size_t later = step + 1; later < saga.steps.size(); ++later) {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
@@ -376,6 +381,10 @@ void SagaLedger::asked(std::uint64_t node, const core::CallKey& call, Millisecon
     const core::StepRun run = core::step_run_of(call.branch);
     const std::tuple about{node, call.xid.value(), run.step, run.undo};
     silence_.try_emplace(about, now).first->second.attempt = call.attempt;
+    if (const auto saga = sagas_.find(call.xid.value()); saga != sagas_.end()) {
+        Step& step = saga->second.steps.at(run.step);
+        step.first_asked_at = step.first_asked_at.value_or(now);
+    }
 }
 
 void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milliseconds now) {

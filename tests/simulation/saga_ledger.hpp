@@ -134,6 +134,7 @@ private:
         bool is_stuck = false;
         /// The first call of those that have all failed.
         std::optional<Milliseconds> fails_since;
+        std::optional<Milliseconds> first_asked_at;
         bool is_awaited = false; ///< Its silence began at the restore, before the first call.
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;

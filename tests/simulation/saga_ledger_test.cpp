@@ -155,6 +155,13 @@ protected:
              CallResult::Decided{Outcome::committed, {}});
         wait(silence_holds_up);
     }
+    /// The leader hears that b is done, but its call for the result may be parked.
+    void learn_and_wait() {
+        do_both_steps(false);
+        ask(key(second_step, Operation::learn));
+        hear(key(second_step, Operation::learn), CallResult::Decided{Outcome::committed, {}});
+        wait(silence_holds_up);
+    }
     /// A restored group awaits the service of b, which registers after this time and then answers.
     void restore_and_register_after(Milliseconds time) {
         do_both_steps(false);
@@ -180,6 +187,27 @@ TEST_F(OvertakingUndo, is_excused_after_an_answer_that_the_leader_drops) {
 
 TEST_F(OvertakingUndo, is_reported_after_an_answer_to_the_latest_call) {
     fail_and_answer(3);
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
+}
+
+TEST_F(OvertakingUndo, is_excused_if_a_call_was_parked_before_the_decision) {
+    ledger_.expect_parked_calls();
+    learn_and_wait();
+    abort_saga();
+    EXPECT_NO_THROW(call_first_undo());
+}
+
+TEST_F(OvertakingUndo, is_reported_if_no_call_can_be_parked) {
+    learn_and_wait();
+    abort_saga();
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
+}
+
+TEST_F(OvertakingUndo, is_reported_if_the_log_has_the_later_step) {
+    ledger_.expect_parked_calls();
+    learn_and_wait();
+    ledger_.step_ended({.xid = core::Xid{xid_}, .step = 1, .how = core::StepEnd::done});
+    abort_saga();
     EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
 }
 
