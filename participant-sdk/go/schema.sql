@@ -4084,6 +4084,12 @@ BEGIN
         ON CONFLICT (xid, branch) DO UPDATE SET first_use = excluded.first_use;
     ELSIF its_use IS NOT NULL THEN
         its_use := concordat_stored_use(the_xid, the_branch);
+        IF its_use IS NULL THEN -- A crash may have lost the unflushed commit of concordat_enter(). The repeated call stores it again.
+            PERFORM FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) AND b.context IS NOT NULL;
+            IF NOT FOUND THEN
+                RETURN NULL;
+            END IF;
+        END IF;
     END IF;
     RETURN format('{"use": %s, "ending": %s}', coalesce(to_json(its_use), 'null'), to_json(ending));
 END $$;

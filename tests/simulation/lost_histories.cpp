@@ -94,18 +94,6 @@ void World::resolve_waits() {
     });
 }
 
-/// A restored group sends these branches to their peers, which they do not know.
-void World::resolve_branches_without_context() {
-    timeline_.after(15'000, [this] {
-        for (const auto& [name, participant] : participants_) {
-            for (const std::string& xid : participant->in_doubt_without_context()) {
-                resolve(core::Xid{xid}); // exempt::lost_context
-            }
-        }
-        resolve_branches_without_context();
-    });
-}
-
 /// The operator aborts, and relies on the group to refuse where that is wrong. Then the operator
 /// commits.
 void World::resolve(const core::Xid& xid) {
@@ -142,7 +130,6 @@ void World::repeat_lost_commits() {
         timeline_.run_until(timeline_.now() + timeline_.pick(3'000));
     }
     heal();
-    resolve_branches_without_context();
     come_to_rest();
 }
 

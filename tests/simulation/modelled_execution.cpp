@@ -194,8 +194,11 @@ ModelledPostgres::OneResult ModelledPostgres::execute_outcome(Backend& backend,
     const std::size_t key = statement.shape == Shape::keep_result ? 1 : 0;
     const RowName name = row_name('o', statement.text(key), statement.text(key + 1));
     switch (statement.shape) {
+    case Shape::claim_remembered:
     case Shape::claim_new:
-        if (!try_acquire(*backend.transaction, 'L' + statement.text(2))) {
+        if ((statement.shape == Shape::claim_remembered &&
+             visible(*backend.transaction, 'b' + name.substr(1)) == nullptr) ||
+            !try_acquire(*backend.transaction, 'L' + statement.text(statement.values.size() - 1))) {
             return failed("23502", "null value in column \"outcome\" violates not-null constraint");
         }
         return insert(backend, name, OutcomeRow{"committed", {}, clock()}, OnConflict::error);

@@ -480,11 +480,6 @@ std::set<std::string> ModelledPostgres::committed_branches() const {
     return branches;
 }
 
-bool ModelledPostgres::has_context(const std::string& xid, const std::string& branch) const {
-    const auto* row = std::get_if<BranchRow>(visible({}, row_name('b', xid, branch)));
-    return row != nullptr && row->context;
-}
-
 std::vector<std::string> ModelledPostgres::prepared_gids() const {
     std::vector<std::string> gids;
     for (const auto& [gid, one] : prepared_) {

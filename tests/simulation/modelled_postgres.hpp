@@ -161,8 +161,6 @@ public:
     [[nodiscard]] std::set<std::string> committed_branches() const;
     /// With the reservations that have voted in two phases.
     [[nodiscard]] std::vector<std::string> prepared_gids() const;
-    /// A crash may lose the row with the context before the work of its branch begins.
-    [[nodiscard]] bool has_context(const std::string& xid, const std::string& branch) const;
     /// The prepared transactions for whose locks a session waits.
     [[nodiscard]] std::vector<std::string> blocking_gids() const;
     [[nodiscard]] const std::map<std::string, BranchRow>& reserved() const { return reserved_; }

@@ -79,6 +79,12 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::claim_new,
      "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES (?, ?, "
      "CASE WHEN pg_try_advisory_xact_lock(hashtextextended(?, 0)) THEN 'committed' END)"},
+    {Shape::claim_remembered,
+     "WITH missing AS (INSERT INTO concordat_branch (xid, branch) "
+     "VALUES (?, ?) ON CONFLICT DO NOTHING RETURNING xid) "
+     "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES (?, ?, "
+     "CASE WHEN NOT EXISTS (SELECT FROM missing) "
+     "AND pg_try_advisory_xact_lock(hashtextextended(?, 0)) THEN 'committed' END)"},
     {Shape::claim_unlocked,
      "INSERT INTO concordat_outcome (xid, branch, outcome) SELECT ?, ?, 'committed' "
      "ON CONFLICT DO NOTHING"},

@@ -42,6 +42,7 @@ enum class Shape : std::uint8_t {
     accept_first,           ///< arrays of xid, branch, gid
     claim,                  ///< xid, branch, gid
     claim_new,              ///< xid, branch, gid; an error on conflict and when the lock is taken
+    claim_remembered,       ///< xid, branch, twice, and gid; also an error without the branch's row
     claim_unlocked,         ///< xid, branch
     insert_tombstone,       ///< xid, branch, reason; nothing on conflict
     insert_refusal,         ///< xid, branch, reason; an error on conflict

@@ -308,17 +308,6 @@ std::vector<std::string> Participant::listed_in_doubt() const {
     return xids;
 }
 
-std::vector<std::string> Participant::in_doubt_without_context() const {
-    std::vector<std::string> xids;
-    for (const std::string& gid : database_.prepared_gids()) {
-        if (const std::string xid = parts_of(gid).xid;
-            !database_.has_context(xid, std::to_string(branch_of(gid).value()))) {
-            xids.push_back(xid);
-        }
-    }
-    return xids;
-}
-
 // ---------------------------------------------------------------- trouble
 
 void Participant::make_trouble() {

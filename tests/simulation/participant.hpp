@@ -74,8 +74,6 @@ public:
     [[nodiscard]] std::vector<std::string> in_doubt() const;
     /// What recovery shows an operator: those, and reservations that have no vote for commit.
     [[nodiscard]] std::vector<std::string> listed_in_doubt() const;
-    /// Those in doubt that do not know their peers.
-    [[nodiscard]] std::vector<std::string> in_doubt_without_context() const;
     /// Nothing is prepared, no transaction is open, no lock is held.
     [[nodiscard]] bool is_quiet() const { return database_.is_quiet(); }
 

@@ -171,7 +171,6 @@ private:
     void lose_history_unnoticed(bool disks_are_empty);
     void resolve(const core::Xid& xid);
     void resolve_waits();
-    void resolve_branches_without_context();
     void repeat_lost_commits();
     void move_participants();
     void isolate_services();

@@ -217,6 +217,22 @@ Commands BranchStore::enter_new(const BranchKey& key) const {
     return commands;
 }
 
+// The claim of claim_new(), whose outcome is also NULL if the branch's row is missing. An insert
+// finds that out: a query could keep a plan that was made for an empty table, and would make
+// serializable branches conflict.
+Commands BranchStore::enter_remembered(const BranchKey& key) const {
+    Commands commands{
+        begin(),
+        {"WITH missing AS (INSERT INTO concordat_branch (xid, branch) "
+         "VALUES ($1::text, $2::integer) ON CONFLICT DO NOTHING RETURNING xid) "
+         "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer, "
+         "CASE WHEN NOT EXISTS (SELECT FROM missing) "
+         "AND pg_try_advisory_xact_lock(hashtextextended($3::text, 0)) THEN 'committed' END)",
+         {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}}};
+    add_savepoint(commands);
+    return commands;
+}
+
 // What a serializable transaction has read is checked when it commits, also if it has changed
 // nothing. To the others a savepoint would only be a cost.
 void BranchStore::add_savepoint(Commands& commands) const {

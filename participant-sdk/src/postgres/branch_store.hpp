@@ -79,11 +79,13 @@ public:
     /// context, epoch and digest, and the transaction of the service's work with its claim.
     /// Whatever is known of the branch, or is being done with it, makes one of the commands fail.
     [[nodiscard]] Commands enter_new(const PrepareOrder& order) const;
-    /// The same without the first row: it is there, or the branch is committed in one phase.
+    /// The same without the first row, for a branch that is committed in one phase.
     [[nodiscard]] Commands enter_new(const BranchKey& key) const;
     /// The rows of enter_new() for several branches, in one commit: when one of them is known, none
-    /// is written. What follows for each is enter_new(key).
+    /// is written. What follows for each is enter_remembered().
     [[nodiscard]] static Commands remember_new(std::span<const PrepareOrder> orders);
+    /// As enter_new(key), but it also fails if a crash has lost the row of remember_new().
+    [[nodiscard]] Commands enter_remembered(const BranchKey& key) const;
     /// Remembers context, epoch and `work` in a committed row; the last answer before the COMMIT
     /// has one row: the highest epoch, the work of the first PREPARE and, for an order with a use,
     /// the first use. The context is the one of that epoch: a BEGIN that was lost had another

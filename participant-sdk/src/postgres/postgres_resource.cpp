@@ -208,7 +208,8 @@ private:
 
     std::expected<VoteCast, NotDone> prepare_on(Connection& connection, const PrepareOrder& order) {
         const auto watch = waits_.watch(connection, order.key);
-        connection.lead(order.is_announced ? store_.enter_new(order.key) : store_.enter_new(order));
+        connection.lead(order.is_announced ? store_.enter_remembered(order.key)
+                                           : store_.enter_new(order));
         auto cast = vote_of_work(connection, order, order.context.use);
         if (connection.has_led()) {
             return cast;

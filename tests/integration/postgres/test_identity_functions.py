@@ -52,6 +52,24 @@ def test_a_use_whose_work_was_never_done(database, calls):
             assert (json.loads(claim)["use"], calls.call("stored_use", "x", 0)) == (stored, stored)
 
 
+def test_no_work_begins_if_a_crash_has_lost_the_call(database, calls):
+    """concordat_enter() commits without a flush. Without its rows, a branch knows neither stamp nor peers."""
+
+    def is_claimed():
+        with calls.connection.transaction(force_rollback=True):
+            return bool(calls.call("claim_call", "x", 0, call_with(FIRST)))
+
+    assert calls.call("enter", "x", 0, call_with(FIRST), "1") is None
+    database.execute("DELETE FROM concordat_use")
+    assert is_claimed(), "a replica of 0.5.0 stores a call without its use"
+    database.execute("DELETE FROM concordat_branch")
+    assert not is_claimed()
+    assert json.loads(calls.call("answer", "prepare", "x", 0))["status"] == 503
+    assert not is_claimed(), "the row that an answer leaves has no context"
+    assert calls.call("enter", "x", 0, call_with(FIRST), "1") is None
+    assert is_claimed()
+
+
 def test_no_branch_is_prepared_after_the_check_of_an_abort(database, calls):
     check = f"SELECT concordat_check_abort('x', 0, '{call_with(RESTORED)}')::jsonb -> 'status'"
     for is_claimed, status in ((True, 503), (False, None)):
