@@ -150,8 +150,11 @@ class Schedule:
         send = send or self.route(call)
         return wait_until(lambda: (said := self.ask(call, send)) != "later" and said, "an answer", explain=self.story)
 
+    def allowed(self, call):
+        return allowed(self.branch, call)
+
     def play(self, call):
-        answers = allowed(self.branch, call)
+        answers = self.allowed(call)
         meanwhile = getattr(self.subject, "meanwhile", None)
         if meanwhile is not None and self.branch.state == "unknown":
             other = Call(self.random.choice(["abort", "seal", "promise"]), work=call.work, ballot=1)
@@ -250,6 +253,14 @@ class MixedSchedule(Schedule):
 
     def needs_today(self, _call):
         return False
+
+    def allowed(self, call):
+        """A replica may repeat its vote from memory, and so miss that the other one has seen a later epoch."""
+        answers = super().allowed(call)
+        is_repeated = call.operation == "prepare" and (call.epoch, call.work) in self.branch.prepares
+        if is_repeated and self.branch.state == "prepared" and call.work == self.branch.work:
+            return {"yes": self.branch} | answers
+        return answers
 
     def send_released(self, operation, xid, branch, body):
         """A node repeats a call without its use after this rejection."""
