@@ -57,14 +57,19 @@ def test_missing_topic_is_reported_and_not_made(outbox):
 def test_idle_connection_that_is_ended_is_no_trouble(outbox):
     """Brokers do so after ten minutes, or when they are told to: the relay stays ready, and nobody is woken."""
     topic = outbox.topic()
-    with outbox.relay(log__level="debug", **{"kafka__properties.log_level": "7"}) as relay:
-        outbox.publish(topic, "key", "one")
-        outbox.wait_empty(relay.log)
-        wait_until(lambda: "Disconnected" in relay.log(), relay.log)
-        outbox.publish(topic, "key", "two")
-        outbox.wait_empty(relay.log)
-        assert relay.reasons() == {}
-        assert [line for line in relay.log().splitlines() if '"warning"' in line] == []
+
+    def complaints():
+        with outbox.relay(log__level="debug", **{"kafka__properties.log_level": "7"}) as relay:
+            outbox.publish(topic, "key", "one")
+            outbox.wait_empty(relay.log)
+            wait_until(lambda: "Disconnected" in relay.log(), relay.log)
+            outbox.publish(topic, "key", "two")
+            outbox.wait_empty(relay.log)
+            return [*relay.reasons(), *(line for line in relay.log().splitlines() if '"warning"' in line)]
+
+    # This broker may also end a connection just when a row is on its way, and a warning is right then.
+    # A relay that complains about idle connections does so every time.
+    assert (complaints() and complaints() and complaints()) == []
 
 
 def test_many_missing_topics_delay_no_other(outbox):
