@@ -206,7 +206,9 @@ StepResult ParticipantSteps::learn_answered(VolatileBranch& branch, const CallRe
         if (decided->outcome == Outcome::committed) {
             return ask_for_result(branch);
         }
-        if (!undoes(branch) && is_of_lost_group(*branch.transaction, state_)) {
+        // A lost group may have done and undone it, also if a client has submitted the saga again.
+        if (!undoes(branch) && (state_.may_lack_history(turn_.wall()) ||
+                                is_of_lost_group(*branch.transaction, state_))) {
             branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
         }
         return run_closed(branch, {}, false);
