@@ -238,6 +238,7 @@ class MixedSchedule(Schedule):
     def __init__(self, subject, seed):
         super().__init__(subject, seed)
         self.routes, self.may_be_released_work = random.Random(f"replicas {seed}"), False
+        self.yes_votes = set()
 
     def route(self, call):
         choices = random.Random(self.routes.random())
@@ -257,10 +258,14 @@ class MixedSchedule(Schedule):
     def allowed(self, call):
         """A replica may repeat its vote from memory, and so miss that the other one has seen a later epoch."""
         answers = super().allowed(call)
-        is_repeated = call.operation == "prepare" and (call.epoch, call.work) in self.branch.prepares
-        if is_repeated and self.branch.state == "prepared" and call.work == self.branch.work:
-            return {"yes": self.branch} | answers
-        return answers
+        is_repeated = call.operation == "prepare" and (call.epoch, call.work) in self.yes_votes
+        return {"yes": self.branch} | answers if is_repeated and self.branch.state == "prepared" else answers
+
+    def ask(self, call, send=None):
+        said = super().ask(call, send)
+        if (call.operation, said) == ("prepare", "yes"):
+            self.yes_votes.add((call.epoch, call.work))
+        return said
 
     def send_released(self, operation, xid, branch, body):
         """A node repeats a call without its use after this rejection."""
