@@ -65,7 +65,8 @@ def test_idle_connection_that_is_ended_is_no_trouble(outbox):
             wait_until(lambda: "Disconnected" in relay.log(), relay.log)
             outbox.publish(topic, "key", "two")
             outbox.wait_empty(relay.log)
-            return [*relay.reasons(), *(line for line in relay.log().splitlines() if '"warning"' in line)]
+            assert relay.reasons() == {}
+            return [line for line in relay.log().splitlines() if '"warning"' in line]
 
     # This broker may also end a connection just when a row is on its way, and a warning is right then.
     # A relay that complains about idle connections does so every time.
