@@ -97,7 +97,7 @@ def test_an_older_participant_takes_part(api, make_participant, xid):
     old.script("seal", answer(404, raw=b'{"title": "no such resource"}'))
     api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(old, "old"), timeout=DEADLINE))
     assert phases(ended(api, xid)) == ["undone", "aborted"]
-    assert [call.operation for call in old.of(xid)][-3:] == ["seal", "learn", "abort"]
+    assert [call.operation for call in old.of(xid)][-6:] == ["seal", "learn"] + ["abort"] * 4  # one for each run
 
 
 def test_a_result_over_the_limit_is_the_participants_fault(api, make_participant, xid):
@@ -114,7 +114,7 @@ def test_a_result_over_the_limit_is_the_participants_fault(api, make_participant
     assert alarm["detail"] == "the participant has committed, and its result has 16415 bytes; at most 16384 are allowed"
 
 
-def test_a_service_with_few_operations_takes_part(api, make_participant, xid):
+def test_a_service_with_few_operations_takes_part(api, cluster, make_participant, xid):
     """It serves neither `seal` nor `learn`, and `abort` tells no result: the step is asked again, for its undo needs it."""
     hotel, flight = make_participant(call_timeout="2100ms"), make_participant()
     not_served = answer(404, raw=b"not found")
@@ -127,6 +127,8 @@ def test_a_service_with_few_operations_takes_part(api, make_participant, xid):
     got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout=DEADLINE, wait_for="completion"))
     assert (got.json["outcome"], phases(got)) == ("aborted", ["undone", "aborted"])
     assert hotel.of(xid)[-1].body["payload"]["result"] == "H-9"
+    logged = [line for line in cluster.nodes[0].log_text().splitlines() if xid in line]
+    assert [line for line in logged if "refused_decision" in line] == []  # the 409 was the expected answer
 
 
 def test_a_person_settles_what_cannot_be_undone(api, make_participant, xid):

@@ -107,7 +107,7 @@ HISTORIES = [
         (
             expression(
                 _TRANSACTIONS + "saga/driver.cpp",
-                "branch.was_unsent && !may_have_lost_use(transaction)",
+                "branch.was_unsent && !may_have_lost_use(transaction, state_, turn_.wall())",
                 "branch.was_unsent",
             ),
         ),

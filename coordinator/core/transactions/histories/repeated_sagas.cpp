@@ -8,10 +8,6 @@
 
 namespace concordat::core {
 
-bool SagaDriver::may_have_lost_use(const VolatileTransaction& transaction) const {
-    return state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_);
-}
-
 /// The program of an interactive saga may commit without a step, but not after an undo.
 void SagaDriver::note_never_done(const VolatileBranch& branch) {
     if (branch.shows_tombstone &&

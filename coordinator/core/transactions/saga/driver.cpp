@@ -259,7 +259,7 @@ bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgres
     // A group that is lost may have committed it. A person may know.
     const bool may_be_committed =
         plan.open(now) != 0 &&
-        transaction.earlier_uses.need_proof(may_have_lost_use(transaction)) &&
+        transaction.earlier_uses.need_proof(may_have_lost_use(transaction, state_, turn_.wall())) &&
         !plan.decides_first() && !is_own(transaction, state_.epoch());
     return transaction.saga->turned_back && plan.may_give_up(now) && !may_be_committed;
 }
@@ -379,7 +379,7 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
     // that can be reached is asked. After a restore the others are asked too: even a lost use
     // that cannot have committed may have done the step, and not have undone it yet.
     return is_own(transaction, state_.epoch()) ||
-           (branch.was_unsent && !may_have_lost_use(transaction) &&
+           (branch.was_unsent && !may_have_lost_use(transaction, state_, turn_.wall()) &&
             !transaction.earlier_uses.are_known_to_exist());
 }
 

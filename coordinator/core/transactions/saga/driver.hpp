@@ -140,8 +140,6 @@ private:
                    const std::string& why);
     void watch_open_parts(VolatileTransaction& transaction);
 
-    /// A lost group may have worked on this xid, whether or not it has committed.
-    [[nodiscard]] bool may_have_lost_use(const VolatileTransaction& transaction) const;
     /// The step has no effect, in no run.
     static void note_never_done(const VolatileBranch& branch);
     void note_refusals(VolatileTransaction& transaction, DecisionReason reason);

@@ -72,6 +72,8 @@ void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) const
         }
     } else if (branch.operation == Operation::seal) {
         call.reason = is_being_settled(branch) ? vocabulary::settled_mark : "";
+    } else if (branch.operation == Operation::abort) {
+        call.key.replaces_seal = !(branch.spec.step && branch.spec.step->hold);
     }
 }
 
@@ -206,11 +208,7 @@ StepResult ParticipantSteps::learn_answered(VolatileBranch& branch, const CallRe
         if (decided->outcome == Outcome::committed) {
             return ask_for_result(branch);
         }
-        // A lost group may have done and undone it, also if a client has submitted the saga again.
-        if (!undoes(branch) && (state_.may_lack_history(turn_.wall()) ||
-                                is_of_lost_group(*branch.transaction, state_))) {
-            branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
-        }
+        allow_for_undo(branch);
         return run_closed(branch, {}, false);
     }
     if (std::holds_alternative<CallResult::Done>(result.answer) ||
@@ -223,11 +221,30 @@ StepResult ParticipantSteps::learn_answered(VolatileBranch& branch, const CallRe
 
 StepResult ParticipantSteps::abort_answered(VolatileBranch& branch, const CallResult& result) {
     if (std::holds_alternative<CallResult::Done>(result.answer)) {
+        allow_for_undo(branch);
+        // This run may have ended in a conflict before, and another leader may have begun the next.
+        // A settlement relies on the run that this leader knows, because hundreds could follow.
+        if (branch.run < conflict_runs && !is_being_settled(branch)) {
+            ++branch.run;
+            calls_.start(branch, Operation::abort);
+            return {};
+        }
         return run_closed(branch, {}, true);
     }
     const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
     return refusal != nullptr && refusal->outcome == Outcome::committed ? ask_for_result(branch)
                                                                         : no_answer();
+}
+
+/// `learn` and `abort` answer alike for a step that was never done and for one that was undone. An
+/// undo is missing from the log if a lost group made it, or an earlier leader after the decision.
+void ParticipantSteps::allow_for_undo(const VolatileBranch& branch) const {
+    const VolatileTransaction& transaction = *branch.transaction;
+    const bool is_taken_over = step_of(branch) < transaction.saga->steps_taken_over;
+    if (!undoes(branch) && ((is_taken_over && transaction.decision) ||
+                            may_have_lost_use(transaction, state_, turn_.wall()))) {
+        transaction.saga->may_be_undone |= step_bit(step_of(branch));
+    }
 }
 
 /// This run has no effect and never will. `for_good`: nor has any later one.

@@ -32,6 +32,7 @@ private:
     [[nodiscard]] StepResult seal_answered(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] StepResult learn_answered(VolatileBranch& branch, const CallResult& result);
     [[nodiscard]] StepResult abort_answered(VolatileBranch& branch, const CallResult& result);
+    void allow_for_undo(const VolatileBranch& branch) const;
     [[nodiscard]] StepResult run_closed(VolatileBranch& branch, std::string reason, bool for_good);
     [[nodiscard]] StepResult ask_for_result(VolatileBranch& branch);
 

@@ -40,6 +40,11 @@ inline void resume_at(VolatileBranch& branch, StepState state) noexcept {
                                            const ReplicatedState& state) {
     return transaction.begun && state.find(transaction.xid)->begun_index == in_lost_group;
 }
+/// A lost group may have worked on this xid, whether or not it has committed.
+[[nodiscard]] inline bool may_have_lost_use(const VolatileTransaction& transaction,
+                                            const ReplicatedState& state, WallTime now) {
+    return state.may_lack_history(now) || is_of_lost_group(transaction, state);
+}
 
 [[nodiscard]] inline const ParticipantName& who_undoes(const BranchSpec& step) noexcept {
     const std::optional<Undo>& undo = step.step->undo;
