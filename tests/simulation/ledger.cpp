@@ -1,6 +1,7 @@
 #include "tests/simulation/ledger.hpp"
 
 #include "coordinator/core/command_declarations.hpp"
+#include "coordinator/core/transactions/rechecks/rechecks.hpp"
 #include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
@@ -293,7 +294,15 @@ void Ledger::calling(const core::ParticipantCall& call) {
     }
     switch (call.key.operation) {
     case core::Operation::commit:
-        check_decided(xid, core::Outcome::committed);
+        // A scan asks a service without `learn` in this way whether it still has a step or an
+        // undo. The call tells no outcome of the saga, but that run must have taken effect.
+        if (call.key.attempt == core::recheck_attempt &&
+            decision_of(xid) != core::Outcome::committed &&
+            sagas_.has_own_outcome(xid, call.key.branch)) {
+            sagas_.told_committed(xid, call.key.branch);
+        } else {
+            check_decided(xid, core::Outcome::committed);
+        }
         return;
     case core::Operation::abort:
         check_decided(xid, core::Outcome::aborted);

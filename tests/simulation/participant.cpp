@@ -130,6 +130,15 @@ core::PutParticipantRequest Participant::registration() const {
 
 // ---------------------------------------------------------------- requests
 
+// An old version lacks `seal`. That of beta stands for a service that was written without a
+// library, and has no `learn` for its steps either.
+bool Participant::serves(const core::CallKey& key) const {
+    if (key.operation == core::Operation::learn) {
+        return knows_sagas_ || name_ != "beta" || !is_saga(key.xid.value());
+    }
+    return knows_sagas_ || key.operation != core::Operation::seal;
+}
+
 void Participant::serve(const core::ParticipantCall& call,
                         std::function<void(core::CallResult)> answer) {
     host_.timeline().trace(static_cast<std::uint64_t>(call.key.operation) * 256 +
@@ -143,7 +152,7 @@ void Participant::serve(const core::ParticipantCall& call,
             [key = call.key, answer = std::move(answer)](const participant::OutboundReply& reply) {
                 answer({key, http::answer_to_ballot(reply.status, reply.body)});
             });
-    } else if (call.key.operation == core::Operation::seal && !knows_sagas_) {
+    } else if (!serves(call.key)) {
         transport::Response response;
         response.status = 404;
         answer({call.key, http::answer_from(call.key.operation, response)});

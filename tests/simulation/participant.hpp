@@ -120,6 +120,8 @@ private:
     void fill_prepared();
     void jump_clock();
 
+    [[nodiscard]] bool serves(const core::CallKey& key) const;
+
     ParticipantHost& host_;
     std::string name_;
     Fibers fibers_;
