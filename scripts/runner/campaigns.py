@@ -138,10 +138,7 @@ _PARTS = (
         Pytest(("scenes",), without=_NOT_ON_MARIADB, options=(), counts={"ALL_DATABASES": 1, "STORES": "mariadb"}),
     ),
     _part("mysql-relay", _tests("integration/mysql/test_mysql_relay_kills.py", RELAY_EVENTS=100_000, RELAY_KILLS=100)),
-    _part(
-        "upgrades",
-        _tests("integration/upgrades", UPGRADE_FROM="aa1b374 f02bd46 825b72f e141d34 8b047cc a9d3697", UPGRADES=20),
-    ),
+    _part("upgrades", _tests("integration/upgrades", UPGRADE_FROM="all", UPGRADES=20)),
     _part("packages", shell("tests/package/on_bare_debian")),
     _part("archive", _tests("package/campaign_archive.py")),
     _part("release", _tests("package/campaign_release.py")),

@@ -18,6 +18,7 @@ from pathlib import Path
 TESTS = Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / "harness"), str(TESTS.parent / "scripts"), str(TESTS / "integration/inbox")]
 
+import released
 from inbox_databases import NEW, OnMysql, OnPostgres
 from inbox_model import Record
 from language import Language
@@ -70,7 +71,7 @@ def fill(database, variant, powers):
 
 def start(database, variant, powers):
     fill(database, variant, powers)
-    library = Language("python", variant, "a9d3697")
+    library = Language("python", variant, released.commit_of("0.6.0"))
     library.install()
     command, pipe = [sys.executable, __file__, "--consume", database.url], subprocess.PIPE
     return subprocess.Popen(command, env=os.environ | library.environment(), stdin=pipe, stdout=pipe, text=True)

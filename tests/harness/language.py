@@ -14,12 +14,13 @@ from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 
+import released
 from library_build import Build, files_of_commit, files_of_tree
 from stack import SOURCE, Program, StackFailure
 
 FOLDER = SOURCE / "tests" / "languages"
 LANGUAGES = sorted(path.parent.name for path in FOLDER.glob("*/language.json"))
-RELEASE = "8b047cc"  # 0.5.0
+RELEASE = released.commit_of("0.5.0")
 
 
 class Language:

@@ -1,4 +1,4 @@
-"""The example programs of versions 0.5.0 and 0.6.0 run unchanged, with the current library, schema and node.
+"""The example programs of each release since 0.5.0 run unchanged, with the current library, schema and node.
 
 tests/scenes/test_other_versions.py tests the libraries of 0.5.0.
 """
@@ -7,6 +7,7 @@ import subprocess
 from contextlib import ExitStack
 
 import pytest
+import released
 from language import LANGUAGES, Language
 from stack import SOURCE, Cluster, call, free_ports, wait_until
 from suites import run_suite
@@ -25,7 +26,7 @@ def has_changed(name, release):
 
 
 # While the tree still has the examples of a release, the other tests run them, so they need no second build.
-CHANGED = [(name, release) for name in LANGUAGES for release in ("8b047cc", "a9d3697") if has_changed(name, release)]
+CHANGED = [(name, release) for name in LANGUAGES for release in released.since("0.5.0") if has_changed(name, release)]
 
 
 @pytest.mark.parametrize(("name", "release"), CHANGED)

@@ -18,7 +18,7 @@ def earlier_forms(line):
 
 
 @pytest.mark.parametrize("name", LANGUAGES)
-@pytest.mark.parametrize("commit", [commit for commit, version in released.VERSIONS.items() if version >= "0.6.0"])
+@pytest.mark.parametrize("commit", released.since("0.6.0"))
 def test_the_list_keeps_every_released_name(commit, name):
     path = f"participant-sdk/{name}/public-names.txt"
     listed = (SOURCE / path).read_text(encoding="utf-8").splitlines()

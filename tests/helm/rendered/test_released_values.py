@@ -90,6 +90,7 @@ def test_old_values_keep_the_settings_of_nodes(upgrades):
 
 
 @pytest.mark.parametrize("version", [version for version in RELEASED if version >= "0.3.0"])
+@pytest.mark.sampled("version", keep=4)
 def test_values_that_are_reused_do_not_need_those_of_this_version(version, tmp_path):
     """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones."""
     needs.history(RELEASED[version])

@@ -93,7 +93,8 @@ def test_an_upgrade_keeps_secrets_and_pods(cluster, shop):
     assert dict(pods(upgraded)) == dict(pods(shop))
 
 
-@pytest.mark.parametrize("commit", [commit for commit, version in released.VERSIONS.items() if version >= "0.5.0"])
+@pytest.mark.parametrize("commit", released.since("0.5.0"))
+@pytest.mark.sampled("commit", keep=2)
 def test_a_released_shop_keeps_its_credentials(cluster, commit, tmp_path):
     """Also with --reuse-values, which replaces the new defaults by the old ones."""
     needs.history(commit)

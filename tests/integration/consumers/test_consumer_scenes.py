@@ -230,7 +230,7 @@ def test_a_consumer_catches_up_with_what_happened_while_it_was_stopped(scenes):
 def test_a_consumer_is_upgraded_before_its_schema(scenes):
     """The schema of 0.6.0 stores no headers, so its parked record is read again from Kafka."""
     scenes.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO shop")
-    scenes.sql(released.text("a9d3697", "migrations/participant.sql"))
+    scenes.sql(released.text(released.commit_of("0.6.0"), "migrations/participant.sql"))
     scenes.sql(f"{SHIPMENT}; GRANT ALL ON ALL TABLES IN SCHEMA public TO shop")
     scenes.send("unknown")
     scenes.consumer.start()

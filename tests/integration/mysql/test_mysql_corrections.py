@@ -21,7 +21,7 @@ def definitions(database):
     return tables, {name: re.sub(r"CALL \w+", lambda call: plain[call[0]], bodies[newest[name]]) for name in newest}
 
 
-@pytest.mark.parametrize("commit", ["e141d34", "8b047cc", "a9d3697"])
+@pytest.mark.parametrize("commit", released.since("0.4.0"))
 @pytest.mark.sampled("commit", "style", keep=2)
 def test_an_upgraded_database_equals_the_sources(new_database, commit):
     upgraded, fresh = new_database(), new_database()
@@ -47,7 +47,7 @@ def test_a_correction_reaches_a_database_of_0_5_0_under_load(database, tmp_path)
 
     sources = CorrectedSql(tmp_path).edit("mysql/branch.sql", "the prepared branch is lost", "corrected")
     sources.edit("mysql/prepare.sql", "connect to the primary", "a prepared branch has called this").generate()
-    released_bundle = released.text("8b047cc", "migrations/participant-mysql.sql")
+    released_bundle = released.text(released.commit_of("0.5.0"), "migrations/participant-mysql.sql")
     run_whole(database, released_bundle)
     old = participant()
     assert old.answer("prepare", "in-doubt", payload=work("in-doubt"))["vote"] == "yes"

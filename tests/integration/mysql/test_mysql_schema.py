@@ -89,7 +89,7 @@ def test_apply_completes_the_tables_of_a_service_beside_its_branches(database):
     assert [page.answer("commit", xid)["outcome"] for xid in "abc"] == ["committed"] * 3
 
 
-@pytest.mark.parametrize("commit", ["8b047cc", "a9d3697"])
+@pytest.mark.parametrize("commit", released.since("0.5.0"))
 @pytest.mark.sampled("commit")
 def test_a_released_database_keeps_its_rows_and_works(database, commit):
     """The released procedures write the rows. Two branches stay undecided during the upgrade."""

@@ -151,9 +151,10 @@ def effects(bank):
 
 @pytest.fixture
 def old_library(tmp_path):
-    for path in released.paths("8b047cc", LIBRARY):
+    commit = released.commit_of("0.5.0")
+    for path in released.paths(commit, LIBRARY):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / path).write_text(released.text("8b047cc", path), encoding="utf-8")
+        (tmp_path / path).write_text(released.text(commit, path), encoding="utf-8")
     return tmp_path / LIBRARY
 
 

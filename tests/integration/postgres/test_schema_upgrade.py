@@ -53,11 +53,13 @@ def test_who_asks_for_nothing_but_tables_hears_why_there_are_none(database):
 
 
 @pytest.mark.parametrize("tool", ["command", "script"])
-@pytest.mark.parametrize(("commit", "last_migration"), [("8b047cc", 22), ("a9d3697", 30)])
-def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, with_tables, tool, commit, last_migration):
+@pytest.mark.parametrize("commit", released.since("0.5.0"))
+@pytest.mark.sampled("commit", keep=2)
+def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, with_tables, tool, commit):
     """The released functions write the rows. This version finishes a prepared branch, and then upgrades."""
     database = empty_database
     database.execute(released.text(commit, "migrations/participant.sql"))
+    last_migration = released.release_of(commit).last_migration
     assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(last_migration,)]
     work = "INSERT INTO item VALUES ('a', 1)"
     calls = Calls(database.url)

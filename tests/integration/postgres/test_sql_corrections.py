@@ -63,7 +63,7 @@ def test_a_correction_reaches_a_database_of_0_5_0_under_load(database, tmp_path)
 
     sources = CorrectedSql(tmp_path).edit("postgresql/branch.sql", "the prepared transaction is lost", "corrected")
     sources.generate()
-    database.execute(released.text("8b047cc", "migrations/participant.sql"))
+    database.execute(released.text(released.commit_of("0.5.0"), "migrations/participant.sql"))
     database.execute("CREATE OR REPLACE FUNCTION concordat_gid_prefix() RETURNS text LANGUAGE sql AS $$SELECT 'own'$$")
     old = Calls(database.url)
     with old.connection, under_load(transact) as xids:
@@ -81,7 +81,7 @@ def test_no_older_installer_puts_a_function_back(database, tmp_path):
     sources = CorrectedSql(tmp_path)
     first, _ = sources.edit(*ONE_LINE).generate()
     older = [first, sources.bundle(), BUNDLE]
-    older += [released.text(commit, "migrations/participant.sql") for commit in ("8b047cc", "a9d3697")]
+    older += [released.text(commit, "migrations/participant.sql") for commit in released.since("0.5.0")]
     second, _ = sources.edit(ONE_LINE[0], '"corrected"', '"again"').generate()
     for name in NAMES:
         run(database, name, "up")

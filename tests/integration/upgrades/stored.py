@@ -4,7 +4,7 @@
 
 As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
 
-    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.6.0
+    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.7.0
 """
 
 from __future__ import annotations
@@ -118,6 +118,21 @@ def add_level_6(cluster, suffix: str) -> None:
         gone = stock.url.replace("127.0.0.1", "127.0.4.1")
         ask("PUT", f"participants/{name}", {"base_url": gone, "database": DATABASE})
     ask("PUT", "restore-point", {"name": f"nightly{suffix}", "databases": [{"participants": [name]}]})
+
+
+def add_version_7(cluster, suffix: str) -> None:
+    """Stores an address that a replica has announced, and one that an operator has set. Nothing answers at either."""
+    from stack import call
+
+    with socket.socket() as absent:
+        absent.bind(("127.0.4.1", 0))  # no later test listens at this address
+        gone = f"http://127.0.4.1:{absent.getsockname()[1]}"
+        for name in ("announced", "chosen"):
+            url = f"{cluster.urls[0]}/v1/participants/{name}{suffix}"
+            told = call("PUT", url, {"base_url": f"{gone}/replica"}, headers={"Concordat-Database": DATABASE})
+            assert told.status in (200, 201), told
+        told = call("PUT", url, {"base_url": f"{gone}/balancer", "database": DATABASE})
+        assert told.status == 200, told
 
 
 def make_shard(program: str, folder: Path) -> Path:
@@ -242,6 +257,8 @@ def make(commit: str, version: str) -> None:
             if version >= "0.6.0":
                 known["stamp"] = call("GET", f"{node.url}/v1/cluster").json["stamp"]
                 add_level_6(cluster, "-snapshot")
+            if version >= "0.7.0":
+                add_version_7(cluster, "-snapshot")
             branches = {"branches": [{"participant": "orders", "payload": {"filling": "x" * 20_000}}] * 2}
             for number in range(12):
                 submit(f"kept-{number}", {**branches, "metadata": {"order": str(number)}})
@@ -259,6 +276,8 @@ def make(commit: str, version: str) -> None:
                 add_level_5(cluster, account, cards, "-log")
             if version >= "0.6.0":
                 add_level_6(cluster, "-log")
+            if version >= "0.7.0":
+                add_version_7(cluster, "-log")
             orders.script("commit", answer(503))
             submit(UNHEARD, branches)
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")

@@ -9,12 +9,12 @@ from fake_participant import FakeParticipant
 from stack import call, trust, wait_until
 
 
-@pytest.mark.programs_of("f02bd46")
+@pytest.mark.programs_of(released.commit_of("0.2.0"))
 def test_keys_beside_a_node_of_an_earlier_version(tmp_path):
     """Whichever version leads, a repeated request is the same transaction; only nodes of this one tell callers apart."""
     group = Group(tmp_path, "serverAuth,clientAuth")
     new, _, old = group.cluster.nodes
-    old.command[0] = str(released.program("f02bd46", "concordatd"))
+    old.command[0] = str(released.program(released.commit_of("0.2.0"), "concordatd"))
     admin = {"Authorization": "Bearer admin"}
 
     def lead(node):

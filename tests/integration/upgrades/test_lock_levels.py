@@ -9,7 +9,7 @@ import pytest
 import released
 from stack import Cluster, Node, call, program, wait_until
 
-EARLIER = "825b72f"
+EARLIER = released.commit_of("0.3.0")
 NEW = [{"locks": [{"name": "a", "slots": 2}]}, {"locks": [{"name": "billing/eu"}]}, {"locks": [{"name": "a"}], "owner": "shop/billing-2"}]
 
 

@@ -9,7 +9,7 @@ from snapshots import PATIENT
 from stack import Cluster, call, program, register_participant, wait_until
 
 
-@pytest.mark.programs_of("8b047cc")
+@pytest.mark.programs_of(released.commit_of("0.5.0"))
 def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
     def run(*command):
         done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
@@ -18,7 +18,7 @@ def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
 
     with Cluster(1, tmp_path) as group, ArchivedPostgres() as server:
         [node] = group.nodes
-        node.command[0] = str(released.program("8b047cc", "concordatd"))
+        node.command[0] = str(released.program(released.commit_of("0.5.0"), "concordatd"))
         group.start()
         register_participant(group, "stock", "http://127.0.0.1:9")
         run(program("concordat"), "schema", "apply", "--database", server.url())
@@ -30,7 +30,7 @@ def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
         assert "1 participants" in restored.stdout
 
 
-@pytest.mark.programs_of("e141d34")
+@pytest.mark.programs_of(released.commit_of("0.4.0"))
 def test_backups_during_an_upgrade(tmp_path):
     """Nodes of version 0.4.0 confirm no state themselves."""
     file = tmp_path / "backup"
@@ -46,7 +46,7 @@ def test_backups_during_an_upgrade(tmp_path):
 
     with Cluster(3, tmp_path, {"api.leader_wait": "500ms"}) as group:
         for node in group.nodes:
-            node.command[0] = str(released.program("e141d34", "concordatd"))
+            node.command[0] = str(released.program(released.commit_of("0.4.0"), "concordatd"))
         group.start()
         register_participant(group, "stock", "http://127.0.0.1:9")
         upgraded = group.follower()

@@ -43,9 +43,9 @@ class ReservationSchedule(MixedSchedule):
 
 
 @pytest.mark.parametrize(("style", "schedule"), [("prepared", MixedSchedule), ("reservation", ReservationSchedule)])
-@pytest.mark.programs_of("8b047cc")
+@pytest.mark.programs_of(released.commit_of("0.5.0"))
 def test_every_schedule_follows_the_model(postgres, style, schedule):
-    earlier = released.program("8b047cc", "branch_service")
+    earlier = released.program(released.commit_of("0.5.0"), "branch_service")
     with contextlib.closing(Database(postgres)) as database:
         subprocess.run([program("concordat"), "schema", "apply", "--database", database.url], check=True, timeout=60)
         subject = Sdk(database, reserves=style == "reservation")

@@ -9,11 +9,11 @@ from plain_service import PlainService
 from stack import Cluster, call, program, register_participant, wait_until
 
 
-@pytest.mark.programs_of("825b72f")
+@pytest.mark.programs_of(released.commit_of("0.3.0"))
 def test_they_wait_for_the_last_node(tmp_path):
     with FakeParticipant() as orders, PlainService() as cards, Cluster(3, tmp_path) as group:
         first, _, last = group.nodes
-        last.command[0] = str(released.program("825b72f", "concordatd"))
+        last.command[0] = str(released.program(released.commit_of("0.3.0"), "concordatd"))
         group.start()
         register_participant(group, "orders", orders.url)
         lead = [program("concordat"), "-s", first.url, "cluster", "transfer", "--to", "1", "--yes", "--reason", "test"]

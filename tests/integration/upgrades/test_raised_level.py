@@ -9,7 +9,7 @@ from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
 from stack import Cluster, call, program, wait_until
 
-EARLIER = "8b047cc"
+EARLIER = released.commit_of("0.5.0")
 BUYERS = (("ada", "lamp"), ("ben", "chair"))
 
 

@@ -5,7 +5,7 @@ import released
 from plain_service import PlainService
 from stack import Cluster, call, program, register_participant, wait_until
 
-EARLIER = "e141d34"
+EARLIER = released.commit_of("0.4.0")
 SAGA = {"protocol": "saga", "steps": [{"name": "pay", "participant": "cards", "payload": {}, "pivot": True}]}
 PLAIN = {"do": {"path": "/do", "repeats": "Idempotency-Key"}}
 NO_MEMORY = {"transactions.finished_retained": "1", "transactions.remembered": "0"}

@@ -1,7 +1,7 @@
 """An installation of a released version becomes one of this version under load: nothing is lost, doubled or stands still.
 
 Nodes, services, relay and consumer are replaced one after the other, in an order drawn anew. CONCORDAT_UPGRADE_FROM names
-the commits of the versions, CONCORDAT_UPGRADES says how often each is upgraded, CONCORDAT_SEED repeats a run.
+the versions or is `all`, CONCORDAT_UPGRADES says how often each is upgraded, CONCORDAT_SEED repeats a run.
 """
 
 import os
@@ -13,7 +13,8 @@ import released
 from shop import Customers, Order
 from stack import call, program, wait_until
 
-VERSIONS = os.environ.get("CONCORDAT_UPGRADE_FROM", "").split() or released.INSTALLED
+NAMED = os.environ.get("CONCORDAT_UPGRADE_FROM", "").split()
+VERSIONS = list(released.VERSIONS) if NAMED == ["all"] else list(map(released.commit_of, NAMED)) or released.INSTALLED
 ROUNDS = int(os.environ.get("CONCORDAT_UPGRADES", "1"))
 WORKERS = 4
 # The last customer orders chairs at the order service: nobody else wants the same rows, and each of these orders must commit.

@@ -3,7 +3,7 @@
 import pytest
 import released
 import stored
-from fake_participant import FakeParticipant
+from fake_participant import FakeParticipant, answer
 from plain_service import PlainService
 from stack import Cluster, call, register_participant, wait_until
 
@@ -125,6 +125,27 @@ def test_the_list_of_groups_of_a_released_version_is_kept(version, shard, tmp_pa
         cluster.start()
         groups = call("GET", f"{cluster.urls[0]}/v1/groups").json["groups"]
         assert [one["name"] for one in groups] == stored.SHARDS
+
+
+@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.7.0"])
+def test_a_replica_takes_over_only_an_address_that_was_stored_as_announced(version, tmp_path):
+    stored.unpack(version, tmp_path)
+    snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
+    with FakeParticipant() as replica, Cluster(1, tmp_path, stored.SETTINGS) as cluster:
+        cluster.start()
+        url, headers = f"{cluster.urls[0]}/v1/participants", {"Concordat-Database": stored.DATABASE}
+        replica.script("learn", answer(421, headers))  # a service answers the node's probe with its database id
+
+        def address_of(name):
+            return call("GET", f"{url}/{name}").json["base_url"]
+
+        for suffix in ("-snapshot", "-log"):
+            chosen, announced = f"chosen{suffix}", f"announced{suffix}"
+            assert (announced.encode() in snapshot) == (suffix == "-snapshot")
+            for name in (chosen, announced):  # the node answers before it has logged a change
+                assert call("PUT", f"{url}/{name}?renew=true", {"base_url": replica.url}, headers=headers).status == 204
+            wait_until(lambda name=announced: address_of(name) == replica.url, "the address has moved")
+            assert address_of(chosen).endswith("/balancer")
 
 
 def test_there_is_a_disk_of_each_released_version():
