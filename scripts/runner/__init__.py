@@ -4,6 +4,7 @@ jobs.py       the table of jobs: what each runs, builds and needs
 budgets.py    the processor time that each job may use in continuous integration
 campaigns.py  the table of what only scripts/campaign runs
 choice.py     the jobs that the arguments name
+cpp_tests.py  the C++ tests that an argument names
 changes.py    the jobs that a changed file concerns
 failures.py   the jobs that --failed repeats
 stress.py     the busy loops of --stress

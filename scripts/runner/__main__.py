@@ -42,7 +42,13 @@ def _parser() -> argparse.ArgumentParser:
         ),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("names", nargs="*", metavar="JOB", help="a job, a group of jobs, or tests/FILE.py[::TEST]")
+    parser.add_argument(
+        "names",
+        nargs="*",
+        metavar="JOB",
+        help="a job, a group of jobs, or single tests: tests/FILE.py[::TEST], tests/FILE_test.cpp, "
+        "a GoogleTest name as Suite[.case], or tests/golden/transcripts/FILE.txt",
+    )
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
     scope.add_argument("--ci", action="store_true", help="as continuous integration: a seeded part of each matrix")

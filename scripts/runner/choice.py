@@ -8,18 +8,23 @@ from pathlib import PurePosixPath
 
 from needs import SOURCE
 
-from .commands import RELEASE, Pytest
+from . import cpp_tests
+from .commands import INCREMENTAL, RELEASE, GoogleTest, Pytest
 from .jobs import GROUPS, JOBS, NAMES, QUICK_UNOPTIMISED
-from .schedule import Job
+from .programs import programs
+from .schedule import Build, Job
 
 _IN_CPP = ("unit", "golden", "fuzz", "simulation")  # folders of tests/ that have a job of the same name
+_BUILD_SELECTED = Build("build-incremental", INCREMENTAL, ("gtest",), first=True)
 
 
 def jobs_of(words: Collection[str], optimised: bool = False) -> list[Job]:
-    """A word is a job, a group, or a file of pytest. The file may be followed by ::TEST.
+    """A word is a job, a group, a file of pytest, or C++ tests (cpp_tests.py). ::TEST may follow a file of pytest.
 
     Quick jobs take the optimised build if `optimised` is set, or if another chosen job compiles it anyway.
     """
+    in_cpp = dict.fromkeys(one for word in words if cpp_tests.is_named_by(word) for one in cpp_tests.selected_by(word))
+    words = [word for word in words if not cpp_tests.is_named_by(word)]
     tests = [str(PurePosixPath(word)).removeprefix("tests/") for word in words if "/" in word]
     names = {job for word in words if "/" not in word for job in GROUPS.get(word, (word,))}
     if unknown := sorted(names - set(NAMES)):
@@ -38,6 +43,9 @@ def jobs_of(words: Collection[str], optimised: bool = False) -> list[Job]:
             chosen.append(job)
         elif own and isinstance(job.work, Pytest):
             chosen.append(replace(job, work=replace(job.work, paths=own, without=()), is_partial=True))
+        elif selections := tuple(one for one in in_cpp if one.job == job.name):
+            targets = programs(_BUILD_SELECTED, *(one.program for one in selections))
+            chosen.append(replace(job, work=GoogleTest(selections), targets=targets, is_partial=True))
     return chosen
 
 

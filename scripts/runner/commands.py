@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,6 +15,7 @@ import needs
 from needs import SOURCE
 
 from . import results
+from .cpp_tests import Selection
 from .results import Result
 from .schedule import Console, Work
 
@@ -25,11 +26,13 @@ HARNESS = SOURCE / "tests/harness"
 # Each Python process would otherwise compile the harness, the library and its tests again.
 BYTECODE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/bytecode"
 UNOPTIMISED, RELEASE, SANITIZED, THREADS = "quick", "release", "asan", "tsan"  # presets of CMake
+INCREMENTAL = "incremental"  # the preset for single C++ tests
 
 # Programs inherit no variable that begins like these. Such a one could leave out tests, or switch their assertions off.
 _SCRUBBED = ("GTEST_", "CTEST_", "PYTEST_", "PYTHON", "UPDATE_GOLDEN", "UPDATE_COSTS")
 
 _MOST_FAILURES = 10  # pytest then leaves out the remaining tests
+_HANG_SECONDS = 900  # as concordat_register_test() gives a program under ctest
 
 _configuring = threading.Lock()
 _configured: set[str] = set()
@@ -64,11 +67,26 @@ def _fresh_reports(console: Console) -> Path:
     return folder
 
 
+def _is_configured(preset: str) -> bool:
+    """Whether scripts/configure has made this build, in this clone and from the current presets."""
+    try:
+        cache = (BUILD / preset / "CMakeCache.txt").read_bytes()
+        is_newer = (BUILD / preset / "build.ninja").stat().st_mtime > (SOURCE / "CMakePresets.json").stat().st_mtime
+    except FileNotFoundError:
+        return False
+    return is_newer and b"=" + bytes(SOURCE / "cmake/ConcordatDebianOnly.cmake") in cache
+
+
 def build(preset: str, *targets: str) -> Work:
-    """Configures once in a run, which finds folders that were added."""
+    """Configures once in a run, which finds folders that were added.
+
+    The build for single tests saves that time after its first run. Ninja configures it again if a CMake file changes.
+    """
 
     def work(console: Console) -> Result:
         with _configuring:
+            if preset == INCREMENTAL and _is_configured(preset):
+                _configured.add(preset)
             if preset not in _configured and console.run([SOURCE / "scripts/configure", preset]):
                 _configured.add(preset)
         compilers = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
@@ -124,6 +142,28 @@ def ctest(preset: str, label: str, *names: str) -> Work:
         return result.ended(succeeded, f"ctest -L {label}")
 
     return work
+
+
+@dataclass(frozen=True)
+class GoogleTest:
+    """Runs each selection in a process of its own, so that one that matches no test fails.
+
+    It leaves no summary of ctest, so --failed then repeats the whole job.
+    """
+
+    selections: Sequence[Selection]
+
+    def __call__(self, console: Console) -> Result:
+        assert console.build is not None
+        reports = _fresh_reports(console)
+        total = Result()
+        for number, one in enumerate(self.selections):
+            junit, what = reports / f"{number}.xml", f"{one.program} --gtest_filter={one.filter}"
+            command = ["env", f"--chdir={reports}", "timeout", "--foreground", str(_HANG_SECONDS)]
+            command += [str(console.build / "bin" / one.program), f"--gtest_filter={one.filter}"]
+            succeeded = console.run(command, _environment(console, GTEST_OUTPUT=f"xml:{junit}"))
+            total.add(results.of_junit(junit, what).ended(succeeded, what))
+        return total
 
 
 @dataclass(frozen=True)
