@@ -13,6 +13,7 @@ concordat_add_test(
         message_parser_test.cpp
         other_site_test.cpp
         retry_after_test.cpp
+        scripted_names.cpp
         secrets_test.cpp
         server_lifecycle_test.cpp
         server_test.cpp

@@ -1,28 +1,20 @@
 // What the client does when a look-up or a dial fails.
 
 #include "tests/unit/transport/client_fixture.hpp"
+#include "tests/unit/transport/scripted_names.hpp"
 
-#include <dlfcn.h>
 #include <gtest/gtest.h>
 #include <netdb.h>
-
-#include <string_view>
 
 namespace concordat::transport {
 namespace {
 
 using namespace std::chrono_literals;
 using test::get;
+using test::look_ups;
 using test::RawSocket;
+using test::scripted_name;
 using test::ScriptedServer;
-
-constexpr const char* scripted_name = "scripted.localhost";
-
-// Each look-up of that name waits here for its error code. Zero finds 127.0.0.1.
-test::Inbox<int>& look_ups() {
-    static test::Inbox<int> codes;
-    return codes;
-}
 
 class ClientDialling : public testing::Test {
 protected:
@@ -78,20 +70,3 @@ TEST_F(ClientDialling, dials_again_while_the_other_connections_are_busy) {
 
 } // namespace
 } // namespace concordat::transport
-
-// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): those of libc are reserved
-extern "C" int getaddrinfo(const char* host, const char* port, const addrinfo* hints,
-                           addrinfo** found) {
-    if (host != nullptr && std::string_view{host}.ends_with(".invalid")) {
-        return EAI_NONAME; // no test of this program needs the machine's name server
-    }
-    if (host != nullptr && std::string_view{host} == concordat::transport::scripted_name) {
-        if (const int code = concordat::transport::look_ups().take().value_or(EAI_AGAIN)) {
-            return code;
-        }
-        host = "127.0.0.1";
-    }
-    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-reinterpret-cast): dlsym() returns no type
-    const auto next = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
-    return next(host, port, hints, found);
-}
