@@ -40,7 +40,8 @@ struct ClientError;
 class Saga;
 
 struct ClientOptions {
-    /// Base URLs; the one that answered last is asked first.
+    /// Base URLs, the nearest first. The one that answered last is asked first, but the client
+    /// returns to the first URL about a minute after that node is healthy again.
     std::vector<std::string> coordinators{};
     std::string bearer_token{}; ///< empty = none
     std::chrono::milliseconds connect_timeout{1000};

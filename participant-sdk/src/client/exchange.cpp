@@ -79,8 +79,9 @@ void add_trace(decltype(Call::headers)& headers, const TraceContext& trace) {
 
 class Exchange::Impl {
 public:
-    explicit Impl(const ClientOptions& options)
+    Impl(const ClientOptions& options, milliseconds return_interval)
         : options_(options),
+          return_interval_(return_interval),
           token_(options.bearer_token, options.token_file),
           tls_(load(options.tls)),
           threads_(1, "concordat-cli"),
@@ -114,6 +115,7 @@ public:
             co_return std::unexpected(
                 ClientError{"invalid-request", problem_, Effect::none, false, 0, call.xid});
         }
+        try_to_return();
         bool may_have_had_effect = false;
         BackOff backoff(options_.backoff_initial, options_.backoff_cap, stopped_);
         ClientError last{"unreachable", "no coordinator answered", Effect::none, true, 0, call.xid};
@@ -149,6 +151,9 @@ public:
                 co_return std::unexpected(finished(std::move(last), call, true));
             }
             // Another node may know the leader, or be it. Whoever moved on first wins.
+            if (node == 0) {
+                away_since_ = Clock::now();
+            }
             std::size_t expected = node;
             preferred_.compare_exchange_strong(expected, (node + 1) % nodes_.size());
             if (attempt % nodes_.size() == 0) {
@@ -180,6 +185,22 @@ public:
     [[nodiscard]] StopSignal& stopped() noexcept { return stopped_; }
 
 private:
+    void try_to_return() {
+        const auto now = Clock::now();
+        auto since = away_since_.load();
+        if (preferred_.load() == 0 || now - since < return_interval_ ||
+            !away_since_.compare_exchange_strong(since, now)) {
+            return;
+        }
+        client_.send(nodes_.front().origin,
+                     make_request(0, {.target = "/healthz", .body = {}, .headers = {}, .xid = {}}),
+                     [this](const transport::Client::Result& answer) {
+                         if (answer && answer->status == 200) {
+                             preferred_ = 0;
+                         }
+                     });
+    }
+
     /// Nodes of versions before 0.4.0 do not know that a step counts once, however often it is
     /// sent.
     static bool is_same_again(const ClientError& error, const Call& call) {
@@ -227,11 +248,13 @@ private:
     }
 
     const ClientOptions options_;
+    const milliseconds return_interval_;
     const wire::TokenSource token_;
     const Tls tls_;
     std::vector<transport::BaseUrl> nodes_;
     std::string problem_;
     std::atomic<std::size_t> preferred_{0};
+    std::atomic<Clock::time_point> away_since_; ///< when the first node last failed or was probed
     StopSignal stopped_;
     transport::IoThreads threads_;
     transport::Client client_;
@@ -239,7 +262,8 @@ private:
     Background background_;
 };
 
-Exchange::Exchange(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)) {}
+Exchange::Exchange(const ClientOptions& options, milliseconds return_interval)
+    : impl_(std::make_unique<Impl>(options, return_interval)) {}
 Exchange::~Exchange() = default;
 
 ClientResult<Answer> Exchange::run(const Call& call,

@@ -48,7 +48,10 @@ struct Answer {
 
 class Exchange {
 public:
-    explicit Exchange(const ClientOptions& options);
+    /// The first node is usually the nearest. While another is in use, the first is asked once in
+    /// each `return_interval` whether it is healthy again. No call waits for that answer.
+    explicit Exchange(const ClientOptions& options,
+                      std::chrono::milliseconds return_interval = std::chrono::minutes(1));
     ~Exchange();
     Exchange(const Exchange&) = delete;
     Exchange& operator=(const Exchange&) = delete;

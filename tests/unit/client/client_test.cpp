@@ -1,3 +1,4 @@
+#include "participant-sdk/src/client/exchange.hpp"
 #include "tests/unit/client/scripted_node.hpp"
 #include "tests/unit/transport/tls_fixture.hpp"
 
@@ -27,6 +28,21 @@ TEST(Client, fails_over_to_a_node_that_answers) {
     EXPECT_EQ(leaderless.requests().size(), 1U);
     ASSERT_TRUE(client.get(*Xid::parse("x")));
     EXPECT_EQ(leaderless.requests().size(), 1U) << "the node that answered is asked first";
+}
+
+// Purpose: one restart of the nearest node must not send all later requests to a distant one.
+TEST(Client, returns_to_the_first_node_when_that_is_healthy) {
+    Node near({{503, no_leader}, {503, no_leader}, {200, committed}});
+    Node far({{200, committed}});
+    client::Exchange exchange(options_for({near.url(), far.url()}), 0ms);
+    const auto deadline = std::chrono::steady_clock::now() + 1min;
+    const client::Call call{.target = "/v1/cluster", .body = {}, .headers = {}, .xid = {}};
+    while (std::ranges::count(near.requests(), "GET /v1/cluster") < 2) {
+        ASSERT_TRUE(exchange.run(call, deadline));
+    }
+    const auto requests = near.requests();
+    EXPECT_EQ(requests.at(1), "GET /healthz");
+    EXPECT_EQ(requests.at(2), "GET /healthz") << "a node that is not healthy gets no call";
 }
 
 // Purpose: retries of a submission must all name the same xid, or one could run twice.
