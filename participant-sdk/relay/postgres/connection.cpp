@@ -186,7 +186,7 @@ OrError<Connection> Connection::open(const postgres::Server& server,
     if (!conninfo) {
         return std::unexpected(DatabaseError{.connection_lost = true, .detail = conninfo.error()});
     }
-    Connection connection(PQconnectdb(conninfo->c_str()));
+    Connection connection(postgres::connect_to(*conninfo));
     if (PQstatus(connection.connection_.get()) != CONNECTION_OK) {
         return std::unexpected(DatabaseError{
             .connection_lost = true,

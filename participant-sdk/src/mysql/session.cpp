@@ -7,7 +7,10 @@
 #include <errmsg.h>
 #include <fmt/format.h>
 #include <mysql.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -98,6 +101,18 @@ void set_seconds(MYSQL* handle, mysql_option option, std::chrono::seconds time) 
     if (time.count() > 0) {
         mysql_options(handle, option, &seconds);
     }
+}
+
+// The time-out of an answer must allow for slow statements. But a server that is only busy still
+// acknowledges packets, so TCP can give up a vanished one much sooner.
+void limit_silence(int socket) {
+    const auto set = [socket](int level, int option, int value) {
+        setsockopt(socket, level, option, &value, sizeof value); // a Unix socket rejects some
+    };
+    set(SOL_SOCKET, SO_KEEPALIVE, 1);
+    set(IPPROTO_TCP, TCP_KEEPIDLE, 5);
+    set(IPPROTO_TCP, TCP_KEEPINTVL, 2);
+    set(IPPROTO_TCP, TCP_USER_TIMEOUT, 10'000);
 }
 
 // The server's defaults must not change what a statement means, or cut a value short.
@@ -270,6 +285,7 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options, Addr
         error.message += tls_advice(error.code, address);
         return std::unexpected(std::move(error));
     }
+    limit_silence(mysql_get_socket(handle_));
     if (address.uses_tls && mysql_get_ssl_cipher(handle_) == nullptr) {
         return std::unexpected(SqlError{CR_SSL_CONNECTION_ERROR, "the server offers no TLS"});
     }

@@ -15,25 +15,31 @@ std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire(Use use) 
     const auto has_room = [&] {
         return in_use_ < max_connections_ && (!is_limited || at_work_ + 1 < max_connections_);
     };
-    {
-        std::unique_lock lock(mutex_);
-        if (!returned_.wait_for(lock, acquire_timeout_, has_room)) {
-            return std::unexpected(SqlError{{}, "all database connections are in use", false});
+    const auto deadline = std::chrono::steady_clock::now() + acquire_timeout_;
+    std::unique_lock lock(mutex_);
+    if (!returned_.wait_until(lock, deadline, has_room)) {
+        return std::unexpected(SqlError{{}, "all database connections are in use", false});
+    }
+    ++in_use_;
+    at_work_ += use == Use::work ? 1 : 0;
+    if (idle_.empty()) {
+        lock.unlock();
+        auto opened = open_();
+        lock.lock();
+        if (opened) {
+            idle_.push_back(std::move(*opened));
         }
-        ++in_use_;
-        at_work_ += use == Use::work ? 1 : 0;
-        if (!idle_.empty()) {
-            auto connection = std::move(idle_.back());
-            idle_.pop_back();
-            return Lease(*this, std::move(connection), use);
+        // A server that refuses a connection may only be full. Then a leased one comes back.
+        returned_.wait_until(lock, deadline, [this] { return !idle_.empty() || leased_ == 0; });
+        if (idle_.empty()) {
+            vacate(use);
+            return std::unexpected(std::move(opened.error()));
         }
     }
-    auto opened = open_();
-    if (!opened) {
-        give_back(nullptr, use);
-        return std::unexpected(opened.error());
-    }
-    return Lease(*this, std::move(*opened), use);
+    ++leased_;
+    auto connection = std::move(idle_.back());
+    idle_.pop_back();
+    return Lease(*this, std::move(connection), use);
 }
 
 void ConnectionPool::close_idle() {
@@ -43,19 +49,22 @@ void ConnectionPool::close_idle() {
 }
 
 void ConnectionPool::give_back(std::unique_ptr<Connection> connection, Use use) {
-    const bool usable = connection && connection->reset();
+    const bool usable = connection->reset();
     std::vector<std::unique_ptr<Connection>> stale; // closed outside the lock
-    {
-        const std::lock_guard lock(mutex_);
-        --in_use_;
-        at_work_ -= use == Use::work ? 1 : 0;
-        if (usable) {
-            idle_.push_back(std::move(connection));
-        } else {
-            // The others were most likely lost with it, by the same restart of the server.
-            stale.swap(idle_);
-        }
+    const std::lock_guard lock(mutex_);
+    if (usable) {
+        idle_.push_back(std::move(connection));
+    } else {
+        // The others were most likely lost with it, by the same restart of the server.
+        stale.swap(idle_);
     }
+    --leased_;
+    vacate(use);
+}
+
+void ConnectionPool::vacate(Use use) {
+    --in_use_;
+    at_work_ -= use == Use::work ? 1 : 0;
     returned_.notify_all(); // the first waiter may be work that has to go on waiting
 }
 

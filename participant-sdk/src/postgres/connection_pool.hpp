@@ -2,8 +2,9 @@
 
 // The connections of one resource: bounded, opened on demand, handed out to one call at a time.
 //
-// Threading: any thread. Errors: SqlError with connection_lost when the server cannot be reached,
-// without it when all connections stayed in use for the acquire time-out; effect none.
+// Threading: any thread. Errors: SqlError with connection_lost when the server gives no connection
+// and no other comes back, without it when all connections stayed in use for the acquire time-out;
+// effect none.
 
 #include "participant-sdk/src/postgres/connection.hpp"
 
@@ -52,14 +53,16 @@ public:
 
 private:
     void give_back(std::unique_ptr<Connection> connection, Use use);
+    void vacate(Use use); ///< with the mutex held
 
     const SessionFactory open_;
     const std::size_t max_connections_;
     const std::chrono::milliseconds acquire_timeout_;
     std::mutex mutex_;
     std::condition_variable returned_;
-    std::size_t in_use_ = 0;
+    std::size_t in_use_ = 0;  ///< the calls that have a connection, or try to get one
     std::size_t at_work_ = 0; ///< of those
+    std::size_t leased_ = 0;  ///< the calls that have a connection
     std::vector<std::unique_ptr<Connection>> idle_;
 };
 

@@ -2,9 +2,6 @@
 
 // What a connection string leaves open, filled in; and what tells a server that takes no writes.
 //
-// A server that vanishes with its machine says nothing: whoever waits for its answer would wait for
-// hours. Probes of TCP notice it, and a limit for what it does not acknowledge.
-//
 // Passwords change while services run: one that comes from a file is read for each connection.
 //
 // After a switchover an address, one of several hosts, or a session may be with a standby. Where
@@ -17,6 +14,8 @@
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/base/wire/pem_joint.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
+#include "participant-sdk/src/postgres/host_order.hpp"
+#include "participant-sdk/src/postgres/silent_peers.hpp"
 #include "participant-sdk/src/postgres/unreadable_string.hpp"
 
 #include <libpq-fe.h>
@@ -39,9 +38,8 @@ inline constexpr const char* sql_takes_no_writes = "SHOW transaction_read_only";
 inline constexpr const char* takes_no_writes =
     "the database takes no writes: a standby, or a primary that is set to read-only";
 
-/// Whether libpq would look for any server among several hosts: what it makes of `conninfo`,
-/// service files and the environment together.
-[[nodiscard]] inline bool takes_any_of_several_hosts(const std::string& conninfo) {
+/// What libpq makes of `conninfo`, service files and the environment together.
+[[nodiscard]] inline Keywords effective_options(const std::string& conninfo) {
     // The last value is none, which libpq finds when it has read everything else, and before it
     // speaks to a server.
     const std::array keywords{"dbname", "sslmode", static_cast<const char*>(nullptr)};
@@ -50,26 +48,26 @@ inline constexpr const char* takes_no_writes =
         PQconnectStartParams(keywords.data(), values.data(), 1), &PQfinish);
     const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
         PQconninfo(unconnected.get()), &PQconninfoFree);
-    bool is_any = true;
-    bool are_several = false;
+    Keywords found;
     for (const PQconninfoOption* option = options.get();
          option != nullptr && option->keyword != nullptr; ++option) {
-        const std::string_view keyword = option->keyword;
-        const std::string_view value = option->val != nullptr ? option->val : "";
-        if (keyword == "target_session_attrs") {
-            is_any = value.empty() || value == "any";
-        } else if (keyword == "host" || keyword == "hostaddr") {
-            are_several = are_several || value.find(',') != std::string_view::npos;
-        }
+        found[option->keyword] = option->val != nullptr ? option->val : "";
     }
-    return is_any && are_several;
+    return found;
+}
+
+/// Whether libpq would look for any server among several hosts.
+[[nodiscard]] inline bool takes_any_of_several_hosts(const std::string& conninfo) {
+    Keywords options = effective_options(conninfo);
+    const std::string& wanted = options["target_session_attrs"];
+    return (wanted.empty() || wanted == "any") &&
+           (options["host"].contains(',') || options["hostaddr"].contains(','));
 }
 
 /// `conninfo`, a libpq connection string or URL, with `defaults` for the keywords that it does not
 /// name, and with `values` whatever it names. One that libpq cannot read comes back as it is.
-[[nodiscard]] inline std::string with_defaults(const std::string& conninfo,
-                                               std::map<std::string, std::string> defaults = {},
-                                               std::map<std::string, std::string> values = {}) {
+[[nodiscard]] inline std::string with_defaults(const std::string& conninfo, Keywords defaults = {},
+                                               Keywords values = {}) {
     const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
         PQconninfoParse(conninfo.c_str(), nullptr), &PQconninfoFree);
     if (options == nullptr) {
@@ -103,12 +101,12 @@ struct Server {
     std::string password_file; ///< its first line is the password; empty: `conninfo` says it
 };
 
-/// What to connect with now: with_defaults(), the password, and what notices within `patience` that
-/// the server has vanished. An error names the file that cannot be read, or says what is wrong with
-/// `conninfo` without quoting it.
+/// What to connect with now: with_defaults(), the password, the hosts in the order of HostOrder,
+/// and what notices within `patience` that the server has vanished. An error names the file that
+/// cannot be read, or says what is wrong with `conninfo` without quoting it.
 [[nodiscard]] inline std::expected<std::string, std::string>
-connection_string(const Server& server, std::chrono::milliseconds patience,
-                  std::map<std::string, std::string> defaults = {}) {
+connection_string(const Server& server, std::chrono::milliseconds patience = silence_limit,
+                  Keywords defaults = {}) {
     if (const std::string why = postgres::why_unreadable(server.conninfo); !why.empty()) {
         return std::unexpected("the connection string " + why);
     }
@@ -116,20 +114,31 @@ connection_string(const Server& server, std::chrono::milliseconds patience,
         const auto part = std::chrono::ceil<std::chrono::seconds>(patience / share);
         return std::to_string(std::max<std::int64_t>(1, part.count()));
     };
-    defaults.merge(std::map<std::string, std::string>{
+    defaults.merge(Keywords{
         {"keepalives", "1"},
         {"keepalives_idle", seconds(2)},
         {"keepalives_interval", seconds(4)},
         {"tcp_user_timeout", std::to_string(patience.count())},
     });
-    if (server.password_file.empty()) {
-        return with_defaults(server.conninfo, std::move(defaults));
+    const std::string conninfo = with_defaults(server.conninfo, std::move(defaults));
+    Keywords values = HostOrder::of_process().reorder(effective_options(conninfo));
+    if (!server.password_file.empty()) {
+        auto password = wire::read_first_line(server.password_file);
+        if (!password) {
+            return password;
+        }
+        values["password"] = *password;
     }
-    auto password = wire::read_first_line(server.password_file);
-    if (!password) {
-        return password;
+    return with_defaults(conninfo, {}, std::move(values));
+}
+
+/// As PQconnectdb(). After a success, connection_string() puts that host first.
+[[nodiscard]] inline PGconn* connect_to(const std::string& conninfo) {
+    PGconn* const connection = PQconnectdb(conninfo.c_str());
+    if (PQstatus(connection) == CONNECTION_OK) {
+        HostOrder::of_process().note(PQhost(connection), PQport(connection));
     }
-    return with_defaults(server.conninfo, std::move(defaults), {{"password", *password}});
+    return connection;
 }
 
 /// For people: what libpq says of a connection that it could not open, and what it leaves out.

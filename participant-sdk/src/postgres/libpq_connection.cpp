@@ -18,8 +18,7 @@ namespace concordat::postgres {
 
 namespace {
 
-// Until the server has told its limit of a statement, and where it has none: for what it does not
-// acknowledge.
+// Until the server has told its limit of a statement.
 constexpr std::chrono::milliseconds usual_timeout{30000};
 
 // Cancelled by hand or by a time-out, the wait ends, and the command succeeds with this warning.
@@ -96,15 +95,13 @@ std::expected<std::unique_ptr<LibpqConnection>, SqlError>
 LibpqConnection::open(const ConnectionSettings& settings) {
     const auto seconds = std::max<std::int64_t>(
         2, std::chrono::ceil<std::chrono::seconds>(settings.connect_timeout).count());
-    const auto limit = settings.statement_timeout.value_or(usual_timeout);
     const auto conninfo =
         connection_string({.conninfo = settings.url, .password_file = settings.password_file},
-                          (limit.count() > 0 ? limit : usual_timeout) + std::chrono::seconds(5),
-                          {{"connect_timeout", std::to_string(seconds)}});
+                          silence_limit, {{"connect_timeout", std::to_string(seconds)}});
     if (!conninfo) {
         return std::unexpected(SqlError{{}, conninfo.error(), true});
     }
-    Handle handle(PQconnectdb(conninfo->c_str()), &PQfinish);
+    Handle handle(connect_to(*conninfo), &PQfinish);
     if (PQstatus(handle.get()) != CONNECTION_OK) {
         return std::unexpected(SqlError{{}, why_not_connected(handle.get()), true});
     }
@@ -117,7 +114,7 @@ LibpqConnection::open(const ConnectionSettings& settings) {
 }
 
 std::expected<void, SqlError> LibpqConnection::set_up(const ConnectionSettings& settings) {
-    const auto known = run(sql_settings);
+    const auto known = run(fmt::format("{}; {}", sql_settings, sql_missing_tcp_limits));
     if (!known) {
         return std::unexpected(known.error());
     }
@@ -126,6 +123,14 @@ std::expected<void, SqlError> LibpqConnection::set_up(const ConnectionSettings& 
     leave_.sql =
         "SELECT pg_advisory_unlock_all(), set_config('session_authorization', NULL, false), "
         "set_config('role', NULL, false)";
+    const auto keep = [this](std::string_view name, std::string_view value) {
+        settings_.push_back({fmt::format("SET {} = {}", name, quoted_literal(value))});
+        leave_.values.emplace_back(value);
+        leave_.sql += fmt::format(", set_config('{}', ${}, false)", name, leave_.values.size());
+    };
+    for (std::size_t row = 0; row < known->back().size(); ++row) {
+        keep(known->back().text(row, 0), known->back().text(row, 1));
+    }
     for (std::size_t row = 0; row < rows.size(); ++row) {
         const std::string_view name = rows.text(row, 0);
         const bool is_told = rows.is_true(row, 3);
@@ -142,9 +147,7 @@ std::expected<void, SqlError> LibpqConnection::set_up(const ConnectionSettings& 
             }
         }
         if (wanted != rows.text(row, 2)) {
-            settings_.push_back({fmt::format("SET {} = {}", name, quoted_literal(wanted))});
-            leave_.values.emplace_back(wanted);
-            leave_.sql += fmt::format(", set_config('{}', ${}, false)", name, leave_.values.size());
+            keep(name, wanted);
         }
     }
     sql_renew_ = sql_discard + sql_of(settings_);

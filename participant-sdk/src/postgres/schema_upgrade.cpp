@@ -167,7 +167,7 @@ std::expected<std::unique_ptr<Connection>, PostgresError>
 connect_for_schema(const SchemaPlace& place, const std::stop_token& stop) {
     const auto conninfo =
         connection_string({.conninfo = place.url, .password_file = place.password_file},
-                          std::chrono::seconds(30), {{"connect_timeout", "5"}});
+                          silence_limit, {{"connect_timeout", "5"}});
     if (conninfo && shares_sessions(*conninfo)) {
         return std::unexpected(PostgresError{{}, sessions_are_shared});
     }

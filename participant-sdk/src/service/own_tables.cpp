@@ -50,8 +50,7 @@ std::expected<void, PostgresError> use_existing_tables(pqxx::connection& connect
 
 std::expected<void, PostgresError> make_own_tables(const PostgresOptions& database,
                                                    const std::string& sql) {
-    const auto url = postgres::connection_string({database.url, database.password_file},
-                                                 database.statement_timeout);
+    const auto url = postgres::connection_string({database.url, database.password_file});
     if (!url) {
         return std::unexpected(PostgresError{{}, url.error()});
     }

@@ -137,5 +137,27 @@ TEST(ConnectionString, notices_servers_that_vanish) {
     EXPECT_EQ(values["tcp_user_timeout"], "0");
 }
 
+// Purpose: a former primary that has vanished must not cost each new connection a time-out.
+TEST(ConnectionString, begins_with_the_host_that_was_reached_last) {
+    const auto hosts = [](const std::string& conninfo) {
+        auto values = read(connection_string({.conninfo = conninfo, .password_file = {}}).value());
+        return values["host"] + " " + values["hostaddr"] + " " + values["port"];
+    };
+    HostOrder& order = HostOrder::of_process();
+    EXPECT_EQ(hosts("postgresql://x-1,x-2,x-3/shop"), "x-1,x-2,x-3  ,,");
+    order.note("x-3", "");
+    EXPECT_EQ(hosts("postgresql://x-1,x-2,x-3/shop"), "x-3,x-1,x-2  ,,");
+    order.note("x-2", "");
+    EXPECT_EQ(hosts("postgresql://x-1,x-2,x-3/shop"), "x-2,x-1,x-3  ,,");
+
+    order.note("y", "2");
+    EXPECT_EQ(hosts("host=y,y hostaddr=10.0.0.1,10.0.0.2 port=1,2"), "y,y 10.0.0.2,10.0.0.1 2,1");
+    EXPECT_EQ(hosts("host=x,y port=2"), "y,x  2");
+    EXPECT_EQ(hosts("host=x,y port=1,2,3"), "x,y  1,2,3") << "libpq names this mistake";
+    EXPECT_EQ(hosts("host=x,y port=2 target_session_attrs=any"), "x,y  2") << "the order chooses";
+    order.note("10.0.0.4", "5432");
+    EXPECT_EQ(hosts("hostaddr=10.0.0.3,10.0.0.4"), " 10.0.0.4,10.0.0.3 ");
+}
+
 } // namespace
 } // namespace concordat::postgres

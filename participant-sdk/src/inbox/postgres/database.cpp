@@ -8,15 +8,11 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <stdexcept>
 #include <string_view>
 
 namespace concordat::inbox {
 namespace {
-
-// After which a server that acknowledges nothing counts as vanished.
-constexpr std::chrono::seconds silence_limit{10};
 
 // Classes of SQLSTATE by their beginning: lost connections, rolled back for the sake of others,
 // a full server, ended by an operator or a time-out, a disk that fails, a lock that was not to be
@@ -44,12 +40,12 @@ std::expected<void, std::string> Database::open() {
     }
     auto session = std::make_unique<Session>();
     const auto conninfo = postgres::connection_string(
-        {.conninfo = options_.conninfo, .password_file = options_.password_file}, silence_limit,
-        {{"connect_timeout", "5"}});
+        {.conninfo = options_.conninfo, .password_file = options_.password_file},
+        postgres::silence_limit, {{"connect_timeout", "5"}});
     if (!conninfo) {
         return std::unexpected(conninfo.error());
     }
-    session->handle.reset(PQconnectdb(conninfo->c_str()));
+    session->handle.reset(postgres::connect_to(*conninfo));
     PGconn* const raw = session->handle.get();
     if (PQstatus(raw) != CONNECTION_OK ||
         PQregisterEventProc(raw, note_error, "concordat inbox", &session->last_error) == 0) {
@@ -67,6 +63,8 @@ std::expected<void, std::string> Database::open() {
         // The offset follows the commit: a commit that a crash may take back would lose the record.
         pqxx::nontransaction work(session->view->connection());
         work.exec(postgres::sql_durable_commits);
+        work.exec(std::string("SELECT set_config(name, value, false) FROM (") +
+                  postgres::sql_missing_tcp_limits + ") AS missing");
         const auto missing =
             work.exec_params(postgres::sql_missing_rights, "{concordat_inbox,concordat_inbox}",
                              "{SELECT,INSERT}")
