@@ -7655,13 +7655,13 @@ components:
       description: The stable name of a finding (see docs/operating/check.md). One of no-facts, no-node-facts,
         no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id, other-group,
         unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog,
-        doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, forgotten-branch,
-        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive,
+        doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, subscriber-as-standby,
+        forgotten-branch, no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive,
         archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
         short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, parked-records,
         blocked-consumer, lost-records, no-access-file, no-tls, no-secret, participant-without-tls, file-refused,
         not-pinned, paused, owners-not-enforced, names-not-protected, not-renewed, unreachable-node, unreachable-peer,
-        unlisted-members, shared-pooler, shared-database-id or inbox-grows. Later versions may add values.
+        unlisted-members, shared-pooler, shared-database-id, inbox-grows or keeps-silent-clients. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7688,6 +7688,7 @@ components:
       - no-spare-node
       - no-standby
       - standby-away
+      - subscriber-as-standby
       - forgotten-branch
       - no-prepared-slots
       - prepared-slots
@@ -7728,6 +7729,7 @@ components:
       - shared-pooler
       - shared-database-id
       - inbox-grows
+      - keeps-silent-clients
     NodeFacts:
       type: object
       required:
@@ -10377,6 +10379,16 @@ components:
         standbys:
           type: [integer, 'null']
           description: Connected standbys that synchronous_standby_names lists, or semi-synchronous replicas.
+        synchronous_subscribers:
+          type: [array, 'null']
+          description: Up to ten logical replication slots whose subscribers synchronous_standby_names matches. Only PostgreSQL has
+            it, from migration 000033 on.
+          items:
+            type: string
+        silent_client_seconds:
+          type: [integer, 'null']
+          description: How long the server can keep the service's session after its machine has vanished. It is null if both are on
+            one machine. Only PostgreSQL has it, from migration 000033 on.
         archiver:
           type: [object, 'null']
           description: PostgreSQL's archiver.

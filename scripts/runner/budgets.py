@@ -30,6 +30,7 @@ BUDGETS = {
     "charts": 50,
     "house": 45,
     "inbox": 40,
+    "silence": 40,
     "fuzz": 40,
     "models": 40,
     "demo": 35,

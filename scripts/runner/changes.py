@@ -14,8 +14,9 @@ from .commands import Pytest
 from .jobs import JOBS, NAMES
 
 _SIMULATED = ("simulation", "mutants")
-_LIBRARIES = ("lint-libraries", "languages", "scenes", "consumers")
+_LIBRARIES = ("lint-libraries", "languages", "scenes", "consumers", "silence")
 _SANITIZED = ("unit-sanitized", "golden-sanitized")
+_SDK = ("unit-sanitized", "unit-races", "postgres", "scenes", *_SIMULATED, "crash-points")
 
 # The first prefix that fits a path counts. A file in the folder of a job concerns that job and needs no row.
 # Any other path concerns all jobs.
@@ -30,6 +31,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "docs/internals/protocols.md": ("models",),
     "docs/start.md": ("orders",),
     "README.md": ("orders",),
+    "docs/operating/production.md": ("orders", "silence"),
+    "docs/operating/silent-machines.md": ("silence",),
     "docs/operating/": ("charts", "package", "postgres", "mysql", "relay"),
     **dict.fromkeys(("docs/", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),
@@ -47,7 +50,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     },
     "participant-sdk/src/mysql/": ("unit-sanitized", "mysql", "inbox", "scenes"),
     "participant-sdk/src/store/": ("unit-sanitized", "postgres", "scenes", "mysql", *_SIMULATED, "crash-points"),
-    "participant-sdk/src/": ("unit-sanitized", "unit-races", "postgres", "scenes", *_SIMULATED, "crash-points"),
+    "participant-sdk/src/postgres/": (*_SDK, "silence"),
+    "participant-sdk/src/": _SDK,
     "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),
     "participant-sdk/examples/purchase/": ("languages",),
     "participant-sdk/examples/short/": ("package",),
@@ -63,7 +67,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(("scripts/release", "scripts/reference", "scripts/versions.py"), ("package",)),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
     "tests/harness/processor_time.py": ("costs", "models"),
-    "tests/fault/conftest.py": ("faults", "crash-points", "linearizability"),
+    "tests/fault/conftest.py": ("faults", "crash-points", "linearizability", "silence"),
+    "tests/reference/": ("orders", "silence"),
     "tests/integration/postgres/programs/": ("postgres", "scenes"),
     "tests/unit/": ("unit-sanitized",),
     "tests/golden/": ("golden-sanitized",),

@@ -4,12 +4,16 @@
 the owners of files are not tested here. Use this only in a test with @in_own_network.
 """
 
+import contextlib
 import os
 import shutil
+import signal
 import subprocess
+from pathlib import Path
 
 from machines import Machine, make_machines
 from postgres import _bin_directory
+from process_watch import is_alive
 from stack import SOURCE, Program, program, wait_until
 
 USERS = ("root", "concordat", "concordat-relay", "shop", "postgres")
@@ -36,8 +40,11 @@ eval "exec $(sed -n 's,^ExecStart=/usr/\(local/\)\?bin/,,p' "$unit")" </dev/null
 class Hosts:
     """All machines share /mnt. They know the test's own process as `own_name`, and end with that process."""
 
-    def __init__(self, folder, names, own_name):
-        self.folder = folder
+    def __init__(self, folder, names, own_name="test"):
+        self.folder, self.postgres_programs = folder, _bin_directory()
+        self.machines, self._programs = {}, {name: [] for name in names}
+        folders = (folder / "bin", program("concordat").parent, self.postgres_programs, os.environ["PATH"])
+        self._environment = {"PATH": ":".join(map(str, folders)), "HOSTS": str(folder)}
         for name in ("bin", "mnt/backup", "system-etc"):
             (folder / name).mkdir(parents=True)
         for name, script in {"ssh": SSH, "as-postgres": AS_POSTGRES, "systemctl": SYSTEMCTL}.items():
@@ -48,12 +55,15 @@ class Hosts:
         subprocess.run(["mount", "--rbind", "/etc", folder / "system-etc"], check=True)
         # All commands run in this namespace of processes, so that no daemon outlives the test.
         self.reaper = Program(
-            "reaper", ["unshare", "--pid", "--kill-child", "sh", "-c", "touch up; sleep inf; :"], folder / "log"
+            "reaper",
+            ["unshare", "--pid", "--ipc", "--kill-child", "sh", "-c", "touch up; sleep inf; :"],
+            folder / "log",
         )
         self.reaper.start()
         wait_until((folder / "up").exists, "the first process runs")
         for number, name in enumerate(names, 1):
-            self._boot(Machine(name, f"10.9.0.{number}", folder / "hosts"))
+            self.machines[name] = Machine(name, f"10.9.0.{number}", folder / "hosts")
+            self._boot(self.machines[name])
 
     def _boot(self, machine):
         root = self.folder / machine.name
@@ -63,9 +73,11 @@ class Hosts:
             shutil.copy(unit, root / "etc/systemd/system")
         users = [*((name, 0) for name in USERS), ("database", 1)]
         (root / "etc/passwd").write_text("".join(f"{name}:x:{uid}:{uid}::/var/lib:/bin/sh\n" for name, uid in users))
-        for name in ("hosts", "group", "nsswitch.conf", "ld.so.cache", "alternatives", "ssl"):
+        java = (path.name for path in Path("/etc").glob("java-*"))
+        for name in ("hosts", "group", "nsswitch.conf", "ld.so.cache", "alternatives", "ssl", *java):
             (root / "etc" / name).symlink_to(self.folder / "system-etc" / name)
-        boot = "mount --bind etc /etc; mount --bind lib /var/lib; mount --bind ../mnt /mnt; touch up; exec sleep inf"
+        mounts = ("--bind etc /etc", "--bind lib /var/lib", "--bind ../mnt /mnt", "-t tmpfs shared /dev/shm")
+        boot = "".join(f"mount {what}; " for what in mounts) + "touch up; exec sleep inf"
         command = ["unshare", "--mount", "sh", "-ec", boot]
         first = Program(machine.name, command, root / "boot.log", prepare=machine.enter)
         first.start()
@@ -74,19 +86,18 @@ class Hosts:
 
     def run(self, name, commands, seconds=300):
         """Runs them in one shell that stops at the first error, and returns their standard output."""
-        folders = (self.folder / "bin", program("concordat").parent, _bin_directory(), os.environ["PATH"])
-        environment = {"PATH": ":".join(map(str, folders)), "HOSTS": str(self.folder)}
         done = subprocess.run(
             [
                 "nsenter",
                 f"--pid=/proc/{self.reaper.pid}/ns/pid_for_children",
+                f"--ipc=/proc/{self.reaper.pid}/ns/ipc",
                 "timeout",
                 str(seconds),
                 self.folder / "bin/ssh",
                 name,
                 commands,
             ],
-            env=environment,
+            env=self._environment,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -95,5 +106,47 @@ class Hosts:
         assert done.returncode == 0, f"{done.stdout[-3000:]}\n{done.stderr[-3000:]}\n{self.log_tails()}"
         return done.stdout
 
+    def start(self, name, script, variables=None, arguments=()):
+        """Starts a script that must keep running. Call it on the test's main thread, with which the script ends."""
+        variables = self._environment | {"HOME": "/var/lib", "LANG": "C.UTF-8"} | (variables or {})
+        command = ["nsenter", "--target", self._first_process(name), "--net", "--mount", "env", "-i"]
+        command += [*map("=".join, variables.items()), "bash", "-ec", script, name, *arguments]
+        started = Program(name, command, self.folder / name / f"lib/program-{len(self._programs[name])}.log")
+        self._programs[name].append(started)
+        started.start()
+
+    def start_haproxy(self, name, settings):
+        (self.folder / name / "etc/haproxy.cfg").write_text(f"global\n    nbthread 1\n    maxconn 400\n{settings}")
+        self.start(name, "exec /usr/sbin/haproxy -db -f /etc/haproxy.cfg")
+
+    def alias(self, alias, name):
+        """From now on the alias leads to this machine."""
+        with open(self.folder / "hosts", "r+") as file:  # Programs may read it now, so it must never be empty.
+            lines = [line for line in file if line.split()[1:] != [alias]]
+            file.seek(0)
+            file.write("".join(lines) + f"{self.machines[name].address:15} {alias}\n")
+
+    def switch_off(self, name):
+        """Kills all programs of a machine. Its files stay, and it can run others."""
+        for started in self._programs[name]:
+            started.kill()
+        first = self._first_process(name)
+        network = os.readlink(f"/proc/{first}/ns/net")
+
+        def kill_the_rest():
+            found = 0
+            for pid in {int(entry) for entry in os.listdir("/proc") if entry.isdecimal()} - {first}:
+                with contextlib.suppress(OSError):  # The process has ended, or belongs to another user.
+                    if os.readlink(f"/proc/{pid}/ns/net") == network and is_alive(pid):
+                        os.kill(pid, signal.SIGKILL)
+                        found += 1
+            return found
+
+        wait_until(lambda: not kill_the_rest(), f"{name} is off")
+
+    def _first_process(self, name):
+        return int((self.folder / name / "pid").read_text())
+
     def log_tails(self):
-        return "\n".join(f"--- {log}\n{log.read_text()[-1000:]}" for log in self.folder.glob("*-?/lib/*.log"))
+        logs = sorted(self.folder.glob("*-*/lib/*.log"))
+        return "\n".join(f"--- {log}\n{log.read_text(errors='replace')[-1000:]}" for log in logs)

@@ -14,6 +14,7 @@ rights but those of a user who may make namespaces. Threads: none; the test's pr
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import json
@@ -23,7 +24,7 @@ import socket
 import subprocess
 import sys
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -98,6 +99,7 @@ class Machine:
         _succeeds(_LIBC.unshare(_NEW_NETWORK))
         self._namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
         _succeeds(_LIBC.setns(here, _NEW_NETWORK))
+        self.address = address
         self.port = f"port{address.rpartition('.')[2]}"
         _run("ip", "link", "add", self.port, "type", "veth", "peer", "name", "eth0",
              "netns", f"/proc/{os.getpid()}/fd/{self._namespace}")
@@ -116,14 +118,21 @@ class Machine:
         """The calling process goes on there."""
         _succeeds(_LIBC.setns(self._namespace, _NEW_NETWORK))
 
+    @contextlib.contextmanager
+    def inside(self) -> Iterator[None]:
+        """The calling thread is there during the block. Its new sockets and processes stay there."""
+        here = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        self.enter()
+        try:
+            yield
+        finally:
+            _succeeds(_LIBC.setns(here, _NEW_NETWORK))
+            os.close(here)
+
     def listen(self, port: int = 0) -> socket.socket:
         """A socket of this machine for the test's own process."""
-        here = os.open("/proc/self/ns/net", os.O_RDONLY)
-        self.enter()
-        listener = socket.create_server(("0.0.0.0", port))
-        _succeeds(_LIBC.setns(here, _NEW_NETWORK))
-        os.close(here)
-        return listener
+        with self.inside():
+            return socket.create_server(("0.0.0.0", port))
 
     def unplug(self) -> None:
         """Nothing comes or goes any more, and nobody is told."""

@@ -221,7 +221,7 @@ def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, ca
     ("path", "jobs"),
     [
         ("CHANGELOG.md", set()),
-        ("participant-sdk/go/client.go", {"lint-libraries", "languages", "scenes", "consumers", "format"}),
+        ("participant-sdk/go/client.go", {"lint-libraries", "languages", "scenes", "silence", "consumers", "format"}),
         ("participant-sdk/src/mysql/session.cpp", {"mysql", "inbox", "scenes", "unit-sanitized", "lint"}),
         ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
         ("tests/integration/relay/README.md", {"relay"}),

@@ -67,6 +67,15 @@ void advise_on_connections(const Service& service, Report& report) {
                       "Give the library a direct database connection for decisions, and restart "
                       "the service. Its log names the option");
     }
+    const auto& database = service.facts->database;
+    if (database && database->keeps_silent_client > std::chrono::minutes(1)) {
+        report.advise(Condition::keeps_silent_clients, service.names(),
+                      "if a replica's machine vanishes, PostgreSQL keeps its row locks for up to " +
+                          rough(database->keeps_silent_client),
+                      "With ALTER ROLE, give the service's role tcp_keepalives_idle = 5, "
+                      "tcp_keepalives_interval = 2 and tcp_user_timeout = 10000. Then restart the "
+                      "service");
+    }
 }
 
 void advise_on_inbox(const Service& service, Report& report) {

@@ -71,6 +71,12 @@ DatabaseFacts database_facts_in(const Json& told) {
     if (const Json& standbys = told.at("standbys"); !standbys.is_null()) {
         facts.standbys = fact_number(standbys);
     }
+    if (const Json slots = told.value("synchronous_subscribers", Json()); !slots.is_null()) {
+        facts.synchronous_subscribers = fact_texts(slots);
+    }
+    if (const Json seconds = told.value("silent_client_seconds", Json()); !seconds.is_null()) {
+        facts.keeps_silent_client = fact_seconds(seconds);
+    }
     if (const Json& archiver = told.at("archiver"); !archiver.is_null()) {
         // An ordinary login may not see the command. A missing one then shows as a failure.
         facts.archiver = {archiver.at("has_command") != false, archiver.at("is_failing") == true,

@@ -76,6 +76,9 @@ struct DatabaseFacts {
     std::vector<std::string> alarm_kinds;
     std::optional<OutboxFacts> outbox;
     InboxFacts inbox;
+    // Schemas before migration 000033 lack the following facts.
+    std::vector<std::string> synchronous_subscribers; ///< the names of their logical slots
+    std::chrono::seconds keeps_silent_client{};       ///< zero: not known, or the client is local
 
     /// Empty if the server has no such setting.
     [[nodiscard]] std::string setting(std::string_view key) const;

@@ -60,6 +60,7 @@ enum class Condition : std::uint8_t {
     no_spare_node,
     no_standby,
     standby_away,
+    subscriber_as_standby,
     // Nothing stays in doubt.
     forgotten_branch,
     no_prepared_slots,
@@ -106,6 +107,7 @@ enum class Condition : std::uint8_t {
     shared_pooler,
     shared_database_id,
     inbox_grows,
+    keeps_silent_clients,
 };
 
 /// From best to worst.
@@ -120,7 +122,7 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<65> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<67> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -145,6 +147,7 @@ inline constexpr Spellings<65> spellings<http::check::Condition>{"no-facts",
                                                                  "no-spare-node",
                                                                  "no-standby",
                                                                  "standby-away",
+                                                                 "subscriber-as-standby",
                                                                  "forgotten-branch",
                                                                  "no-prepared-slots",
                                                                  "prepared-slots",
@@ -184,7 +187,8 @@ inline constexpr Spellings<65> spellings<http::check::Condition>{"no-facts",
                                                                  "unlisted-members",
                                                                  "shared-pooler",
                                                                  "shared-database-id",
-                                                                 "inbox-grows"};
+                                                                 "inbox-grows",
+                                                                 "keeps-silent-clients"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -228,6 +228,14 @@ private:
                   "no synchronous standby is connected, so commits wait",
                   "Start the standby that synchronous_standby_names names");
         }
+        if (!database.synchronous_subscribers.empty()) {
+            fails(Guarantee::survives_failover, Condition::subscriber_as_standby,
+                  fmt::format("a logical subscriber can confirm commits in place of a standby, and "
+                              "a fail-over then loses them. Its replication slot: {}",
+                              fmt::join(database.synchronous_subscribers, ", ")),
+                  "In synchronous_standby_names, name only the standbys that you may promote, and "
+                  "no '*'");
+        }
         const auto slots =
             parse_number<std::uint64_t>(database.setting("max_prepared_transactions")).value_or(0);
         if (slots == 0) {

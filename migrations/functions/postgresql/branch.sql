@@ -23,12 +23,16 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT 'concordat' $$;
 CREATE OR REPLACE FUNCTION concordat_gid(the_xid text, the_branch integer) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT concordat_gid_prefix() || ':' || the_xid || ':' || the_branch::text $$;
 
--- Answers are promises: the commit of this transaction waits for the disk and for a synchronous standby.
+-- Answers are promises: the commit of this transaction waits for the disk and for a synchronous standby. If that
+-- wait is cancelled, the commit succeeds with a warning. It is the caller's only sign, so the server must send it.
 CREATE OR REPLACE FUNCTION concordat_promise_durably() RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     IF current_setting('synchronous_commit') IN ('off', 'local') THEN
         PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
+    IF current_setting('client_min_messages') = 'error' THEN
+        PERFORM set_config('client_min_messages', 'warning', true);
     END IF;
 END $$;
 

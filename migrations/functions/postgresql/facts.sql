@@ -3,18 +3,46 @@
 -- Nothing here changes a state. A member that the login may not read is null, as is one whose table is missing.
 -- Each query reads a bounded number of rows.
 
--- The standbys that synchronous_standby_names lists. Without pg_read_all_stats a login sees only their names.
-CREATE OR REPLACE FUNCTION concordat_standbys() RETURNS integer
+-- The names in synchronous_standby_names, in lowercase. The name '*' matches every sender of WAL.
+CREATE OR REPLACE FUNCTION concordat_standby_names() RETURNS text[]
 LANGUAGE sql AS $$
-    WITH listed AS (
-        SELECT lower(coalesce(replace(parts[1], '""', '"'), parts[2])) AS name
+    SELECT ARRAY(
+        SELECT lower(coalesce(replace(parts[1], '""', '"'), parts[2]))
           FROM regexp_matches(
                    regexp_replace(current_setting('synchronous_standby_names'), '^\s*((first|any)\s+)?[0-9]+\s*\(', '', 'i'),
                    '"((?:[^"]|"")*)"|([^\s,()"]+)', 'g') AS parts)
+$$;
+
+-- The standbys that synchronous_standby_names lists. Without pg_read_all_stats a login sees only their names.
+CREATE OR REPLACE FUNCTION concordat_standbys() RETURNS integer
+LANGUAGE sql AS $$
     SELECT count(*)::integer FROM pg_stat_replication r
      WHERE coalesce(r.sync_state <> 'async' AND r.state = 'streaming', true)
-       AND EXISTS (SELECT FROM listed WHERE name IN ('*', lower(r.application_name)))
+       AND concordat_standby_names() && ARRAY['*', lower(r.application_name)]
        AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid AND s.slot_type = 'logical')
+$$;
+
+-- The logical slots whose subscribers can confirm a commit in place of a standby. Under '*' a slot counts even while its
+-- subscriber is away, because the subscriber can return before the standby does.
+CREATE OR REPLACE FUNCTION concordat_synchronous_subscribers() RETURNS text[]
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(SELECT s.slot_name::text FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON r.pid = s.active_pid
+                  WHERE s.slot_type = 'logical' AND concordat_standby_names() && ARRAY['*', lower(r.application_name)]
+                  ORDER BY 1 LIMIT 10);
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN NULL;
+END $$;
+
+-- How long the server can keep this session and its locks after the client's machine has vanished. NULL if the client
+-- is on the server's machine. Without tcp_user_timeout, Linux repeats an unacknowledged answer for 925 seconds.
+CREATE OR REPLACE FUNCTION concordat_silent_client_seconds() RETURNS bigint
+LANGUAGE sql AS $$
+    SELECT CASE WHEN limit_ms > 0 THEN greatest(idle + pause, limit_ms / 1000) ELSE greatest(idle + pause * probes, 925) END
+      FROM (SELECT current_setting('tcp_keepalives_idle')::bigint, current_setting('tcp_keepalives_interval')::bigint,
+                   current_setting('tcp_keepalives_count')::bigint, current_setting('tcp_user_timeout')::bigint
+           ) AS tcp (idle, pause, probes, limit_ms)
+     WHERE inet_client_addr() <> inet_server_addr() AND NOT inet_client_addr() << '127.0.0.0/8'
 $$;
 
 -- Hosted servers withhold or lack some of these functions, each with an error of its own.
@@ -134,6 +162,7 @@ BEGIN
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
         'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
         'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox,
+        'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class

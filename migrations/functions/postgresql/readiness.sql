@@ -3,7 +3,8 @@
 -- For the start of a service and for its readiness: {"version", "schema", "prefix", "confirm", "problem"}. `problem` is
 -- null, or says what is wrong and what mends it. `prepares` is the number of branches that the replica prepares at a
 -- time; 0 for a service that only does steps of sagas. `confirm`: there is a synchronous standby, and PostgreSQL
--- reports success when COMMIT PREPARED's wait for it is cancelled; so call concordat_answer() as well, which waits.
+-- reports success when COMMIT PREPARED's wait for it is cancelled; so call concordat_answer() as well, which waits,
+-- and discard an answer that comes with a warning from SyncRepWaitForLSN.
 -- `identity`: the service may call the functions of identity.sql. `claim`: see concordat_claim_statements().
 CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
@@ -19,7 +20,9 @@ BEGIN
      WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':') AND owner IS DISTINCT FROM current_user
        AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user);
     problem := CASE
-        WHEN current_setting('transaction_read_only') = 'on' THEN 'the database takes no writes'
+        WHEN current_setting('transaction_read_only') = 'on' THEN
+            'the database takes no writes: it is a standby, or read-only. A URL with several servers needs '
+            'target_session_attrs=read-write, or targetServerType=primary in JDBC'
         WHEN current_setting('transaction_isolation') <> 'read committed' THEN
             format('Concordat''s own calls need READ COMMITTED: ALTER ROLE %I SET default_transaction_isolation = ''read committed''; '
                    'the work itself may run at any level', session_user)

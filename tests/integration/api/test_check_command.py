@@ -207,6 +207,21 @@ def test_the_default_of_postgresql_without_prepared_transactions_is_named(start,
     check_until(start().urls, ["no-prepared-slots"])
 
 
+def test_a_logical_subscriber_must_not_stand_in_for_a_standby(start, service):
+    service.facts["database"]["synchronous_subscribers"] = ["reports"]
+    check = check_until(start().urls, ["subscriber-as-standby"])
+    assert check.verdicts["survives-failover"] == "fails"
+    assert "reports" in check.findings["subscriber-as-standby"]["cause"]
+
+
+def test_a_server_that_keeps_the_locks_of_a_vanished_replica_gets_advice(start, service):
+    urls = start().urls
+    service.facts["database"]["silent_client_seconds"] = 7875
+    wait_until(lambda: "keeps-silent-clients" in check_until(urls, []).advice, "the check advises TCP limits")
+    service.facts["database"]["silent_client_seconds"] = 10
+    wait_until(lambda: "keeps-silent-clients" not in check_until(urls, []).advice, "the advice ends")
+
+
 def test_a_problem_of_the_readiness_check_is_passed_on(start, service):
     service.facts["database"]["problem"] = "the database takes no writes"
     assert "takes no writes" in check_until(start().urls, ["database-problem"]).findings["database-problem"]["cause"]

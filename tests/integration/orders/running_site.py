@@ -4,18 +4,13 @@ import itertools
 import secrets
 import ssl
 import subprocess
-import threading
-import time
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
+from customers import CUSTOMERS, PLENTY, place_by_route
 from postgres import UNSYNCED, PostgresCluster
 from stack import Program, call, free_ports, program, trust, wait_until
 from standby import Standby
 
 DATABASES = {"order": "orders", "inventory": "inventory"}
-CUSTOMERS = {"ada": "2pc", "ben": "3pc", "cleo": "2pc", "dan": "3pc"}  # Each buys goods of the same name.
-PLENTY = 1_000_000
 PATIENCE = 180
 
 
@@ -118,55 +113,16 @@ class Site:
     def sql(self, service, statement):
         return self.postgres.execute(self.databases[service], statement)
 
+    def place(self, order, key):
+        return place_by_route(self.order.url, order, key)
 
-class Customers:
-    """Each sends one order at a time, and repeats it with its key until it knows the outcome, unless told not to."""
-
-    def __init__(self, site):
-        self.site, self.retries = site, True
-        self.outcomes = {}
-        self.commits = {name: [] for name in CUSTOMERS}  # when each was answered
-        self.ends = threading.Event()
-        self.threads = ThreadPoolExecutor(len(CUSTOMERS))
-        self.work = [self.threads.submit(self._keep_ordering, name) for name in CUSTOMERS]
-
-    def _keep_ordering(self, name):
-        order = {"customer": name, "sku": name, "quantity": 1, "amount": 1, "protocol": CUSTOMERS[name]}
-        number = 0
-        while not self.ends.wait(0.2):
-            answer = call("POST", f"{self.site.order.url}/orders", order, 60, {"Idempotency-Key": f"{name}-{number}"})
-            assert answer.status in (0, 201, 202, 409, 500, 503), answer
-            self.outcomes[f"order-{name}-{number}"] = {201: "committed", 409: "aborted"}.get(answer.status, "unknown")
-            if answer.status == 201:
-                self.commits[name].append(time.monotonic())
-            number += answer.status in (201, 409) or not self.retries
-
-    def wait_for_orders(self):
-        """Returns the seconds until each customer has two more orders, of which the second began after this call."""
-        began, before = time.monotonic(), {name: len(times) for name, times in self.commits.items()}
-        self.site.wait(
-            lambda: all(len(self.commits[name]) > count + 1 for name, count in before.items()), "all order again"
-        )
-        return max(self.commits[name][count + 1] for name, count in before.items()) - began
-
-    def longest_pause(self):
-        return max(later - earlier for times in self.commits.values() for earlier, later in itertools.pairwise(times))
-
-    def stop(self):
-        self.ends.set()
-        self.threads.shutdown()
-        for customer in self.work:
-            customer.result()
-
-    def compare_books(self):
-        site = self.site
-        for xid in (key for key, outcome in self.outcomes.items() if outcome == "unknown"):
-            site.wait(partial(site.has_ended, xid), f"{xid} has ended, or has never begun")
-        site.wait(lambda: not site.postgres.prepared_transactions(), "no branch is prepared")
-        orders = dict(site.sql("order", "SELECT id, customer FROM customer_order"))
-        told = {key for key, outcome in self.outcomes.items() if outcome == "committed"}
-        assert told <= orders.keys() <= {key for key, outcome in self.outcomes.items() if outcome != "aborted"}
-        left = {name: PLENTY - list(orders.values()).count(name) for name in CUSTOMERS}
-        assert dict(site.sql("inventory", "TABLE stock")) == dict(site.sql("order", "TABLE customer_balance")) == left
-        assert site.sql("order", "SELECT count(*) FROM concordat_outbox") == [(len(orders),)]
-        assert not any(site.sql(name, "TABLE concordat_alarm") for name in DATABASES if name not in site.alarmed)
+    def reconcile(self, customers):
+        """The customers must have stopped."""
+        customers.wait_for_unknown_outcomes()
+        self.wait(lambda: not self.postgres.prepared_transactions(), "no branch is prepared")
+        orders = dict(self.sql("order", "SELECT id, customer FROM customer_order"))
+        assert all(order.startswith(f"order-{customer}-") for order, customer in orders.items())
+        left = customers.left_after(set(orders))
+        assert dict(self.sql("inventory", "TABLE stock")) == dict(self.sql("order", "TABLE customer_balance")) == left
+        assert self.sql("order", "SELECT count(*) FROM concordat_outbox") == [(len(orders),)]
+        assert not any(self.sql(name, "TABLE concordat_alarm") for name in DATABASES if name not in self.alarmed)

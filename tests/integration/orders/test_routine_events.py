@@ -16,9 +16,10 @@ import uuid
 import manual
 import psycopg
 import pytest
+from customers import PLENTY, Customers
 from postgres import UNSYNCED, PostgresCluster
 from run_seed import generator
-from running_site import PLENTY, Customers, Site
+from running_site import Site
 from stack import call, free_ports
 from stack import program as built
 from stub import Stub
@@ -460,5 +461,5 @@ def test_orders_go_on_and_the_databases_agree(name, tmp_path):
         play(site, customers)
         seconds = customers.wait_for_orders()
         customers.stop()
-        customers.compare_books()
+        site.reconcile(customers)
         print(f"{name}: all order again after {seconds:.1f} s; the longest pause was {customers.longest_pause():.1f} s")

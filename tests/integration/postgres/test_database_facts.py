@@ -74,6 +74,8 @@ def check_settings_and_tables(shop):
         "missing_tables": [],
         "unsafe_tables": ["public.ledger"],
         "standbys": 0,
+        "synchronous_subscribers": [],
+        "silent_client_seconds": None,
         "prepared": {"count": 0, "old": []},
         "alarms": {"count": 1000, "kinds": ["heuristic_outcome"]},
         "outbox": {"oldest_seconds": None, "parked": 0, "dead": 0, "relays": 0},
@@ -134,7 +136,9 @@ def test_what_the_login_may_not_read_is_null(shop):
     shop.execute("REVOKE ALL ON pg_stat_replication, pg_stat_archiver FROM PUBLIC")
     facts = shop.facts()
     hidden = {name for name, value in facts.items() if value is None}
-    assert hidden == {"ids", "system", "timeline", "standbys", "archiver", "alarms", "outbox", "inbox"}
+    hidden.remove("silent_client_seconds")  # The client is on the server's machine.
+    of_the_server = {"system", "timeline", "standbys", "synchronous_subscribers", "archiver"}
+    assert hidden == of_the_server | {"ids", "alarms", "outbox", "inbox"}
     assert (facts["prepared"]["old"], "GRANT" in facts["problem"]) == (None, True)
 
 
@@ -169,21 +173,33 @@ def test_the_archiver_fails_until_its_next_success(shop, server):
 
 
 def test_only_a_listed_standby_counts_and_a_promotion_shows_at_once(shop, server):
-    def standbys(names):
+    def counted(names):
         server.reload(synchronous_standby_names=names)
         wait_until(lambda: shop.facts()["settings"]["synchronous_standby_names"] == names, "the server reloads")
-        return shop.facts()["standbys"]
+        return shop.facts()["standbys"], shop.facts()["synchronous_subscribers"]
 
     shop.execute("SELECT pg_create_logical_replication_slot('changes', 'pgoutput')")
-    with Standby(server) as standby, psycopg.connect(shop.url, replication="database") as subscriber:
+    assert counted("*") == (0, ["changes"]), "a subscriber that is away can return before the standby"
+    assert counted("") == (0, [])
+    with (
+        Standby(server) as standby,
+        psycopg.connect(shop.url, replication="database", application_name="Reports") as subscriber,
+    ):
         subscriber.pgconn.exec_(
             b"START_REPLICATION SLOT changes LOGICAL 0/0 (proto_version '1', publication_names 'a')"
         )
         wait_until(lambda: len(shop.execute("SELECT 1 FROM pg_stat_replication")) == 2, "both connect")
-        expected = {"other": 0, "*": 1, 'ANY 1 (a, "Standby")': 1, "a,standby": 1, '1 ("standby, b")': 0, "": 0}
-        assert {names: standbys(names) for names in expected} == expected
+        expected = {
+            "other": (0, []),
+            "*": (1, ["changes"]),
+            'ANY 1 (a, "Standby")': (1, []),
+            "reports,standby": (1, ["changes"]),
+            '1 ("standby, b")': (0, []),
+            "": (0, []),
+        }
+        assert {names: counted(names) for names in expected} == expected
         subscriber.close()
-        assert shop.facts(standby)["problem"] == "the database takes no writes"
+        assert "target_session_attrs=read-write" in shop.facts(standby)["problem"]
         standby.promote()
         assert (shop.facts(standby)["timeline"], shop.facts(standby)["system"]) == (2, shop.facts()["system"])
 
