@@ -32,7 +32,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "docs/start.md": ("orders",),
     "README.md": ("orders",),
     "docs/operating/production.md": ("orders", "silence"),
-    "docs/operating/silent-machines.md": ("silence",),
+    "docs/operating/silent-machines.md": ("silence", "mysql"),
     "docs/operating/": ("charts", "package", "postgres", "mysql", "relay"),
     **dict.fromkeys(("docs/", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),

@@ -114,10 +114,10 @@ JOBS = (
     Job(
         "mysql",
         Pytest(("integration/mysql",), options=("--timeout=1500",)),
-        ("pytest", "postgres", "mariadb", "mysql", "http", "history"),
+        ("pytest", "postgres", "mariadb", "mysql", "http", "history", "networks"),
         programs(BUILD_PROGRAMS, *_SHOP, *_RELAY, "mysql_service", "branch_service", "scene_service"),
         after=("fetch-broker",),
-        wants=(needs.mysql, needs.history),
+        wants=(needs.mysql, needs.history, needs.namespaces),
         seeded=True,
     ),
     Job(

@@ -110,9 +110,9 @@ void limit_silence(int socket) {
         setsockopt(socket, level, option, &value, sizeof value); // a Unix socket rejects some
     };
     set(SOL_SOCKET, SO_KEEPALIVE, 1);
-    set(IPPROTO_TCP, TCP_KEEPIDLE, 5);
+    set(IPPROTO_TCP, TCP_KEEPIDLE, 4);
     set(IPPROTO_TCP, TCP_KEEPINTVL, 2);
-    set(IPPROTO_TCP, TCP_USER_TIMEOUT, 10'000);
+    set(IPPROTO_TCP, TCP_USER_TIMEOUT, 8000);
 }
 
 // The server's defaults must not change what a statement means, or cut a value short.

@@ -10,11 +10,12 @@
 
 namespace concordat::postgres {
 
-/// A client gives up a server that has acknowledged nothing for this long.
-inline constexpr std::chrono::seconds silence_limit{10};
+/// A client gives up a server that has acknowledged nothing for this long. That leaves time for TCP
+/// to send a packet five more times.
+inline constexpr std::chrono::seconds silence_limit{8};
 
 /// Rows of name and value: the settings by which the server gives up this session's client after
-/// the same time, and so frees its locks. It omits those that have a value from any source, and all
+/// ten seconds, and so frees its locks. It omits those that have a value from any source, and all
 /// of them if the client is on the server's machine.
 inline constexpr const char* sql_missing_tcp_limits =
     "SELECT name, value FROM (VALUES ('tcp_keepalives_idle', '5'), "
