@@ -103,6 +103,7 @@ _PARTS = (
     ),
     _part("branches", Pytest(_SCHEDULES, options=("-k", "not broken_guard"), counts={"SCHEDULES": 200})),
     _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
+    _part("silence", _tests("fault/silence", "fault/silence/campaign_outages.py", MEASURE=1)),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
     _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),

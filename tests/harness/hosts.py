@@ -124,7 +124,7 @@ class Hosts:
         with open(self.folder / "hosts", "r+") as file:  # Programs may read it now, so it must never be empty.
             lines = [line for line in file if line.split()[1:] != [alias]]
             file.seek(0)
-            file.write("".join(lines) + f"{self.machines[name].address:15} {alias}\n")
+            file.write("".join(lines) + f"{self.machines[name].address:15} {alias}\n")  # It never gets shorter.
 
     def switch_off(self, name):
         """Kills all programs of a machine. Its files stay, and it can run others."""

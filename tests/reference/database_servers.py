@@ -2,7 +2,7 @@
 
 import manual
 import psycopg
-from stack import wait_until
+from stack import call, wait_until
 
 PRODUCTION, PATRONI = "docs/operating/production.md", "docs/operating/patroni.md"
 _DATA = "/var/lib/postgresql"
@@ -95,6 +95,7 @@ class Patroni(_Servers):
     urls = "db-1,db-2,db-3"
 
     def configure(self):
+        self.hosts.run("db-1", "mkdir /mnt/backup/wal")
         for machine in self.MACHINES[3:]:
             self.start(machine)
         self.start("db-1")
@@ -121,9 +122,11 @@ class Patroni(_Servers):
         self.hosts.run(machine, f"{command} </dev/null >>/var/lib/{machine}.log 2>&1 &")
 
     def wait_for_standbys(self):
-        """Returns the synchronous one of the two."""
+        """Returns the synchronous one of the two. Patroni promotes it only once etcd has its name too."""
         self.wait(lambda: sorted(self.standbys().values()) == ["async", "sync"], "both standbys follow the primary")
-        return next(name for name, state in self.standbys().items() if state == "sync")
+        standby = next(name for name, state in self.standbys().items() if state == "sync")
+        self.wait(lambda: call("GET", f"http://{standby}:8008/synchronous").status == 200, f"etcd names {standby}")
+        return standby
 
     def switch_over(self, candidate):
         command = f"patronictl -c /etc/patroni.yml switchover --force --candidate {candidate}"

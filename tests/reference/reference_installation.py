@@ -85,7 +85,16 @@ class ReferenceInstallation(ExitStack):
         roles = ("order", "inventory", *(("shipping", "relay") if shipping else ()))
         self.replicas = {role: [f"{role}-{number + 1}" for number in range(replicas)] for role in roles}
         self.balancers = {role: f"{role}-lb" for role in DATABASES} if replicas > 1 else {}
-        names = ["client", "admin", "kafka-1", *NODES, *servers.MACHINES, *servers.BALANCERS, *self.balancers.values()]
+        names = [
+            "client",
+            "admin",
+            "kafka-1",
+            "kafka-2",
+            *NODES,
+            *servers.MACHINES,
+            *servers.BALANCERS,
+            *self.balancers.values(),
+        ]
         self.hosts = Hosts(folder, [*names, *itertools.chain(*self.replicas.values())])
         self.links = Links(self.hosts.machines, folder)
         self.hosts.machines["client"].enter()
@@ -112,7 +121,8 @@ class ReferenceInstallation(ExitStack):
         if self.languages["shipping"]:
             self.sql("inventory", "SET ROLE inventory_service; CREATE TABLE shipment (order_id text NOT NULL)")
             with self.hosts.machines["kafka-1"].inside():
-                start_kafka(self.enter_context(KafkaBroker(start=False)))
+                self.broker = self.enter_context(KafkaBroker(start=False))
+                start_kafka(self.broker)
         for role, balancer in self.balancers.items():
             self._send(balancer, f"services/{role}/ca.crt")
             self.hosts.start_haproxy(balancer, manual.block(SILENCE, "httpchk").replace("order", role))
@@ -220,6 +230,14 @@ class ReferenceInstallation(ExitStack):
         self.links.silence(machines)
         for machine in machines:
             self.hosts.switch_off(machine)
+
+    def replace_broker(self):
+        """Kafka's machine vanishes. The broker starts on another with the same data and name, as a pod does."""
+        self.links.silence(["kafka-1"])
+        self.broker.kill()
+        self.hosts.alias("kafka-1", "kafka-2")
+        with self.hosts.machines["kafka-2"].inside():
+            self.broker.start()
 
     # --------------------------------------------------------------------------------------------------- using it
 

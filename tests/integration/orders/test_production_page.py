@@ -39,6 +39,12 @@ def test_the_shop_goes_to_production(tmp_path):
         events = {json.loads(record["value"])["order"] for record in records(broker.bootstrap, TOPIC)}
         assert events == {"order-first-2pc", "order-first-3pc"}
 
+        # Only the roles of the page have TCP limits. Other sessions have the kernel's.
+        silence = "SELECT concordat_silent_client_seconds()"
+        assert int(select("orders", silence)) >= 925
+        as_service = "PGPASSWORD=$(cat /etc/concordat/services/order/password) psql -At -h db-1 -U order_service"
+        assert hosts.run("admin", f"{as_service} orders -c '{silence}'") == "10\n"
+
         # The service that was added later is a known caller.
         as_payment = "concordat --token-file /etc/concordat/services/payment/token participant list"
         assert "inventory" in hosts.run("admin", f"{AS_OPERATOR}until {as_payment}; do sleep 0.2; done")
