@@ -180,38 +180,6 @@ def test_it_warns_if_decisions_share_a_pooler(language: Language, postgres: Post
         service.kill()
 
 
-@pytest.fixture
-def without_its_standby() -> Iterator[PostgresCluster]:
-    """Only commits that ask for it wait for the standby, which never comes."""
-    with PostgresCluster(settings=UNSYNCED | {"synchronous_commit": "local"}) as cluster:
-        subprocess.run([program("concordat"), "schema", "apply", "--database", cluster.url()], check=True, timeout=60)
-        cluster.reload(synchronous_standby_names="absent")
-        cluster.stop()  # a reload alone takes effect at an unknown time
-        cluster.start()
-        yield cluster
-
-
-def test_a_vote_waits_for_the_standby(language: Language, without_its_standby: PostgresCluster, tmp_path: Path) -> None:
-    """PostgreSQL reports success when the wait of PREPARE TRANSACTION is cancelled. A fail-over would lose that branch."""
-    postgres = without_its_standby
-    service, url = start(language, postgres.url(), tmp_path)
-
-    def waiting(statement: str) -> list[tuple]:
-        return postgres.execute("postgres", f"SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND strpos(query, '{statement}') > 0")
-
-    with ThreadPoolExecutor(1) as pool:
-        vote = pool.submit(order, url, "a", "prepare")
-        try:
-            [(pid,)] = wait_until(lambda: waiting("PREPARE TRANSACTION"), "the branch waits for the standby", explain=service.log_tail)
-            postgres.execute("postgres", f"SELECT pg_cancel_backend({pid})")
-            wait_until(lambda: vote.done() or waiting("concordat_answer"), "the service votes, or waits again", explain=service.log_tail)
-            assert not vote.done(), vote.result()
-        finally:
-            postgres.reload(synchronous_standby_names="")
-        assert vote.result().member("vote") == "yes"
-    service.kill()
-
-
 def test_faults_of_the_installation_decide_nothing(language: Language, postgres: PostgresCluster, new_database: Callable[..., str], tmp_path: Path) -> None:
     name, secret = new_database(), tmp_path / "secret"
     service, url = start(language, postgres.url(name), tmp_path, secret_file=secret)

@@ -7,6 +7,7 @@ import logging
 from dataclasses import replace
 
 from concordat_sdk import errors, metrics
+from concordat_sdk._internal import standby
 from concordat_sdk.calls import COMMITTED, FIRST_UNDO_BRANCH, Call, Reply, later, member, rejection
 from concordat_sdk.concurrency import Scheduler, pause
 from concordat_sdk.database import INSTALL, Database
@@ -56,6 +57,10 @@ class Protocol:
 
     async def answer(self, call: Call) -> Reply:
         """Carries out a call."""
+        with standby.required():
+            return await self._answer(call)
+
+    async def _answer(self, call: Call) -> Reply:
         if call.is_vote:
             return self._count_vote(await self._vote(call))
         if not call.is_work and call.operation not in ("commit", "abort"):

@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from sqlalchemy.orm import Session, sessionmaker
 
 from concordat_sdk._internal import sqlalchemy_lending as lending
+from concordat_sdk._internal import standby
 from concordat_sdk._internal.hooks import raise_if
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -72,6 +73,7 @@ class SessionWork:
         self._session = session
         self._gate: Gate
         self._is_kept_open = False  # further requests use the connection, and the session has ended its work
+        self._listening = contextlib.ExitStack()
         # A branch never leaves this block, so the session cannot begin another transaction.
         self._root = session.begin().__enter__()
         setattr(session, TRANSACTION, self)
@@ -79,6 +81,7 @@ class SessionWork:
     def open_gate(self) -> Gate:
         """Makes this the transaction of a branch. Returns the gate that its statements pass."""
         connection = self.connection = self.connection or self._session.connection()
+        self._listening.enter_context(standby.listening(_driver_of(connection)))
         gate = self._gate = MysqlGate(self.held.is_in_transaction) if self.held else _postgres_gate(connection)
         (_guard_methods if self._is_kept_open else pass_through)(gate, connection)
         self._session.commit = _refuse_commit  # type: ignore[method-assign]
@@ -154,7 +157,7 @@ class SessionWork:
                 self._root.__exit__(error and type(error), error, None)
             return
         self._take_connection()
-        with self.connection:
+        with self.connection, self._listening:
             if error is None:
                 self.connection.commit()
             elif not self.connection.closed:
@@ -193,7 +196,7 @@ class Engine:
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:
         """Runs SQL with autocommit on the application's pool."""
-        with self._engine.connect() as connection:
+        with self._engine.connect() as connection, standby.listening(_driver_of(connection)):
             return execute(connection.execution_options(isolation_level="AUTOCOMMIT"), sql, values)
 
     def is_mysql(self) -> bool:
@@ -277,7 +280,8 @@ class DecisionConnection:
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:
         """Runs SQL, and returns the first value."""
-        return execute(self._connection, sql, values)
+        with standby.listening(_driver_of(self._connection)):
+            return execute(self._connection, sql, values)
 
     def close(self) -> None:
         """Closes the connection."""
@@ -394,6 +398,11 @@ def _begin_block(session: Session, admits_guests: bool) -> None:
         connection._borrower.admits_guests = True
         if connection._borrower.tx:
             connection._borrower.tx.admits_guests = True
+
+
+def _driver_of(connection: sa.Connection) -> Any:
+    """A connection that is lent inside the work has no session of its own."""
+    return None if lending.is_lent(connection) else connection.connection.driver_connection
 
 
 def _postgres_gate(connection: sa.Connection) -> Gate:

@@ -1,5 +1,6 @@
 // A store on postgres.js.
 const { PgReal } = require("../postgres/pg_real.cjs");
+const { CancelledWaits } = require("../postgres/standby.cjs");
 const { PING, transactionEnding } = require("../postgres/statements.cjs");
 const { currentContext } = require("../shared/context.cjs");
 const { serverError, showsLoss } = require("../shared/failures.cjs");
@@ -179,10 +180,15 @@ class PostgresStore {
   /** @returns {Promise<Connection>} */
   async openConnection() {
     const { default: postgres } = await import("postgres");
-    const own = { max: 1, min: 0, shared: { ...this.#sql.options.shared, retries: 0 } };
-    const sql = postgres({ ...this.#sql.options, ...own });
+    const [{ options }, waits] = [this.#sql, new CancelledWaits()];
+    const onnotice = (/** @type {any} */ notice) => {
+      waits.note(notice);
+      if (options.onnotice) options.onnotice(notice);
+    };
+    const sql = postgres({ ...options, max: 1, min: 0, shared: { ...options.shared, retries: 0 }, onnotice });
     const connection = {
-      query: (/** @type {string} */ text, /** @type {Value[]} */ values) => queryValue(sql, text, values),
+      query: (/** @type {string} */ text, /** @type {Value[]} */ values) =>
+        waits.confirm(() => queryValue(sql, text, values)),
       close: () => sql.end({ timeout: 0 }),
     };
     // The driver connects for the first query. A failure must show here, where it proves that nothing was sent.

@@ -86,6 +86,11 @@ class Attempt {
     return /** @type {{ client?: unknown } | undefined} */ (this.#control)?.client;
   }
 
+  /** The wait of the ending for the standby was cancelled. Only the stores on pg can tell. */
+  get missesStandby() {
+    return /** @type {{ missesStandby?: boolean } | undefined} */ (this.#control)?.missesStandby === true;
+  }
+
   get hasLostConnection() {
     return this.#control?.isBroken?.() ?? false;
   }

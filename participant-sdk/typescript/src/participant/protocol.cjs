@@ -135,7 +135,12 @@ class Protocol {
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
     this.prepared.add(call, attempt.hooks);
-    return (await this.database.needsConfirmation()) ? this.recorded(call) : withUse(YES, attempt);
+    return (await this.#needsConfirmation(attempt)) ? this.recorded(call) : withUse(YES, attempt);
+  }
+
+  /** A standby may have become synchronous since the database was last asked. @param {Attempt} attempt */
+  async #needsConfirmation(attempt) {
+    return attempt.missesStandby || this.database.needsConfirmation();
   }
 
   /** @param {Call} call */
@@ -154,7 +159,7 @@ class Protocol {
     });
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
-    const isCertain = attempt.isControlled && !(await this.database.needsConfirmation());
+    const isCertain = attempt.isControlled && !(await this.#needsConfirmation(attempt));
     const answer = isCertain ? withUse(committed(result), attempt) : await this.recorded(call);
     if (isCertain || JSON.parse(answer).outcome === "committed") {
       this.metrics.count("outcomes", "committed");

@@ -213,6 +213,8 @@ class PgDatabase {
 
   /**
    * Records a call through the application's pool. Rejects with Unavailable unless the server rejects the statement.
+   * A connection for decisions repeats a call that has an answer, because some pools hide a cancelled wait for the
+   * standby.
    * @param {"enter" | "enter_all" | "enter_reservation"} name
    * @param {Value[]} values
    * @returns {Promise<string | null>}
@@ -220,11 +222,12 @@ class PgDatabase {
   async #enter(name, values) {
     await this.info();
     const result = this.waits.run(() => this.call(name, values, (sql) => this.store.query(sql, values)));
-    return result.catch((cause) => {
+    const answer = await result.catch((cause) => {
       const sqlstate = explain(this.store, cause)?.sqlstate;
       const isRejected = sqlstate && !isUnavailable(sqlstate) && !/^(28|3D)/.test(sqlstate); // not at the login
       throw isRejected ? cause : new Unavailable(describe(cause), { cause });
     });
+    return answer === null || name === "enter_all" || this.sharesPool ? answer : this.call(name, values);
   }
 
   /** Returns why the service prepares no transaction, or null if it does. */

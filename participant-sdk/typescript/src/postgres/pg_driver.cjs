@@ -8,6 +8,7 @@ const { Control } = require("../shared/stores/driver_store.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
 const { hookPool, standIn } = require("./pg_lending.cjs");
 const { PgReal } = require("./pg_real.cjs");
+const { cancelledWaitsOf } = require("./standby.cjs");
 const { BEGIN, COMMIT, PING, ROLLBACK, transactionEnding } = require("./statements.cjs");
 
 /** @import { Driver, Lease } from "../shared/stores/driver_store.cjs" */
@@ -23,6 +24,9 @@ const firstValue = (result) => (result?.rows?.[0] ? Object.values(result.rows[0]
 
 /** @param {any} client @param {string} sql @param {Value[]} values */
 const queryValue = async (client, sql, values) => firstValue(await client.query(sql, values));
+
+/** Runs a statement that commits by itself. @type {typeof queryValue} */
+const queryAlone = (client, sql, values) => cancelledWaitsOf(client).confirm(() => queryValue(client, sql, values));
 
 /** @type {WeakSet<object>} */
 const watchedPools = new WeakSet();
@@ -65,7 +69,7 @@ function asConnection(client) {
     query(sql, values) {
       if ((unanswered += 1) === 1 && client.pipeline === true) writeTogether(stream());
       stream()?.ref?.();
-      return queryValue(client, sql, values).finally(() => (unanswered -= 1) === 0 && stream()?.unref?.());
+      return queryAlone(client, sql, values).finally(() => (unanswered -= 1) === 0 && stream()?.unref?.());
     },
     isBroken: () => isBroken,
     close: async () => client.end(),
@@ -123,6 +127,7 @@ class PgControl extends Control {
   #hasStalePlan = false;
   #isEnded = false;
   #client;
+  #cancelledBefore;
   /** Knows the state of the connection. @type {PgControl} */
   #first;
 
@@ -132,6 +137,7 @@ class PgControl extends Control {
     const real = first?.real ?? new PgReal((sql) => this.script(sql));
     super(transactionEnding, (guard) => new Lender(real, guard, (loan) => this.#standIn(loan)));
     this.#client = client;
+    this.#cancelledBefore = cancelledWaitsOf(client).count;
     this.#first = first ?? this;
     this.real = real;
     if (!first) client.on("error", this.#break);
@@ -140,6 +146,11 @@ class PgControl extends Control {
 
   get client() {
     return this.#client;
+  }
+
+  /** The standby may lack what this transaction has prepared or committed. */
+  get missesStandby() {
+    return cancelledWaitsOf(this.#client).count > this.#cancelledBefore;
   }
 
   #break = () => (this.#first.#isBroken = true);
@@ -237,7 +248,16 @@ class PgControl extends Control {
 }
 
 /** @type {Driver} */
-const PG = { dialect: "postgresql", Control: PgControl, asConnection, leaseFrom, openBeside, queryValue, standIn };
+const PG = {
+  dialect: "postgresql",
+  Control: PgControl,
+  asConnection,
+  leaseFrom,
+  openBeside,
+  queryAlone,
+  queryValue,
+  standIn,
+};
 
 /** @param {any} pool of pg */
 const hookPgPool = (pool) => hookPool(pool, PG);

@@ -5,12 +5,13 @@ from __future__ import annotations
 import functools
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext, suppress
 from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
+from concordat_sdk._internal import standby
 from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watch_connections
 from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
@@ -45,12 +46,17 @@ class DjangoStore:
     def transaction(self) -> Iterator[Any]:
         """Begins `atomic`. Raises ImproperlyConfigured if the end of the block would not commit."""
         connection = self._connection()
-        with transaction.atomic(using=self._using):
+        is_outermost = not self.has_outer_transaction()
+        with ExitStack() as until_commit, transaction.atomic(using=self._using):
+            if is_outermost:
+                until_commit.enter_context(standby.listening(connection.connection))
             connection.rollback_exc = None  # Django would name an earlier transaction's error as a cause
             yield connection
 
     def query(self, sql: str, values: Sequence[Value], tx: Any) -> Any:
         """Runs SQL in `tx` or on this thread's connection, and returns the first value."""
+        if tx is None and not self.has_outer_transaction():
+            return _run_alone(self._connection(), sql, values)
         return _run(self._connection() if tx is None else tx, sql, values)
 
     def is_lost(self, error: BaseException) -> bool:
@@ -190,7 +196,7 @@ class _DecisionConnection:
         self.close = connection.close
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:
-        return _run(self._connection, sql, values)
+        return _run_alone(self._connection, sql, values)
 
 
 class _HeldConnection(DriverLink):
@@ -231,6 +237,12 @@ def _through_gate(gate: Gate, execute: Callable[..., Any], sql: object, *argumen
     gate.check_text(sql)
     with gate.statement():
         return execute(sql, *arguments)
+
+
+def _run_alone(connection: Any, sql: str, values: Sequence[Value]) -> Any:
+    connection.ensure_connection()
+    with standby.listening(connection.connection):
+        return _run(connection, sql, values)
 
 
 def _run(connection: Any, sql: str, values: Sequence[Value]) -> Any:

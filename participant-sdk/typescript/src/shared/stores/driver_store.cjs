@@ -27,6 +27,7 @@ const { addTraits } = require("./traits.cjs");
  * @property {(pool: any) => Promise<Connection>} openBeside
  * @property {(client: any, line: Line) => any} standIn
  * @property {(client: any, sql: string, values: Value[]) => Promise<unknown>} queryValue
+ * @property {Driver["queryValue"]} [queryAlone] replaces it for a statement that commits by itself
  */
 
 const PLAIN_BEGIN = /^(begin|start transaction);?$/i;
@@ -158,7 +159,7 @@ class DriverStore {
     const lease = await this.#orm.lease();
     let isUnusable = false;
     try {
-      return await this.#driver.queryValue(lease.client, sql, values);
+      return await (this.#driver.queryAlone ?? this.#driver.queryValue)(lease.client, sql, values);
     } catch (error) {
       isUnusable = showsLoss(serverError(error));
       throw error;

@@ -1,0 +1,40 @@
+"""Each adapter reads the warning of a cancelled wait. tests/languages/test_standby_waits.py has more kinds of calls."""
+
+import pytest
+from stack import call, wait_until
+from stage import new_id
+from standby_waits import Canceller
+
+pytestmark = pytest.mark.timeout(func_only=True)
+
+LANGUAGES = ("python", "typescript")
+# These stores cannot see the warning at the end of the work, so they must know of the standby from a readiness check.
+NEED_A_CHECK = ("typescript/postgres",)
+WRITE = "SELECT pg_logical_emit_message(true, 'probe', '')"
+
+
+def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
+    def scene(store):
+        if store.kind != "postgresql" or not store.name.startswith(LANGUAGES):
+            return
+        if store.name.startswith(NEED_A_CHECK):
+            wait_until(lambda: call("GET", f"{store.url}/readyz").status == 200, "the service is ready")
+        branch, step = xids[store] = new_id(), new_id()
+        calls = (branch, "prepare"), (branch, "prepare"), (step, "commit-one-phase"), (branch, "commit")
+        with Canceller(postgres, store.database) as canceller:
+            for xid, operation in calls:
+                canceller.withholds(lambda one=(operation, xid): store.send(*one, payload={"do": []}), operation)
+
+    xids = {}
+    postgres.reload(synchronous_standby_names="absent")
+    try:
+        with Canceller(postgres, "postgres") as canceller:
+            wait_until(lambda: canceller.during(lambda: postgres.execute("postgres", WRITE))[1], "commits wait")
+        play(scene)
+    finally:
+        postgres.reload(synchronous_standby_names="")
+    for store, (branch, step) in xids.items():
+        store.end("commit", branch)
+        assert store.work("commit-one-phase", step).member("outcome") == "committed"
+        # Later scenes count statements, so the service must forget the standby.
+        wait_until(lambda store=store: call("GET", f"{store.url}/readyz").status == 200, "the service is ready")
