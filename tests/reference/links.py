@@ -11,7 +11,7 @@ import os
 import struct
 import subprocess
 
-from stack import die_with_parent, program
+from stack import program
 
 _TUNSETIFF, _TUN_WITHOUT_HEADERS = 0x400454CA, 0x1001
 _ADDRESSES = 256  # as in delay_line.cpp
@@ -72,7 +72,7 @@ class Links:
             _configure(machine, ["ip", "-batch", "-"], ["link set delayed txqueuelen 10000 up"])
         table = self._folder / "delays"
         table.write_bytes(bytes(4 * _ADDRESSES**2))
-        command = [program("delay_line"), table, *map(str, devices)]
-        self._line = subprocess.Popen(command, pass_fds=devices, preexec_fn=die_with_parent(os.getpid()))
+        command = ["setpriv", "--pdeathsig", "KILL", program("delay_line"), table, *map(str, devices)]
+        self._line = subprocess.Popen(command, pass_fds=devices)
         with table.open("r+b") as file:
             return mmap.mmap(file.fileno(), 0)

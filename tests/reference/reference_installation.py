@@ -178,7 +178,8 @@ class ReferenceInstallation(ExitStack):
             self.servers.start(machine)
         elif self.languages[role] == "cpp":
             self._send(machine, f"services/{role}")
-            self.hosts.start(machine, f"set -a; . /etc/concordat/services/{role}/service.env; exec {role}-service")
+            script = f"set -a; . /etc/concordat/services/{role}/service.env; exec {role}-service"
+            self.hosts.start(machine, script, {"PGAPPNAME": machine})
         else:
             self._start_service_of_library(machine, role)
 

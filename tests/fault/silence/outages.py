@@ -10,7 +10,7 @@ from reference_installation import DATABASES
 
 # A campaign sets this. Continuous integration may run without /dev/net/tun, and asserts no speed.
 IS_MEASURED = bool(os.environ.get("CONCORDAT_MEASURE"))
-WAITERS = """SELECT host(client_addr) FROM pg_stat_activity
+WAITERS = """SELECT pid, application_name, host(client_addr) FROM pg_stat_activity
               WHERE %s = ANY (pg_blocking_pids(pid)) AND query ILIKE '%%' || %s || '%%'"""
 
 
@@ -40,10 +40,12 @@ def wait_for_business(site, customers):
 
 
 def wait_for_a_statement(site, holder, table):
-    """Returns the machine whose statement on this table waits for a lock of the session `holder`."""
+    """Returns the session whose statement on this table waits for a lock of the session `holder`, and its machine."""
     values = (holder.info.backend_pid, table)
-    [(address,), *_] = site.wait(lambda: site.sql("inventory", WAITERS, values), f"a statement waits for {table}")
-    return next(name for name, machine in site.hosts.machines.items() if machine.address == address)
+    [(pid, name, address), *_] = site.wait(lambda: site.sql("inventory", WAITERS, values), f"one waits for {table}")
+    if name not in site.hosts.machines:  # Only C++ services name their machine, and only they run behind a proxy.
+        name = next(name for name, machine in site.hosts.machines.items() if machine.address == address)
+    return pid, name
 
 
 @contextlib.contextmanager
@@ -70,16 +72,12 @@ def lose_a_replica_at_work(site):
     with ThreadPoolExecutor(1) as thread, site.servers.connect(DATABASES["inventory"]) as holder:
         holder.execute("SELECT FROM stock WHERE sku = 'rare' FOR UPDATE")
         thread.submit(site.api, "PUT", "/v1/transactions/rare-1", sale)
-        replica = wait_for_a_statement(site, holder, "stock")
+        pid, replica = wait_for_a_statement(site, holder, "stock")
         site.vanish(replica)
         began = time.monotonic()
-    sessions = (
-        "SELECT state FROM pg_stat_activity JOIN pg_locks USING (pid) "
-        "WHERE host(client_addr) = %s AND relation = 'stock'::regclass AND mode = 'RowExclusiveLock'"
-    )
-    address = (site.hosts.machines[replica].address,)
-    site.wait(lambda: ("idle in transaction",) in site.sql("inventory", sessions, address), "its session has the row")
-    site.wait(lambda: not site.sql("inventory", sessions, address), "PostgreSQL ends the session")
+    state = f"SELECT state FROM pg_stat_activity WHERE pid = {pid}"
+    site.wait(lambda: site.sql("inventory", state) == [("idle in transaction",)], "its session has the row")
+    site.wait(lambda: not site.sql("inventory", state), "PostgreSQL ends the session")
     seconds = time.monotonic() - began
     site.wait(lambda: site.api("PUT", "/v1/transactions/rare-2", sale).member("outcome") == "committed", "it sells")
     outcome = site.wait(lambda: site.api("GET", "/v1/transactions/rare-1").member("outcome"), "the first sale ends")
