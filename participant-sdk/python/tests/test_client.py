@@ -115,6 +115,26 @@ def test_it_stays_with_the_node_that_answers(node: Node) -> None:
     assert [request.path[1] + request.path[-1] for request in node.requests] == ["ax", "bx", "bx", "by"]
 
 
+def test_it_returns_to_the_first_node_after_a_minute(node: Node, clock: Clock) -> None:
+    is_healthy = threading.Event()
+
+    def respond(request) -> tuple:
+        if request.path == "/a/healthz":
+            return 200 if is_healthy.wait(60) else 503, {}
+        return BUSY if request.path == "/a/v1/transactions/x" else DONE
+
+    node.respond, client = respond, Client([f"{node.url}/a", f"{node.url}/b"])
+    client.submit("x", branches=BRANCHES)
+    clock.advance(60)
+    for xid in "yz":  # neither waits for the probe
+        client.submit(xid, branches=BRANCHES)
+    [probe] = [thread for thread in threading.enumerate() if thread.name == "concordat-probe"]
+    is_healthy.set()
+    probe.join()
+    client.submit("w", branches=BRANCHES)
+    assert [one.path[1] + one.path[-1] for one in node.requests if one.body] == ["ax", "bx", "by", "bz", "aw"]
+
+
 def test_an_answer_that_breaks_off_leaves_the_outcome_unknown(node: Node, clock: Clock, submit) -> None:
     slowly(node, clock, 29.5, DONE)
     node.frame = lambda body: (body, {"Content-Length": len(body) + 1})

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, mock, test } from "node:test";
 import { Client, NotBegun, outsideTransaction, type Saga } from "concordat-sdk";
 import { z } from "zod";
-import { nobody } from "./database.js";
+import { nobody, until } from "./database.js";
 
 type Answer = [status: number, body: object];
 
@@ -39,7 +39,7 @@ beforeEach(async () => {
   coordinator = createServer(async (request, response) => {
     let text = "";
     for await (const part of request.setEncoding("utf8")) text += part;
-    sent.push([request.method, request.url, JSON.parse(text)]);
+    sent.push([request.method, request.url, JSON.parse(text || "null")]);
     now += seconds * 1000;
     const [status, body] = answers.length > 1 ? answers.shift()! : answers[0]!;
     response.writeHead(status).end(JSON.stringify(body));
@@ -95,6 +95,17 @@ test("it stays with the node that answers", async () => {
     sent.map((one) => (one as string[])[1]),
     ["/a/v1/transactions/x", "/b/v1/transactions/x", "/b/v1/transactions/x", "/b/v1/transactions/y"],
   );
+});
+
+test("it returns to the first node after a minute", async () => {
+  answers = [BUSY, DONE];
+  const client = new Client([`${url}/a`, `${url}/b`]);
+  const paths = () => sent.map((one) => (one as string[])[1]);
+  await client.submit("x", BRANCHES);
+  now += 60_000;
+  await until(() => client.submit("y", BRANCHES).then(() => paths().includes("/a/v1/transactions/y")));
+  assert.ok(paths().includes("/b/v1/transactions/y"));
+  assert.equal(paths().filter((path) => path === "/a/healthz").length, 1);
 });
 
 test("an xid does not become another one in the URL", async () => {

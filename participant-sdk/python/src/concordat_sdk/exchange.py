@@ -8,12 +8,13 @@ import logging
 import random
 import re
 import ssl
+import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
-from concordat_sdk import codec, tracing
+from concordat_sdk import codec, http_calls, tracing
 from concordat_sdk._internal import runs
 from concordat_sdk._internal.token import Token
 from concordat_sdk.http_calls import Response, base_urls
@@ -26,6 +27,7 @@ LONGEST_ATTEMPT = 7.0  # a node that is silent for longer is given up for the ne
 HOLD_SECONDS = 2  # a node that works answers 202 after this time
 LAST_HOLD_SECONDS = 1  # for the one request after a commit that is not complete
 LAST_ATTEMPT = 3.0
+_RETURN_SECONDS = 60  # between two probes of the first node
 BUSY = (408, 425, 429)  # the only statuses from 400 to 499 that another attempt can change
 _NESTED = "this transaction would stay if the joined transaction around it aborts: begin it in concordat_sdk.outside()"
 XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
@@ -152,7 +154,8 @@ class Exchange:
         self.deadline = deadline
         self._transport = request
         self._pause = pause
-        self._first = 0  # the node that answered last
+        self._first = 0  # the node that gets the next request
+        self._probe_at = 0.0
         self._reserves_runs = False  # the client's reserve_retry_xids
         self._requires_outside = self._has_warned = False
 
@@ -261,13 +264,12 @@ class Exchange:
         end = time.monotonic() + (self.deadline if seconds is None else seconds)
         preferences = f"wait={hold}, {prefer}" if prefer else f"wait={hold}"
         sent = {**self._token.header(), **tracing.trace_headers(headers), "Prefer": preferences}
-        node, failures, why = self._first, 0, "there was no time"
+        node, failures, why = self._choose_node(), 0, "there was no time"
         while (left := end - time.monotonic()) > 0 and is_wanted():
             url = self._coordinators[node] + path
             response = await self._transport(method, url, sent, body, timeout=min(left, attempt), tls=self._tls)
             is_accepted = response.is_success and (not expects or any(map(response.body.get, expects)))
             if is_accepted or (400 <= response.status < 500 and response.status not in BUSY):
-                self._first = node
                 return response
             why, failures = response.detail, failures + 1
             node = self._first = (node + 1) % len(self._coordinators)
@@ -300,14 +302,16 @@ class Exchange:
         self, method: str, xid: str, suffix: str, body: str | None, end: float, is_reached: Callable[[Status], bool]
     ) -> _Progress:
         """Sends the request until the goal is reached, a node rejects it, or the time ends."""
-        progress, first, failures, nodes = _Progress(), self._first, 0, len(self._coordinators)
+        progress, first, failures, nodes = _Progress(), self._choose_node(), 0, len(self._coordinators)
         while (now := time.monotonic()) < self._last_start(end):
             node = (first + failures) % nodes
             response = await self._send(node, method, xid + suffix, body, HOLD_SECONDS, min(end - now, LONGEST_ATTEMPT))
             kind = _classify(response)
             progress.may_have_effect |= response.is_sent and response.body.get("effect") != "none"
             if kind is _Kind.TRANSACTION:
-                self._first, progress.status, progress.why = node, read_status(xid, response.body), "undecided"
+                if failures:  # otherwise a late answer would undo the return to the first node
+                    self._first = node
+                progress.status, progress.why = read_status(xid, response.body), "undecided"
                 if is_reached(progress.status):
                     break
                 continue
@@ -318,6 +322,20 @@ class Exchange:
             if (failures := failures + 1) % nodes == 0:
                 await self.back_off(failures // nodes, end)
         return progress
+
+    def _choose_node(self) -> int:
+        """Returns the node for a new request. The first one may be the nearest, so it is probed once a minute."""
+        node, now = self._first, time.monotonic()
+        if node == 0 or now >= self._probe_at:
+            self._probe_at = now + _RETURN_SECONDS
+            if node != 0:
+                with contextlib.suppress(RuntimeError):  # the interpreter is shutting down, and starts no threads
+                    threading.Thread(target=self._try_to_return, name="concordat-probe", daemon=True).start()
+        return node
+
+    def _try_to_return(self) -> None:
+        if http_calls.request("GET", f"{self._coordinators[0]}/healthz", {}, tls=self._tls).status == 200:
+            self._first = 0
 
     async def _send(self, node: int, method: str, path: str, body: str | None, hold: int, seconds: float) -> Response:
         headers = self._token.header() | tracing.trace_headers() | ({} if body is None else {"Prefer": f"wait={hold}"})

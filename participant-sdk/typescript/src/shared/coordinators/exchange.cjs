@@ -2,6 +2,7 @@
 const { baseUrls, noResponse, request } = require("../http_calls.cjs");
 const { Token } = require("../token.cjs");
 const { traceHeaders } = require("../tracing.cjs");
+const { ignore } = require("../waiting.cjs");
 
 /** @import { HttpResponse } from "../http_calls.cjs" */
 /** @import { ClientOptions } from "../../index.cjs" */
@@ -21,6 +22,7 @@ const { traceHeaders } = require("../tracing.cjs");
 const LONGEST_PAUSE = 2000;
 const SHORTEST_ATTEMPT = 1000; // a request that has less time would only make the outcome unknown
 const LONGEST_ATTEMPT = 7000; // a node that is silent for longer is given up for the next one
+const RETURN_INTERVAL = 60_000; // between two probes of the first node
 
 /** The page of a proxy may have the status 200, too. @param {HttpResponse} response @param {string} [expects] */
 const isAccepted = ({ status, body }, expects) =>
@@ -49,7 +51,8 @@ class Exchange {
   #token;
   #tls;
   #shortestAttempt;
-  #preferred = 0; // the node that accepted the last request
+  #preferred = 0; // the node that gets the next request
+  #probeAt = 0;
 
   /** @param {Iterable<string>} coordinators @param {ClientOptions} options */
   constructor(coordinators, { token, tokenFile, tls, deadline = 30_000 }) {
@@ -66,21 +69,32 @@ class Exchange {
    * @param {Request} what
    * @param {{ wait: number, timeout: number, node?: number }} how
    */
-  async send({ method, path, body, expects, prefer, signal }, { wait, timeout, node = this.#preferred }) {
+  async send({ method, path, body, prefer, signal }, { wait, timeout, node = this.#preferred }) {
     const headers = {
       ...this.#token.header(),
       ...traceHeaders(),
       Prefer: `wait=${wait}${prefer ? `, ${prefer}` : ""}`,
     };
-    const response = await request(method, this.#nodes[node] + path, {
+    return request(method, this.#nodes[node] + path, {
       headers,
       body,
       timeout,
       signal,
       tls: this.#tls,
     });
-    if (isAccepted(response, expects)) this.#preferred = node;
-    return response;
+  }
+
+  /** Returns the node for a new request. The first one may be the nearest, so it is probed once a minute. */
+  #chooseNode() {
+    const [node, now] = [this.#preferred, performance.now()];
+    if (node !== 0 && now < this.#probeAt) return node;
+    this.#probeAt = now + RETURN_INTERVAL;
+    if (node !== 0) this.#tryToReturn().catch(ignore);
+    return node;
+  }
+
+  async #tryToReturn() {
+    if ((await request("GET", `${this.#nodes[0]}/healthz`, { tls: this.#tls })).status === 200) this.#preferred = 0;
   }
 
   /**
@@ -90,10 +104,13 @@ class Exchange {
    */
   async *attempts(what, end, isLast = isRejected) {
     const { wait = 2, expects, signal } = what;
-    const [first, count] = [this.#preferred, this.#nodes.length];
+    const [first, count] = [this.#chooseNode(), this.#nodes.length];
     for (let failures = 0, left; (left = end - performance.now()) > this.#shortestAttempt;) {
       const timeout = Math.min(Math.ceil(left), what.timeout ?? LONGEST_ATTEMPT);
-      const response = await this.send(what, { wait, timeout, node: (first + failures) % count });
+      const node = (first + failures) % count;
+      const response = await this.send(what, { wait, timeout, node });
+      // Without a failure, a late answer would undo the return to the first node.
+      if (failures > 0 && isAccepted(response, expects)) this.#preferred = node;
       yield response;
       if (isLast(response) || signal?.aborted) return;
       if (!isAccepted(response, expects) && ++failures % count === 0) await backOff(failures / count, end);
