@@ -11,12 +11,14 @@ from concordat_sdk.psycopg import PsycopgStore
 from psycopg_pool import ConnectionPool
 
 port = int(os.environ["PORT"])
+# docs/operating/silent-machines.md explains the options that DATABASE_URL needs for a failover.
 pool = ConnectionPool(os.environ["DATABASE_URL"], min_size=1, max_size=10, open=True)
 service = Participants(
     PsycopgStore(pool.connection),
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
-    url=f"http://127.0.0.1:{port}",
+    url=os.environ.get("CONCORDAT_URL", f"http://127.0.0.1:{port}"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+    token_file=os.environ.get("CONCORDAT_TOKEN_FILE"),
     strict=True,
     batches=True,
 )

@@ -20,13 +20,14 @@ class Order(Base):
     quantity: Mapped[int]
 
 
-port = int(os.environ["PORT"])
+# docs/operating/silent-machines.md explains the options that DATABASE_URL needs for a failover.
 engine = sa.create_engine(os.environ["DATABASE_URL"].replace("postgresql:", "postgresql+psycopg:"), pool_size=16)
 service = Participants(
     SQLAlchemyStore(engine),
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
-    url=f"http://127.0.0.1:{port}",
+    url=os.environ.get("CONCORDAT_URL", f"http://127.0.0.1:{os.environ['PORT']}"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+    token_file=os.environ.get("CONCORDAT_TOKEN_FILE"),
     strict=True,
     batches=True,
 )
@@ -56,4 +57,4 @@ def ready() -> tuple[str, int]:
 
 service.start()
 Base.metadata.create_all(engine)
-app.run(port=port)
+app.run(port=int(os.environ["PORT"]))

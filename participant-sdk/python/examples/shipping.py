@@ -24,6 +24,7 @@ config = {
     "auto.offset.reset": os.environ.get("START", "earliest"),
     "session.timeout.ms": 10_000,
 }
+# docs/operating/silent-machines.md explains the options that DATABASE_URL needs for a failover.
 with ConnectionPool(os.environ["DATABASE_URL"], min_size=1, timeout=5, reconnect_timeout=5) as pool:
     consumer = Consumer(PsycopgStore(pool.connection), config)
     signal.signal(signal.SIGTERM, lambda *_: consumer.stop())

@@ -10,14 +10,17 @@ interface Goods {
 }
 
 const port = Number(process.env.PORT);
-const pool = new Pool({ connectionString: process.env.DATABASE_URL!, max: 16 });
+// docs/operating/silent-machines.md explains these options, and those that DATABASE_URL needs for a failover.
+const limits = { connectionTimeoutMillis: 5000, keepAlive: true, keepAliveInitialDelayMillis: 5000 };
+const pool = new Pool({ connectionString: process.env.DATABASE_URL!, max: 16, ...limits });
 await pool.query(
   "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))",
 );
 const service = new Participants(new PgStore(pool), {
   coordinators: (process.env.CONCORDAT_COORDINATORS ?? "").split(",").filter(Boolean),
-  url: `http://127.0.0.1:${port}`,
+  url: process.env.CONCORDAT_URL ?? `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
+  tokenFile: process.env.CONCORDAT_TOKEN_FILE,
   batches: true,
   strict: true,
 });

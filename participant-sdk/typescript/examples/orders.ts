@@ -8,12 +8,15 @@ import express from "express";
 
 const port = Number(process.env.PORT);
 const orders = pgTable("orders", { id: text().primaryKey(), quantity: integer().notNull() });
-const db = drizzle({ connection: { connectionString: process.env.DATABASE_URL!, max: 10 } });
+// docs/operating/silent-machines.md explains these options, and those that DATABASE_URL needs for a failover.
+const limits = { connectionTimeoutMillis: 5000, keepAlive: true, keepAliveInitialDelayMillis: 5000 };
+const db = drizzle({ connection: { connectionString: process.env.DATABASE_URL!, max: 10, ...limits } });
 
 const service = new Participants(new DrizzleStore(db), {
   coordinators: (process.env.CONCORDAT_COORDINATORS ?? "").split(",").filter(Boolean),
-  url: `http://127.0.0.1:${port}`,
+  url: process.env.CONCORDAT_URL ?? `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
+  tokenFile: process.env.CONCORDAT_TOKEN_FILE,
   batches: true,
   strict: true,
 });

@@ -3,7 +3,9 @@ import { Consumer } from "concordat-sdk/kafka";
 import { PgStore } from "concordat-sdk/pg";
 import { Pool } from "pg";
 
-const pool = new Pool({ connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000 });
+// docs/operating/silent-machines.md explains these options, and those that DATABASE_URL needs for a failover.
+const limits = { connectionTimeoutMillis: 5000, keepAlive: true, keepAliveInitialDelayMillis: 5000 };
+const pool = new Pool({ connectionString: process.env.DATABASE_URL, ...limits });
 const consumer = new Consumer(new PgStore(pool), {
   bootstrapBrokers: process.env.KAFKA_BROKERS!.split(","),
   clientId: "shipping",

@@ -8,11 +8,11 @@ import { Pool } from "pg";
 export const url = process.env.DATABASE_URL!;
 export const pool = new Pool({ connectionString: url });
 
-/** The library waits 5 s for a connection, a hook or a task. Tests extend that, as a busy machine may need longer. */
+/** The library waits 5 s for a connection or a hook, and 10 s for a decision. A busy machine may need longer. */
 export const connectionWait = { isExtended: true };
 globalThis.setTimeout = new Proxy(setTimeout, {
   apply(start, _, [callback, milliseconds, ...values]) {
-    const isOfLibrary = milliseconds === 5000 && values[0] === false; // as settlesWithin() sets it
+    const isOfLibrary = [5000, 10_000].includes(milliseconds) && values[0] === false; // as settlesWithin() sets it
     return start(callback, isOfLibrary && connectionWait.isExtended ? 60_000 : milliseconds, ...values);
   },
 });

@@ -32,6 +32,7 @@ class DecisionConnections:
         self._scheduler = scheduler
         self._slots = scheduler.semaphore(MAX_CONNECTIONS)
         self._uses_pool = False  # the store opens no connections itself
+        self._refusals = 0  # counts the jobs that got no connection
         self._idle: list[DecisionConnection] = []
 
     async def query(self, sql: str, values: Sequence[Value]) -> Any:
@@ -47,6 +48,7 @@ class DecisionConnections:
         if self._uses_pool:
             return await job(_OnPool(self._store))
         if not await self._scheduler.acquire(self._slots, WAIT_SECONDS):
+            self._refusals += 1
             raise Unavailable("all connections for decisions are busy")
         try:
             return await self._use(job)
@@ -91,6 +93,7 @@ class DecisionConnections:
         try:
             return await self._store.open_decision_connection()
         except Exception as error:
+            self._refusals += 1
             raise failure(message(error) or type(error).__name__) from error
 
     async def _run(self, connection: DecisionConnection, job: Job) -> Any:

@@ -171,11 +171,12 @@ class Database(ABC):
 
     async def check(self) -> str | None:
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""
+        refusals = self._connections._refusals
         problem = await self._read_info()
         if not problem:
             with contextlib.suppress(Exception):  # the last result stays
                 await self._look_for_blockers()
-        if problem:
+        if problem and self._connections._refusals == refusals:  # a full server would not grant them again
             await self._connections.close_idle()  # a corrected setting or a fail-over needs new sessions
         return self.store.configuration_problem() or problem
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import functools
 import operator
 from collections.abc import Callable, Iterator, Sequence
@@ -11,8 +12,8 @@ from typing import Any, NoReturn, cast
 import sqlalchemy as sa
 from sqlalchemy.orm import Session, sessionmaker
 
+from concordat_sdk._internal import silence, standby
 from concordat_sdk._internal import sqlalchemy_lending as lending
-from concordat_sdk._internal import standby
 from concordat_sdk._internal.hooks import raise_if
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -35,6 +36,10 @@ from concordat_sdk.store import Value, is_connection_lost, numbered
 
 AT_ONCE = {"no_parameters": True}  # a % is no placeholder, and several statements go as one message
 TRANSACTION = "_concordat_transaction"  # the attribute of a session that has its SessionWork
+
+_CONNECT_TIMEOUTS = {"asyncpg": "timeout"} | dict.fromkeys(("psycopg", "psycopg2", *DRIVERS), "connect_timeout")
+_OTHER_SOURCES = {"dsn", "conninfo", "async_creator_fn"}  # arguments that may contain the options, or replace them
+_is_for_decisions = contextvars.ContextVar("concordat_is_for_decisions", default=False)
 
 
 def is_lost(error: BaseException) -> bool:
@@ -230,7 +235,9 @@ class Engine:
             with self._engine.connect() as first:
                 first.detach()
         pool = self._engine.pool.recreate()
-        connection = sa.Connection(self._engine, pool.connect())
+        with _options_for_decisions(self._engine.dialect):
+            connection = sa.Connection(self._engine, pool.connect())
+        silence.limit(_driver_of(connection))
         self._driver_has_autocommit = _has_autocommit(connection)
         opened = DecisionConnection(connection.execution_options(isolation_level="AUTOCOMMIT"), pool)
         return ConnectionLink(connection, opened.close)._for_decisions() if self.is_mysql() else opened
@@ -400,6 +407,26 @@ def _begin_block(session: Session, admits_guests: bool) -> None:
             connection._borrower.tx.admits_guests = True
 
 
+@contextlib.contextmanager
+def _options_for_decisions(dialect: Any) -> Iterator[None]:
+    """A copy of a pool shares its arguments. So the dialect adds the options, after the application's listeners."""
+    if not hasattr(original := dialect.connect, "adds_options"):
+
+        def connect(*arguments: Any, **options: Any) -> Any:
+            timeout = _is_for_decisions.get() and _CONNECT_TIMEOUTS.get(dialect.driver)
+            if timeout and not any(arguments) and not options.keys() & _OTHER_SOURCES:
+                options |= silence.connect_options(options, timeout)
+            return original(*arguments, **options)
+
+        vars(connect)["adds_options"] = True
+        dialect.connect = connect
+    token = _is_for_decisions.set(True)
+    try:
+        yield
+    finally:
+        _is_for_decisions.reset(token)
+
+
 def _driver_of(connection: sa.Connection) -> Any:
     """A connection that is lent inside the work has no session of its own."""
     return None if lending.is_lent(connection) else connection.connection.driver_connection
@@ -416,6 +443,7 @@ def _postgres_gate(connection: sa.Connection) -> Gate:
 def _has_autocommit(connection: sa.Connection) -> bool:
     if lending.is_lent(connection):
         return connection.get_execution_options().get("isolation_level") == "AUTOCOMMIT"
+    silence.borrowed(_driver_of(connection))  # a consumer asks before its first statement
     if get_autocommit := getattr(connection.connection.driver_connection, "get_autocommit", None):  # MySQL
         return bool(get_autocommit())
     return getattr(connection.connection.dbapi_connection, "autocommit", False) is True

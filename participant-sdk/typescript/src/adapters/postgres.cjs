@@ -25,11 +25,19 @@ const HOOKS = {
   },
 };
 
+const DEFAULT_CONNECT_SECONDS = 30;
 const LOST = ["CONNECTION_CLOSED", "CONNECTION_ENDED", "CONNECTION_DESTROYED", "CONNECT_TIMEOUT"];
 
 /** Rows as arrays escape the application's transformations. @param {any} sql @param {string} text */
 const queryValue = async (sql, text, /** @type {Value[]} */ values) =>
   (await sql.unsafe(text, values).values())[0]?.[0];
+
+/** With several hosts, the second one must get its turn before the wait for a connection ends. @param {any} options */
+const findingPrimary = ({ host, target_session_attrs, connect_timeout }) =>
+  host?.length > 1 && {
+    target_session_attrs: target_session_attrs ?? "read-write",
+    connect_timeout: connect_timeout === DEFAULT_CONNECT_SECONDS ? 2 : connect_timeout,
+  };
 
 /** Controls one transaction, or a further request in it. */
 class PostgresControl {
@@ -185,7 +193,8 @@ class PostgresStore {
       waits.note(notice);
       if (options.onnotice) options.onnotice(notice);
     };
-    const sql = postgres({ ...options, max: 1, min: 0, shared: { ...options.shared, retries: 0 }, onnotice });
+    const own = { max: 1, min: 0, shared: { ...options.shared, retries: 0 }, onnotice };
+    const sql = postgres({ ...options, ...own, ...findingPrimary(options) });
     const connection = {
       query: (/** @type {string} */ text, /** @type {Value[]} */ values) =>
         waits.confirm(() => queryValue(sql, text, values)),

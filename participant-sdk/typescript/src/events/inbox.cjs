@@ -7,6 +7,7 @@ const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
+const { LONGEST_STATEMENT } = require("../shared/stores/silence.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { warnOnce } = require("../shared/warnings.cjs");
@@ -39,6 +40,8 @@ class Inbox {
   #hasTransactions;
   #canReceive = false;
   #oldSince = -Infinity;
+  /** The timers of a consumer's transactions whose handler is not running. @type {Map<unknown, NodeJS.Timeout>} */
+  #timers = new Map();
 
   /** @param {Store<any>} store */
   constructor(store) {
@@ -66,7 +69,10 @@ class Inbox {
 
   /** Runs a transaction of a consumer. @template T @param {(tx: unknown) => Promise<T>} task */
   onPrimary(task) {
+    /** @type {unknown} */
+    let handle;
     return this.transaction(async (tx) => {
+      this.#startTimer((handle = tx));
       try {
         return await task(tx);
       } catch (error) {
@@ -74,7 +80,19 @@ class Inbox {
         if (explain(this.#store, error)?.sqlstate === "25006") traitsOf(this.#store).discard?.(tx);
         throw error;
       }
-    });
+    }).finally(() => this.#stopTimer(handle));
+  }
+
+  /** Drops the connection if the consumer's own statements get no answer. @param {unknown} tx */
+  #startTimer(tx) {
+    const { discard } = traitsOf(this.#store);
+    if (discard && !this.#revisions) this.#timers.set(tx, setTimeout(discard, LONGEST_STATEMENT, tx));
+  }
+
+  /** Tells whether the transaction had a timer. @param {unknown} tx */
+  #stopTimer(tx) {
+    clearTimeout(this.#timers.get(tx));
+    return this.#timers.delete(tx);
   }
 
   /** Calls a function in a new transaction. @param {string} name @param {(Value | Buffer)[]} values */
@@ -158,7 +176,9 @@ class Inbox {
 
   /** @param {unknown} tx @param {Effect} effect */
   async #apply(tx, effect) {
+    const hadTimer = this.#stopTimer(tx);
     await awaitQueries(effect(tx));
+    if (hadTimer) this.#startTimer(tx);
     // After a swallowed error PostgreSQL rejects this statement, but answers COMMIT with a silent rollback.
     if (!this.#revisions && !traitsOf(this.#store).commitsOrFails?.(tx)) await this.#store.query(PING, [""], tx);
     return "handled";

@@ -3,6 +3,7 @@ const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs")
 const { explain, isUnavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
+const { inTime } = require("../shared/stores/silence.cjs");
 const { CatalogCache } = require("./catalog.cjs");
 const { fence } = require("./fence.cjs");
 const { HAS_PIPELINE } = require("./pg_driver.cjs");
@@ -102,7 +103,7 @@ class PgDatabase {
 
   /** Runs a statement of a decision. @type {(sql: string, values: Value[], shared?: SharedCommits) => Promise<unknown>} */
   #decide = async (sql, values, shared) => {
-    if (!this.#pool) return (this.#decisions ?? this.store).query(sql, values);
+    if (!this.#pool) return inTime(Promise.resolve((this.#decisions ?? this.store).query(sql, values)));
     try {
       return await (shared?.send(sql) ?? this.#pool.query(sql, values));
     } catch (error) {

@@ -4,6 +4,7 @@ const { copyWith } = require("../shared/copies.cjs");
 const { isStalePlan, keepMessage, serverError } = require("../shared/failures.cjs");
 const { harmless } = require("../shared/lending/borrowing.cjs");
 const { Lender } = require("../shared/lending/lender.cjs");
+const { loanOf } = require("../shared/lending/loan.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
 const { hookPool, standIn } = require("./pg_lending.cjs");
@@ -16,6 +17,7 @@ const { BEGIN, COMMIT, PING, ROLLBACK, transactionEnding } = require("./statemen
 /** @import { Connection, Isolation, Value } from "../index.cjs" */
 
 const LONGEST_RESET = 1000; // for the statements that listeners of "release" send
+const LONGEST_ROLLBACK = 5000; // it may wait behind a statement that query_timeout has given up
 /** Marks a connection that sends a statement without waiting for the answers to earlier ones. */
 const HAS_PIPELINE = Symbol("has pipeline");
 
@@ -72,7 +74,10 @@ function asConnection(client) {
       return queryAlone(client, sql, values).finally(() => (unanswered -= 1) === 0 && stream()?.unref?.());
     },
     isBroken: () => isBroken,
-    close: async () => client.end(),
+    async close() {
+      if (unanswered > 0) stream()?.destroy(); // in a pipeline, end() waits for the answers
+      await client.end();
+    },
     ...(client.pipeline === true && { [HAS_PIPELINE]: true }),
   };
   return connection;
@@ -126,6 +131,7 @@ class PgControl extends Control {
   #isBroken = false;
   #hasStalePlan = false;
   #isEnded = false;
+  #isReleased = false;
   #client;
   #cancelledBefore;
   /** Knows the state of the connection. @type {PgControl} */
@@ -225,8 +231,10 @@ class PgControl extends Control {
     return this.#first.#isBroken;
   }
 
+  /** A statement that still waits for the server fails. */
   discard() {
     this.#break();
+    if (!this.#isReleased && !this.#client.readyForQuery) this.#client.connection?.stream?.destroy();
   }
 
   async commit() {
@@ -236,11 +244,15 @@ class PgControl extends Control {
 
   async rollBack() {
     this.#isEnded = true;
-    if (!this.owesBegin) await this.#client.query(ROLLBACK).catch(this.#break);
+    if (this.owesBegin) return;
+    const sent = this.#client.query(ROLLBACK).catch(this.#break);
+    if (loanOf(this.#client)) await sent;
+    else if (!(await settlesWithin(sent, LONGEST_ROLLBACK))) this.discard();
   }
 
   /** @param {Lease} lease */
   async release(lease) {
+    this.#isReleased = true;
     const isUnusable = this.#isBroken || this.#hasStalePlan;
     if (!isUnusable) this.#client.removeListener("error", this.#break);
     await lease.release(isUnusable);

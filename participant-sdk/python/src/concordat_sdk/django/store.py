@@ -11,7 +11,7 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
-from concordat_sdk._internal import standby
+from concordat_sdk._internal import silence, standby
 from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watch_connections
 from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
@@ -49,6 +49,7 @@ class DjangoStore:
         is_outermost = not self.has_outer_transaction()
         with ExitStack() as until_commit, transaction.atomic(using=self._using):
             if is_outermost:
+                silence.borrowed(connection.connection)
                 until_commit.enter_context(standby.listening(connection.connection))
             connection.rollback_exc = None  # Django would name an earlier transaction's error as a cause
             yield connection
@@ -133,11 +134,14 @@ class DjangoStore:
         """Opens a connection with the settings of the database, without its pool."""
         model = connections[self._using]
         if self.is_mysql():  # a backend with a pool would lend a connection that has done work
-            driver = model.Database.connect(**model.get_connection_params() | {"autocommit": True})
+            given = model.get_connection_params() | {"autocommit": True}
+            driver = model.Database.connect(**given, **silence.connect_options(given))
+            silence.limit(driver)
             return DriverLink(driver)._for_decisions()
         if model.vendor != "postgresql":
             raise ImproperlyConfigured(self.configuration_problem())
         options = {name: value for name, value in model.settings_dict["OPTIONS"].items() if name != "pool"}
+        options |= silence.connect_options({"host": model.settings_dict["HOST"], **options})
         connection = type(model)({**model.settings_dict, "OPTIONS": options, "AUTOCOMMIT": True}, self._using)
         connection.inc_thread_sharing()
         # Receivers of connection_created, such as django.contrib.postgres, query by the alias. That would use the pool.
@@ -146,6 +150,7 @@ class DjangoStore:
             connection.ensure_connection()
         finally:
             connections[self._using] = model
+        silence.limit(connection.connection)
         return _DecisionConnection(connection)
 
     def configuration_problem(self) -> str | None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from typing import Any, cast
 
+from concordat_sdk._internal import silence
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.bystander import Bystander, is_watching
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor, Transparent, WatchedConnection
@@ -99,6 +100,7 @@ class MySQLStore:
     def open_decision_connection(self) -> DriverLink:
         """Opens a connection that never does any work."""
         connection = self._open()
+        silence.limit(connection)
         connection.autocommit(True)
         return DriverLink(connection)._for_decisions()
 

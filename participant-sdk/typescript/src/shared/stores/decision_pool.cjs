@@ -2,12 +2,12 @@
 const { Unavailable, describe } = require("../errors.cjs");
 const { showsLoss } = require("../failures.cjs");
 const { deferred, ignore, settlesWithin } = require("../waiting.cjs");
+const { inTime } = require("./silence.cjs");
 
 /** @import { Connection, Explanation, Value } from "../../index.cjs" */
 
 const SIZE = 4;
 const LONGEST_WAIT = 5000; // for a free place, and again for a new connection
-const LONGEST_STATEMENT = 60_000; // a server that has vanished does not close its sockets
 const LONGEST_IDLE = 2000; // recovery polls more often, so one connection stays while the service runs
 
 class DecisionPool {
@@ -88,9 +88,7 @@ class DecisionPool {
   /** @template T @param {Connection} connection @param {(connection: Connection) => Promise<T>} task */
   async #run(connection, task) {
     try {
-      const result = task(connection);
-      if (!(await settlesWithin(result, LONGEST_STATEMENT))) throw new Error("the database did not answer in time");
-      const value = await result;
+      const value = await inTime(task(connection));
       this.#keep(connection);
       return value;
     } catch (error) {

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 from concordat_sdk import metrics
+from concordat_sdk._internal import silence
 from concordat_sdk._internal.events.inbox import Inbox
 from concordat_sdk._internal.events.records import Record
 
@@ -50,13 +51,14 @@ class ConsumerState:
         if self.old_schema_at is not None:
             return
         if time.monotonic() >= self._measure_at:
-            with contextlib.suppress(Exception):  # the partitions report a database that fails
+            with contextlib.suppress(Exception), silence.limited():  # the partitions report a database that fails
                 async with self.inbox.transaction() as tx:
                     health = json.loads(await self.inbox.call(tx, "inbox_health", self.name))
                 for member, gauge in GAUGES.items():
                     self.inbox.metrics.record(gauge, self.name, value=health[member])
             self._measure_at = time.monotonic() + HEALTH_INTERVAL
-        await self.inbox.trim()
+        with silence.limited():
+            await self.inbox.trim()
 
     def compare(self, record: Record, content: int, result: str) -> None:
         """Reports a duplicate that differs from the handled record. `content` is the hash of key and payload."""

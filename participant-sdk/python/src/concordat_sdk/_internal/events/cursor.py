@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 from concordat_sdk import errors, metrics
+from concordat_sdk._internal import silence
 from concordat_sdk._internal.events import old_schema
 from concordat_sdk._internal.events.checks import warn_once
 from concordat_sdk._internal.events.consumer_state import ConsumerState
@@ -136,7 +137,8 @@ class Cursor:
     async def _process(self, tx: Any, message: Any, handler: Callable[[Any, Any], object]) -> str:
         async def effect(_: object) -> None:
             self._blames_record = True
-            await resolved(handler(tx, message))
+            with silence.unlimited():
+                await resolved(handler(tx, message))
 
         self._blames_record = True  # the client cannot read a header whose name is not UTF-8, and id_of can fail
         record, content = self._state.read(message), hash((message.key(), message.value()))
@@ -186,14 +188,15 @@ class Cursor:
         """The first error counts, because the rollback on a closed connection raises another."""
         first = None
         try:
-            async with self._inbox.transaction() as tx:
-                try:
-                    yield tx
-                except Exception as error:
-                    first = error
-                    if errors.error_code(error) in READ_ONLY:  # a new connection may reach the new primary
-                        await self._inbox.store.discard_connection(tx)
-                    raise
+            with silence.limited():
+                async with self._inbox.transaction() as tx:
+                    try:
+                        yield tx
+                    except Exception as error:
+                        first = error
+                        if errors.error_code(error) in READ_ONLY:  # a new connection may reach the new primary
+                            await self._inbox.store.discard_connection(tx)
+                        raise
         except Exception:
             if first is None:
                 raise
