@@ -13,6 +13,8 @@ import (
 	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 type answer struct {
@@ -156,4 +158,40 @@ func TestASubmissionThatIsNoJSONIsRefused(t *testing.T) {
 func TestAClientWithoutCoordinatorsBeginsNothing(t *testing.T) {
 	_, err := concordat.NewClient("", concordat.ClientOptions{}).Submit(t.Context(), "x", branches)
 	equal(t, errors.Unwrap(err), concordat.ErrNotBegun)
+}
+
+func TestAClientReturnsToItsFirstNode(t *testing.T) {
+	var isHealthy atomic.Bool
+	var probes, calls atomic.Int32
+	first := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		if request.URL.Path == "/healthz" {
+			defer probes.Add(1)
+		} else {
+			calls.Add(1)
+		}
+		if !isHealthy.Load() {
+			response.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer first.Close()
+	second := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer second.Close()
+	nodes := &client.Nodes{
+		Coordinators: []string{first.URL, second.URL}, HTTP: shared.NewHTTPClient(nil), Deadline: time.Minute,
+		Token: shared.NewToken("", "", nil), Trace: func(context.Context) map[string]string { return nil },
+		ReturnInterval: time.Nanosecond,
+	}
+	begin := func() *client.Exchange { return nodes.NewRequest(http.MethodGet, "/call", nil) }
+	send := func(request *client.Exchange) {
+		must(t, errorOf(request.Fetch(t.Context(), func(*client.Document) bool { return true })))
+	}
+	eventually(t, "the client probes the first node", func() bool { send(begin()); return probes.Load() > 1 })
+	equal(t, calls.Load(), 1)
+
+	slow := begin()
+	isHealthy.Store(true)
+	eventually(t, "the client returns", func() bool { send(begin()); return calls.Load() == 2 })
+	send(slow)
+	send(begin())
+	equal(t, calls.Load(), 3)
 }

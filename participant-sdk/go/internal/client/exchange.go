@@ -18,6 +18,7 @@ const (
 	usualWait       = 2 * time.Second // a node that works answers 202 after this time
 	shortestAttempt = time.Second     // a request with less time would only make the outcome unknown
 	longestAttempt  = 7 * time.Second // after this time the client tries the next node
+	returnInterval  = time.Minute     // between probes of the first node, while another one is preferred
 )
 
 const NoCoordinators = "the client has no URL of a coordinator"
@@ -32,13 +33,40 @@ var (
 
 // Nodes is one group of coordinators, with the settings of a client.
 type Nodes struct {
-	Coordinators []string
-	Name         string
-	Token        *shared.Token
-	Deadline     time.Duration
-	Trace        func(context.Context) map[string]string
-	HTTP         shared.HTTPClient
-	preferred    atomic.Int64 // the node that answered last
+	Coordinators   []string
+	Name           string
+	Token          *shared.Token
+	Deadline       time.Duration
+	Trace          func(context.Context) map[string]string
+	HTTP           shared.HTTPClient
+	ReturnInterval time.Duration             // 0 means returnInterval
+	preferred      atomic.Int64              // the node to which a request has last moved, or to which the client has returned
+	awaySince      atomic.Pointer[time.Time] // when the client last left or probed the first node
+}
+
+func (c *Nodes) prefer(node int) {
+	if now := time.Now(); c.preferred.Load() == 0 {
+		c.awaySince.Store(&now)
+	}
+	c.preferred.Store(int64(node))
+}
+
+// tryToReturn probes the first node, which is usually the nearest. No request waits for the answer.
+func (c *Nodes) tryToReturn() {
+	if c.preferred.Load() == 0 {
+		return
+	}
+	since, now := c.awaySince.Load(), time.Now()
+	if now.Sub(*since) < cmp.Or(c.ReturnInterval, returnInterval) || !c.awaySince.CompareAndSwap(since, &now) {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), longestAttempt)
+		defer cancel()
+		if c.HTTP.Request(ctx, http.MethodGet, c.Coordinators[0]+"/healthz", nil, nil).Status == http.StatusOK {
+			c.preferred.Store(0)
+		}
+	}()
 }
 
 // failure says what a request without a sufficient answer has done.
@@ -56,6 +84,7 @@ type Exchange struct {
 	Prefer       string        // a further preference
 	Attempt      time.Duration // after which the next node is tried
 	node         int
+	hasMoved     bool    // to another node since the last accepted answer
 	Failure      failure // the result if no answer is enough
 }
 
@@ -71,6 +100,7 @@ const (
 func (c *Nodes) NewRequest(method, path string, body []byte) *Exchange {
 	e := &Exchange{Nodes: c, method: method, path: path, body: body, Attempt: longestAttempt}
 	e.node = int(c.preferred.Load())
+	c.tryToReturn()
 	if body != nil {
 		e.Wait = usualWait
 	}
@@ -142,7 +172,7 @@ func (e *Exchange) repeat(
 		case stopRequests:
 			return
 		case tryNextNode:
-			e.node = (e.node + 1) % nodes
+			e.node, e.hasMoved = (e.node+1)%nodes, true
 			if failures++; failures%nodes == 0 {
 				shared.Backoff(ctx, failures/nodes)
 			}
@@ -162,8 +192,9 @@ func (e *Exchange) Send(ctx context.Context, wait, timeout time.Duration) (share
 		header.Set(name, value)
 	}
 	response := e.Nodes.HTTP.Request(ctx, e.method, e.Nodes.Coordinators[e.node]+e.path, header, e.body)
-	if response.Accepted() {
-		e.Nodes.preferred.Store(int64(e.node))
+	if response.Accepted() && e.hasMoved { // a request that has stayed must not undo a return
+		e.hasMoved = false
+		e.Nodes.prefer(e.node)
 	}
 	found := &Document{Retryable: response.Status == 0 || response.Status >= 500, Text: response.Body}
 	found.HTTPStatus = response.Status

@@ -41,7 +41,11 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     Client.Builder builder() {
-        return Client.builder("http://127.0.0.1:" + server.getAddress().getPort());
+        return Client.builder(url());
+    }
+
+    String url() {
+        return "http://127.0.0.1:" + server.getAddress().getPort();
     }
 
     /** Returns the bodies that were sent to paths with this ending, without repetitions. */

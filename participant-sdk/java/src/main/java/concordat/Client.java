@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import concordat.internal.client.Cuts;
 import concordat.internal.client.Exceptions;
 import concordat.internal.client.Exchange;
+import concordat.internal.client.PreferredNode;
 import concordat.internal.client.RemoteCoordination;
 import concordat.internal.client.Runs;
 import concordat.internal.client.States;
@@ -26,7 +27,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
 import javax.net.ssl.SSLContext;
@@ -71,7 +71,7 @@ public final class Client {
                         options.coordinators,
                         new Requests(new Token(options.token, options.tokenFile), options.tls),
                         options.deadline,
-                        new AtomicInteger(),
+                        new PreferredNode(),
                         EXCEPTIONS);
         codec = options.codec;
         reservesRuns = options.reservesRuns || options.isStrict;

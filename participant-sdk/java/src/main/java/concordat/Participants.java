@@ -7,6 +7,7 @@ import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.GroupList;
+import concordat.internal.client.PreferredNode;
 import concordat.internal.client.RemoteCoordination;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.joining.Forwarder;
@@ -54,7 +55,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
@@ -186,7 +186,7 @@ public final class Participants implements AutoCloseable {
                         options.coordinators,
                         new Requests(new Token(options.token, options.tokenFile), options.tls),
                         options.deadline,
-                        new AtomicInteger(),
+                        new PreferredNode(),
                         Client.EXCEPTIONS);
         groups = options.groups;
         Recovery.Settings settings =

@@ -14,7 +14,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
 /**
@@ -31,19 +30,19 @@ public final class Exchange {
     /** A node that is silent for longer is given up for the next one. */
     private static final Duration LONGEST_ATTEMPT = Duration.ofSeconds(7);
 
-    /** What all calls of a client share. `preferred` is the node that has answered last. */
+    /** What all calls of a client share. */
     public record Group(
             List<String> nodes,
             Requests requests,
             Duration deadline,
-            AtomicInteger preferred,
+            PreferredNode preferred,
             Exceptions exceptions) {
         public Exchange exchange() {
             return new Exchange(this, Duration.ZERO);
         }
 
         public Group withNodes(List<String> others) {
-            return new Group(others, requests, deadline, new AtomicInteger(), exceptions);
+            return new Group(others, requests, deadline, new PreferredNode(), exceptions);
         }
 
         public Group withDeadline(Duration time) {
@@ -105,6 +104,7 @@ public final class Exchange {
     private final long lastStart;
     private volatile boolean isCancelled;
     private int node;
+    private boolean hasMoved; // to another node since the last accepted answer
     private int failures;
     private String preferences = "";
     private boolean mayHaveBegun;
@@ -112,7 +112,7 @@ public final class Exchange {
 
     public Exchange(Group group, Duration extraTime) {
         this.group = group;
-        this.node = group.preferred.get();
+        this.node = group.preferred.get(group);
         this.end = System.nanoTime() + group.deadline.plus(extraTime).toNanos();
         this.lastStart = end - Math.min(SHORTEST_ATTEMPT.toNanos(), group.deadline.toNanos() / 4);
     }
@@ -204,7 +204,7 @@ public final class Exchange {
             record(response);
             if (response.isRejection()
                     || (response.status() / 100 == 2 && isFinal.test(response))) {
-                group.preferred.set(node);
+                preferNode();
                 return response;
             }
             await(message, isAccepted(response) ? backoff(0) : nextNode());
@@ -216,10 +216,18 @@ public final class Exchange {
         return group.await(message.xid, result);
     }
 
+    /** A call that has stayed with its node must not undo the client's return to the first. */
+    private void preferNode() {
+        if (hasMoved) {
+            hasMoved = false;
+            group.preferred.set(node);
+        }
+    }
+
     private void record(Response response) {
         boolean isAccepted = isAccepted(response);
         if (isAccepted) {
-            group.preferred.set(node);
+            preferNode();
         }
         // The deadline may cut a request off while its node waits for the decision.
         boolean isCutOff = response.status() == 0 && !hasTime() && why.equals(UNDECIDED);
@@ -236,6 +244,7 @@ public final class Exchange {
     private CompletableFuture<Void> nextNode() {
         int nodes = group.nodes.size();
         node = (node + 1) % nodes;
+        hasMoved = true;
         return ++failures % nodes == 0
                 ? backoff(failures / nodes)
                 : CompletableFuture.completedFuture(null);
