@@ -89,7 +89,7 @@ func (c *Cursor[Tx]) process(
 	offset, content := attempt.record.Offset, events.ContentOf(key, value)
 	var next string
 	advance := func(tx adapters.QueryFunc) (err error) {
-		next, err = c.call(ctx, tx, "inbox_advance", offset, offset, c.Checkpoint)
+		next, err = c.call(ctx, adapters.Limited(tx), "inbox_advance", offset, offset, c.Checkpoint)
 		return err
 	}
 	attempt.before = func(tx adapters.QueryFunc) error {

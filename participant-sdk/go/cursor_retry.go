@@ -38,7 +38,7 @@ func (c *Cursor[Tx]) Retry(ctx context.Context, handle func(context.Context, Tx,
 	var parked ParkedRecord
 	attempt := c.newDelivery(events.Record{})
 	attempt.before = func(tx adapters.QueryFunc) error {
-		row, err := c.call(ctx, tx, "inbox_next_retry")
+		row, err := c.call(ctx, adapters.Limited(tx), "inbox_next_retry")
 		if attempt.hasNoRecord = row == ""; attempt.hasNoRecord || err != nil {
 			return err
 		}

@@ -30,6 +30,8 @@ type plan[Tx any] struct {
 	bare adapters.TransactFunc[Tx] // nil if the driver begins and ends the transaction
 	// confirm is nil unless the claim may travel with the function's first statement. It tells whether the claim holds.
 	confirm func() error
+	// onCancelledWait is called if the transaction has succeeded, but the standby may lack it. It may be nil.
+	onCancelledWait func()
 }
 
 // stage says how far a transaction got. It decides what an error means.
@@ -57,9 +59,10 @@ func (u unconfirmed) Error() string { return u.cause.Error() }
 type execution[Tx any] struct {
 	plan[Tx]
 	*localWork[Tx]
-	stage       stage
-	isConfirmed bool
-	mysql       *adapters.MySQLTransaction // nil on PostgreSQL, and before the transaction has begun
+	stage            stage
+	isConfirmed      bool
+	wasWaitCancelled func() bool                // may be nil
+	mysql            *adapters.MySQLTransaction // nil on PostgreSQL, and before the transaction has begun
 }
 
 // execute runs a plan, and returns the hooks if the transaction is prepared or committed. The error is errClaimed,
@@ -75,6 +78,9 @@ func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan p
 		return e.runIn(ctx, tx)
 	})
 	if err == nil || err == errPrepared {
+		if e.onCancelledWait != nil && e.wasWaitCancelled != nil && e.wasWaitCancelled() {
+			e.onCancelledWait()
+		}
 		return e.hooks, nil
 	}
 	key := participant.BranchKey{XID: branch.XID, Branch: branch.Number}
@@ -93,7 +99,7 @@ func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan p
 }
 
 func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) error {
-	e.stage, e.mysql = claiming, tx.MySQL
+	e.stage, e.mysql, e.wasWaitCancelled = claiming, tx.MySQL, tx.WasWaitCancelled
 	end, err := e.claim(ctx, tx.TxAccess)
 	if err != nil {
 		return err

@@ -66,7 +66,7 @@ type delivery[Tx any] struct {
 	consumer string
 	record   events.Record
 	isStrict bool
-	before   func(tx adapters.QueryFunc) error // may be nil
+	before   func(tx adapters.QueryFunc) error // nil unless a Cursor delivers
 
 	hasNoRecord bool // before has found nothing to deliver, but its transaction must commit
 	isHandled   bool
@@ -116,6 +116,7 @@ func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNe
 		if err := d.before(tx); err != nil || d.hasNoRecord {
 			return false, err
 		}
+		tx = adapters.Limited(tx) // in Once, the application's context is the only limit
 	}
 	if since := d.inboxOutdatedAt.Load(); d.isStrict || since == nil || time.Since(*since) >= inboxRecheck {
 		switch verdict, err := d.db.Receive(ctx, tx, d.consumer, d.record); {

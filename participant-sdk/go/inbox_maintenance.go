@@ -64,7 +64,7 @@ func (p *protocol[Tx]) consumerNamed(name string) *events.Consumer {
 // callInbox calls a function in a transaction of its own.
 func (p *protocol[Tx]) callInbox(ctx context.Context, function string, values ...any) (answer string, err error) {
 	err = p.transactInbox(ctx, func(tx adapters.Transaction[Tx]) (err error) {
-		answer, err = p.db.CallInbox(ctx, tx.Query, function, values...)
+		answer, err = p.db.CallInbox(ctx, adapters.Limited(tx.Query), function, values...)
 		return err
 	})
 	return answer, err

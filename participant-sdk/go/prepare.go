@@ -82,12 +82,14 @@ func (p *protocol[Tx]) prepareWith(ctx context.Context, c *participant.Call, pla
 		_, err := functions.run(ctx, tx, name, c)
 		return err
 	}
+	isWaitCancelled := false // the last check of readiness may have seen no standby
+	plan.onCancelledWait = func() { isWaitCancelled = true }
 	hooks, err := p.execute(ctx, describe(c, name), plan)
 	if err != nil {
 		return p.answerFailure(ctx, shared.Prepare, c, err)
 	}
 	p.tracker.Keep(c.BranchKey, hooks)
-	if p.db.Known().Confirm { // this call waits for the synchronous standby
+	if isWaitCancelled || p.db.Known().Confirm { // this call waits for the synchronous standby
 		return p.db.Answer(ctx, shared.Prepare, c)
 	}
 	return c.WithUse(`{"status": 200, "vote": "yes"}`, "prepared"), nil

@@ -146,6 +146,7 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 		undoes = &order.Branch
 	}
 	var result *string
+	isWaitCancelled := false // the last check of readiness may have seen no standby
 	hooks, err := p.execute(ctx, describe(c, name), plan[Tx]{
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
 			end, err := p.db.Claim(ctx, tx, c)
@@ -164,17 +165,22 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 		leave: func(ctx context.Context, tx adapters.TxAccess) error {
 			return p.db.Leave(ctx, tx, c, undoes, result)
 		},
-		bare: p.bare(),
+		bare:            p.bare(),
+		onCancelledWait: func() { isWaitCancelled = true },
 	})
 	if err != nil {
 		return p.answerFailure(ctx, shared.CommitOnePhase, c, err)
 	}
 	answer := c.WithUse(participant.CommittedAnswer(result), shared.Committed)
 	// This call waits for the synchronous standby. It also notices if the application's store hides a failed commit.
-	if _, isBuiltin := p.store.(*adapters.Store[Tx]); !isBuiltin || p.db.Known().Confirm {
+	if _, isBuiltin := p.store.(*adapters.Store[Tx]); !isBuiltin || isWaitCancelled || p.db.Known().Confirm {
 		answer, err = p.db.Answer(ctx, shared.CommitOnePhase, c)
 	}
-	p.tracker.Start(c.BranchKey, hooks, participant.Summarize(answer).Outcome)
+	if err != nil && !hooks.IsEmpty() {
+		p.tracker.Keep(c.BranchKey, hooks) // recovery finds the outcome
+	} else {
+		p.tracker.Start(c.BranchKey, hooks, participant.Summarize(answer).Outcome)
+	}
 	return answer, err
 }
 

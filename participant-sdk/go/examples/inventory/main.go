@@ -2,12 +2,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"net/http"
 	"os"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/examples/database"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -35,14 +37,17 @@ const table = "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity 
 
 func main() {
 	ctx, address := context.Background(), "127.0.0.1:"+os.Getenv("PORT")
-	pool, err := pgxpool.New(ctx, os.Getenv("DATABASE_URL")+"?pool_max_conns=16")
+	config := database.Config() // DATABASE_URL, with limits for a silent server
+	config.MaxConns = 16
+	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		log.Fatal(err)
 	}
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{
 		Strict:       true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
-		URL:          "http://" + address,
+		URL:          cmp.Or(os.Getenv("CONCORDAT_URL"), "http://"+address),
+		TokenFile:    os.Getenv("CONCORDAT_TOKEN_FILE"),
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),
 		Batches:      true,
 	}).On("inventory", concordat.Step(take, putBack)).Start()

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"log"
@@ -9,7 +10,8 @@ import (
 	"os"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"example.org/concordat.git/participant-sdk/go/examples/database"
+	"github.com/jackc/pgx/v5/stdlib"
 )
 
 type Order struct {
@@ -31,17 +33,16 @@ func cancel(ctx context.Context, tx *sql.Tx, _, placed Order) error {
 }
 
 func main() {
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
-	if err == nil {
-		_, err = db.Exec("CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity integer NOT NULL)")
-	}
-	if err != nil {
+	// database.Config reads DATABASE_URL, and adds limits for a silent server.
+	db, address := stdlib.OpenDB(*database.Config().ConnConfig), "127.0.0.1:"+os.Getenv("PORT")
+	if _, err := db.Exec("CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL)"); err != nil {
 		log.Fatal(err)
 	}
-	service := concordat.New(concordat.SQL(db), concordat.Options{SecretFile: os.Getenv("CONCORDAT_SECRET_FILE"),
-		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://127.0.0.1:" + os.Getenv("PORT"), Strict: true,
-		Batches: true}).On("orders", concordat.Step(place, cancel)).Start()
+	service := concordat.New(concordat.SQL(db), concordat.Options{Strict: true, Batches: true,
+		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: cmp.Or(os.Getenv("CONCORDAT_URL"), "http://"+address),
+		SecretFile: os.Getenv("CONCORDAT_SECRET_FILE"), TokenFile: os.Getenv("CONCORDAT_TOKEN_FILE"),
+	}).On("orders", concordat.Step(place, cancel)).Start()
 	http.Handle("/v1/branches/", service)
 	http.HandleFunc("/readyz", service.Ready)
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
+	log.Fatal(http.ListenAndServe(address, nil))
 }

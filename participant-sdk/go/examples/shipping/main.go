@@ -13,6 +13,7 @@ import (
 	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/examples/database"
 	"example.org/concordat.git/participant-sdk/go/franz"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -31,7 +32,7 @@ func ship(ctx context.Context, tx pgx.Tx, record *kgo.Record) error {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	pool, err := pgxpool.New(ctx, os.Getenv("DATABASE_URL"))
+	pool, err := pgxpool.NewWithConfig(ctx, database.Config()) // DATABASE_URL, with limits for a silent server
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func lenderOfSQL(db *sql.DB) *Lender {
 				keepsIdle.Store(true)
 			}
 		}
-		return &connection{querySQL(conn), release, time.Now()}, nil
+		return &connection{querySQLConn(conn), release, time.Now()}, nil
 	}
 	spare := func() int {
 		if !keepsIdle.Load() || IsTooSmallToPin(db.Stats().MaxOpenConnections) {
@@ -88,15 +88,32 @@ func isPgxAcquire(method reflect.Value) bool {
 	return hasType(method, "func(context.Context) (*pgxpool.Conn, error)")
 }
 
+// queryPgxConn runs statements with autocommit on a *pgx.Conn.
 func queryPgxConn(conn reflect.Value) QueryFunc {
 	exec, queryRow := conn.MethodByName("Exec"), conn.MethodByName("QueryRow")
-	return func(ctx context.Context, to any, statement string, values ...any) error {
+	query := func(ctx context.Context, to any, statement string, values ...any) error {
 		arguments := []reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(statement), reflect.ValueOf(values)}
 		if to == nil {
 			err, _ := shared.As[error](exec.CallSlice(arguments)[1])
 			return err
 		}
 		return queryRow.CallSlice(arguments)[0].Interface().(PgxRow).Scan(to)
+	}
+	return replicated(query, func() func() bool { return watchWaits(conn) })
+}
+
+// queryPgxPool takes the connection itself, because the pool's own methods hide its notices.
+func queryPgxPool(pool reflect.Value) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		pooled, err := acquirePgx(ctx, pool)
+		if err != nil {
+			return err
+		}
+		defer pooled.release()
+		if err = queryPgxConn(pooled.conn)(ctx, to, statement, values...); shared.IsReadOnlyServer(err) {
+			_ = pooled.conn.Interface().(interface{ Close(context.Context) error }).Close(ctx)
+		}
+		return err
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 
 const (
 	DecisionConnections = 4
-	DecisionTimeout     = 30 * time.Second // ends the wait on a connection whose server has vanished
+	DecisionTimeout     = 30 * time.Second // includes the wait for a connection, and repetitions
+	SilenceLimit        = 10 * time.Second // for one statement of the library, whose server may have vanished
 	cancelDelay         = time.Second      // a cancelled statement costs its connection
 	ConnectionLifetime  = 5 * time.Minute  // newer connections have changed credentials and settings of the role
 	renewalTimeout      = 250 * time.Millisecond
@@ -44,10 +45,14 @@ func (p *DecisionPool) SetLender(lender *Lender) {
 // Close releases the idle connections. The others are released when their statements end.
 func (p *DecisionPool) Close() {
 	p.SetLender(nil)
+	p.releaseIdle(false)
+}
+
+func (p *DecisionPool) releaseIdle(areLost bool) {
 	for {
 		select {
 		case conn := <-p.idle:
-			p.release(conn, false)
+			p.release(conn, areLost)
 		default:
 			return
 		}
@@ -62,7 +67,7 @@ func (p *DecisionPool) Query(ctx context.Context, to any, statement string, valu
 	lender := p.lender
 	p.mutex.Unlock()
 	if lender == nil {
-		return p.Fallback(ctx, to, statement, values...)
+		return Limited(p.Fallback)(ctx, to, statement, values...)
 	}
 	patient, stop := WithCancelDelay(ctx)
 	defer stop()
@@ -71,14 +76,27 @@ func (p *DecisionPool) Query(ctx context.Context, to any, statement string, valu
 		if err != nil {
 			return err
 		}
-		if err = conn.query(patient, to, statement, values...); !shared.IsConnectionLost(err) {
+		began := time.Now()
+		if err = Limited(conn.query)(patient, to, statement, values...); !shared.IsConnectionLost(err) {
 			p.putBack(conn)
 			return err
 		}
 		p.release(conn, true)
+		if time.Since(began) >= SilenceLimit { // each of the others would wait as long
+			p.releaseIdle(true)
+		}
 		if attempt == DecisionConnections || ctx.Err() != nil { // the server may have closed all idle connections
 			return err
 		}
+	}
+}
+
+// Limited ends each statement after SilenceLimit.
+func Limited(query QueryFunc) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		ctx, cancel := context.WithTimeout(ctx, SilenceLimit)
+		defer cancel()
+		return query(ctx, to, statement, values...)
 	}
 }
 

@@ -55,7 +55,11 @@ func NewPgxStore[
 		Lender: lenderOfPgx(reflect.ValueOf(pool)), isFull: isFull,
 	}
 	handle := &pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{}
-	return own.unless(checkPgx[Tx, Row, Tag](reflect.ValueOf(pool), handle))
+	missingHook := checkPgx[Tx, Row, Tag](own.pool, handle)
+	if missingHook == nil && own.Lender != nil && hasType(own.pool, "*pgxpool.Pool") { // a wrapper's methods must run
+		own.queryPool = queryPgxPool(own.pool)
+	}
+	return own.unless(missingHook)
 }
 
 type pgxStore[
@@ -133,7 +137,7 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		}
 		return queryPgx[Row, Tag](tx)(ctx, to, statement, values...)
 	}
-	access.Between = guard.between(access.Query)
+	access.Between, access.WasWaitCancelled = guard.between(access.Query), watchWaits(reflect.ValueOf(tx.Conn()))
 	newHandle := func(ctx context.Context) Tx {
 		return any(&pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
 			tx: tx, ended: &s.ended, guard: guard, edition: guard.edition.Load(), watch: access.Watch,

@@ -47,7 +47,7 @@ func NewSQLStore[Tx any](
 	bare = func(ctx context.Context, work func(Transaction[Tx]) error) error { return transact(ctx, true, work) }
 	connections := func() int { return db.Stats().MaxOpenConnections }
 	isClosed := func() bool { return isPoolClosed(db) }
-	store.queryPool, store.queryIn, store.connections = querySQL(db), queryIn, connections
+	store.queryPool, store.queryIn, store.connections = querySQLPool(db), queryIn, connections
 	store.Lender, store.IsClosed, store.isFull = lenderOfSQL(db), isClosed, func() bool { return IsFull(db) }
 	return store
 }
@@ -57,6 +57,7 @@ func runSQL[Tx any](
 	work func(Transaction[Tx]) error,
 ) error {
 	access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
+	tx.withDriver(func(driverConn any) { access.WasWaitCancelled = watchDriverWaits(driverConn) })
 	open, commit := openSQL(ctx, tx, handleOf, access, tx.Guard.closeHandle), tx.commitTx
 	if tx.bare != nil {
 		open.Begin, open.CloseHandle, commit = tx.beginBare, tx.closeBareHandle, tx.checkEnded
@@ -108,6 +109,36 @@ func querySQL(querier sqlQuerier) QueryFunc {
 			return err
 		}
 		return querier.QueryRowContext(ctx, statement, values...).Scan(to)
+	}
+}
+
+// querySQLConn runs statements with autocommit on PostgreSQL.
+func querySQLConn(conn *sql.Conn) QueryFunc {
+	return replicated(querySQL(conn), func() (wasCancelled func() bool) {
+		_ = conn.Raw(func(driverConn any) error { // if this fails, so does the statement
+			wasCancelled = watchDriverWaits(driverConn)
+			return nil
+		})
+		return wasCancelled
+	})
+}
+
+// querySQLPool takes the connection itself, because the pool's own methods hide its notices. Like them, it repeats
+// a statement that a broken connection has not sent.
+func querySQLPool(db *sql.DB) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		for left := db.Stats().Idle; ; left-- {
+			conn, err := db.Conn(ctx)
+			if err != nil {
+				return err
+			}
+			if err = querySQLConn(conn)(ctx, to, statement, values...); shared.IsReadOnlyServer(err) {
+				Discard(conn)
+			}
+			if _ = conn.Close(); left == 0 || !errors.Is(err, driver.ErrBadConn) {
+				return err
+			}
+		}
 	}
 }
 

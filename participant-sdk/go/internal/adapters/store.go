@@ -26,6 +26,8 @@ type TxAccess struct {
 	// Between is Query for the time in which the handle is open. It waits for the handle's statements.
 	Between QueryFunc
 	Begin   BeginFunc // nil unless the transaction is a bare one on PostgreSQL
+	// WasWaitCancelled tells, also after the end, whether the standby may lack the transaction. It may be nil.
+	WasWaitCancelled func() bool
 }
 
 // Transaction is an open transaction of a store.

@@ -37,7 +37,7 @@ func NewDecisions(application *adapters.MySQLPool) *Decisions {
 	if application.DSN == "" {
 		return d
 	}
-	dsn := withMultiStatements(application.DSN)
+	dsn := ownDSN(application.DSN)
 	if db, err := sql.Open(application.DriverName, dsn); err == nil { // else readiness asks for a pool
 		db.SetMaxOpenConns(adapters.DecisionConnections)
 		db.SetConnMaxLifetime(adapters.ConnectionLifetime)
@@ -48,12 +48,12 @@ func NewDecisions(application *adapters.MySQLPool) *Decisions {
 	return d
 }
 
-// withMultiStatements reads a DSN as go-sql-driver does: the parameters follow the last slash.
-func withMultiStatements(dsn string) string {
-	if strings.Contains(dsn[strings.LastIndex(dsn, "/")+1:], "?") {
-		return dsn + "&multiStatements=true"
-	}
-	return dsn + "?multiStatements=true"
+// ownDSN reads a DSN as go-sql-driver does: the parameters follow the last slash, and the last of a name counts.
+func ownDSN(dsn string) string {
+	start := strings.LastIndex(dsn, "/") + 1
+	name, parameters, _ := strings.Cut(dsn[start:], "?")
+	parameters = strings.TrimSuffix("timeout="+adapters.SilenceLimit.String()+"&"+parameters, "&")
+	return dsn[:start] + name + "?" + parameters + "&multiStatements=true"
 }
 
 // SetPool serves WithDecisionPool.
@@ -80,7 +80,9 @@ func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql
 	for attempt := 0; ; attempt++ {
 		isLost := false
 		err := cmp.Or(d.second, d.application).WithConn(ctx, func(conn *sql.Conn) error {
-			err := use(patient, conn)
+			limited, cancel := context.WithTimeout(patient, adapters.SilenceLimit)
+			defer cancel()
+			err := use(limited, conn)
 			if isLost = shared.IsConnectionLost(err); err != nil {
 				// an interrupted procedure may have left a transaction open
 				adapters.Discard(conn)
