@@ -15,7 +15,7 @@ from standby_waits import Canceller
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
-LANGUAGES = ("python", "typescript", "go")
+LANGUAGES = ("python", "typescript", "go", "java")
 START_SECONDS = 180
 BALLOT = {"round": 1, "proposer": 1}
 # Each row has an xid, a path, further members of the call, and members of the answer once the standby is not needed.

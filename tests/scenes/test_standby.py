@@ -7,7 +7,7 @@ from standby_waits import Canceller
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
-LANGUAGES = ("python", "typescript", "go")
+LANGUAGES = ("python", "typescript", "go", "java")
 # These stores cannot see the warning at the end of the work, so they must know of the standby from a readiness check.
 NEED_A_CHECK = ("typescript/postgres",)
 WRITE = "SELECT pg_logical_emit_message(true, 'probe', '')"

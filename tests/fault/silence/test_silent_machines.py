@@ -35,7 +35,7 @@ def a_replica_vanishes(folder, language):
 
 
 @pytest.mark.sampled("language", "event")
-@pytest.mark.parametrize("language", ["cpp", "python", "typescript", "go"])
+@pytest.mark.parametrize("language", ["cpp", "python", "typescript", "go", "java"])
 @pytest.mark.parametrize("event", [the_primary_vanishes, a_replica_vanishes])
 def test_the_shop_recovers(event, language, tmp_path):
     install_libraries(language)

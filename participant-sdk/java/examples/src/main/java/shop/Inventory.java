@@ -27,16 +27,21 @@ public class Inventory {
         int port = Integer.parseInt(System.getenv("PORT"));
         String authorities = System.getenv("CONCORDAT_CA_FILE");
         String secret = System.getenv("CONCORDAT_SECRET_FILE");
+        String token = System.getenv("CONCORDAT_TOKEN_FILE");
+        String url = System.getenv().getOrDefault("CONCORDAT_URL", "http://127.0.0.1:" + port);
         HikariDataSource database = new HikariDataSource();
+        // docs/operating/silent-machines.md explains the URL's options and the validation timeout.
         database.setJdbcUrl(System.getenv("JDBC_DATABASE_URL"));
         database.setMaximumPoolSize(16);
+        database.setValidationTimeout(1000);
 
         Participants service =
                 Participants.builder(database)
                         .coordinators(System.getenv("CONCORDAT_COORDINATORS").split(","))
-                        .url("http://127.0.0.1:" + port)
+                        .url(url)
                         .tls(authorities == null ? null : Tls.trusting(Path.of(authorities)))
                         .secretFile(secret == null ? null : Path.of(secret))
+                        .tokenFile(token == null ? null : Path.of(token))
                         .batches(true)
                         .strict(true)
                         .build();
@@ -74,7 +79,14 @@ public class Inventory {
     }
 
     private static void migrate(HikariDataSource database) throws SQLException {
-        ConcordatSchema.apply(database);
+        try {
+            ConcordatSchema.apply(database);
+        } catch (SQLException e) {
+            // In production the role lacks this right, and an administrator applies the schema.
+            if (!"42501".equals(e.getSQLState())) {
+                throw e;
+            }
+        }
         try (Connection connection = database.getConnection()) {
             update(
                     connection,

@@ -7,6 +7,7 @@ import concordat.internal.shared.Reflection;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.Objects;
 import java.util.Optional;
 
 import javax.sql.DataSource;
@@ -45,10 +46,13 @@ public class HikariCopy extends HikariDataSource {
         }
         copy.setPoolName(
                 copy.getPoolName() == null ? "concordat" : copy.getPoolName() + "-concordat");
-        String url = copy.getJdbcUrl();
-        if (url != null && url.matches("jdbc:(mysql|mariadb):(?!.*allowMultiQueries).*")) {
-            // The properties are the application's own object, so only the URL may change.
-            copy.setJdbcUrl(url + (url.contains("?") ? "&" : "?") + SEVERAL_STATEMENTS);
+        String url = Objects.toString(copy.getJdbcUrl(), "");
+        if (url.matches("jdbc:(mysql|mariadb):.*")) {
+            copy.addUnlessInUrl("allowMultiQueries", "true");
+            copy.addUnlessSet("connectTimeout", Integer.toString(SilenceLimit.MILLISECONDS));
+        } else if (url.matches("jdbc:postgresql://[^/?]*,.*")) { // several hosts
+            copy.addUnlessSet("targetServerType", "primary");
+            copy.addUnlessSet("connectTimeout", "3");
         }
         copy.setMaximumPoolSize(Pools.SIZE_OF_COPY);
         copy.setMinimumIdle(0);
@@ -58,6 +62,20 @@ public class HikariCopy extends HikariDataSource {
         copy.setConnectionTimeout(
                 PoolWait.LIMIT.minusSeconds(1).toMillis()); // HikariCP's own error names the cause
         return Optional.of(copy);
+    }
+
+    private void addUnlessSet(String option, String value) {
+        if (!getDataSourceProperties().containsKey(option)) {
+            addUnlessInUrl(option, value);
+        }
+    }
+
+    /** The properties are the application's own object, so only the URL may change. */
+    private void addUnlessInUrl(String option, String value) {
+        String url = getJdbcUrl();
+        if (!url.contains(option + "=")) {
+            setJdbcUrl(url + (url.contains("?") ? "&" : "?") + option + "=" + value);
+        }
     }
 
     /** Returns true for a copy whose connections to MySQL take several statements in one text. */

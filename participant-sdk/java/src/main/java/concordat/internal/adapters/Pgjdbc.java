@@ -1,13 +1,17 @@
 package concordat.internal.adapters;
 
+import concordat.internal.shared.Failure;
 import concordat.internal.shared.Reflection;
 
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.SQLWarning;
+import java.sql.Statement;
+import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Asks PostgreSQL's JDBC driver for the state of a transaction. */
+/** Asks PostgreSQL's JDBC driver for what JDBC does not tell. */
 public final class Pgjdbc {
     private static final PrivateHooks HOOKS = new PrivateHooks("pgjdbc", "42.6 or 42.7");
 
@@ -40,11 +44,42 @@ public final class Pgjdbc {
 
     /** Throws if the connection is of a pgjdbc that lacks a hook. */
     public static void requireHooks(Connection connection) throws SQLException {
-        if (!HOOKS.areComplete()
-                && PUBLIC_CONNECTION != null
-                && connection.isWrapperFor(PUBLIC_CONNECTION)) {
+        if (!HOOKS.areComplete() && isDriverOf(connection)) {
             HOOKS.require();
         }
+    }
+
+    private static boolean isDriverOf(Connection connection) throws SQLException {
+        return PUBLIC_CONNECTION != null && connection.isWrapperFor(PUBLIC_CONNECTION);
+    }
+
+    /**
+     * Throws if the statement has committed, but its wait for the synchronous standby was
+     * cancelled. PostgreSQL then reports success with a warning, whose text is translated.
+     */
+    public static void requireReplicated(Connection connection, Statement statement)
+            throws SQLException {
+        // Drivers for MySQL send a query for the warnings.
+        SQLWarning warning = isDriverOf(connection) ? statement.getWarnings() : null;
+        for (; warning != null; warning = warning.getNextWarning()) {
+            if (Failure.comesFrom(warning, "SyncRepWaitForLSN")) {
+                throw new SQLException(
+                        "the wait for the synchronous standby was cancelled, so a failover may lose the write",
+                        Failure.UNKNOWN_COMPLETION);
+            }
+        }
+    }
+
+    /** Returns what cancels the session's statement, also after the connection has closed. */
+    static Optional<Runnable> canceller(Connection connection) throws SQLException {
+        if (!isDriverOf(connection)) {
+            return Optional.empty();
+        }
+        Object driver = connection.unwrap(PUBLIC_CONNECTION);
+        return Optional.of(
+                () ->
+                        Reflection.get(driver, "getQueryExecutor")
+                                .ifPresent(session -> Reflection.get(session, "sendQueryCancel")));
     }
 
     /** Returns true if the driver knows that no transaction is open. It sends nothing. */

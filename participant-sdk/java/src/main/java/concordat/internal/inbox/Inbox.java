@@ -3,6 +3,7 @@ package concordat.internal.inbox;
 import concordat.Events;
 import concordat.Transactions;
 import concordat.UnknownRecord;
+import concordat.internal.adapters.SilenceLimit;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
 import concordat.internal.participant.Attempt;
@@ -164,7 +165,8 @@ public final class Inbox {
     }
 
     String call(Connection connection, String function, Object... values) throws SQLException {
-        return dialects.of(connection).callInbox(connection, function, values);
+        return SilenceLimit.run(
+                connection, () -> dialects.of(connection).callInbox(connection, function, values));
     }
 
     /** Calls a function in a new transaction. */

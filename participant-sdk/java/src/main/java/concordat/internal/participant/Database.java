@@ -3,6 +3,7 @@ package concordat.internal.participant;
 import concordat.Transactions;
 import concordat.TryLater;
 import concordat.internal.adapters.DruidFilters;
+import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.shared.Failure;
@@ -62,6 +63,7 @@ public final class Database implements Transactions {
         try (PreparedStatement statement = own(connection).prepareStatement(sql)) {
             bind(statement, values);
             try (ResultSet rows = statement.executeQuery()) {
+                Pgjdbc.requireReplicated(connection, statement);
                 return rows.next() ? rows.getObject(1) : null;
             }
         }
@@ -80,7 +82,9 @@ public final class Database implements Transactions {
         try (PreparedStatement statement = own(connection).prepareStatement(sql)) {
             bind(statement, values);
             List<Object> results = new ArrayList<>();
-            for (boolean hasRows = statement.execute();
+            boolean hasRows = statement.execute();
+            Pgjdbc.requireReplicated(connection, statement);
+            for (;
                     hasRows || statement.getUpdateCount() >= 0;
                     hasRows = statement.getMoreResults()) {
                 if (hasRows && statement.getResultSet().next()) {
@@ -121,6 +125,7 @@ public final class Database implements Transactions {
         try (Statement statement = own(connection).createStatement()) {
             statement.setEscapeProcessing(false);
             statement.execute(sql);
+            Pgjdbc.requireReplicated(connection, statement);
             return null;
         }
     }

@@ -4,6 +4,7 @@ import concordat.TryLater;
 import concordat.internal.adapters.HikariCopy;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
+import concordat.internal.adapters.SilenceLimit;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Reflection;
@@ -49,14 +50,17 @@ public final class DecisionConnections {
 
     /**
      * Runs statements in autocommit mode. They must be idempotent, because they are repeated after
-     * a lost connection.
+     * a lost connection. A silent server fails them after 10 seconds.
      */
     public <T> T use(Database.Use<T> use) throws Exception {
         for (int attempt = 1; ; attempt++) {
             try {
                 return useOnce(use);
             } catch (SQLException e) {
-                if (attempt == MOST_ATTEMPTS || !Failure.of(e).hasUnknownEffect()) {
+                if (SilenceLimit.hasExpired(e)) {
+                    closeIdle(); // each of them would wait as long
+                    throw e;
+                } else if (attempt == MOST_ATTEMPTS || !Failure.of(e).needsNewConnection()) {
                     throw e;
                 }
             }
@@ -161,7 +165,7 @@ public final class DecisionConnections {
         try {
             return useOrAbort(pinned, use);
         } catch (SQLException e) {
-            if (Failure.of(e).hasUnknownEffect()) {
+            if (Failure.of(e).needsNewConnection()) {
                 unpin();
             }
             throw e;
@@ -174,7 +178,7 @@ public final class DecisionConnections {
      */
     private static <T> T useOrAbort(Connection connection, Database.Use<T> use) throws Exception {
         try {
-            return Database.inMode(connection, true, use);
+            return SilenceLimit.run(connection, () -> Database.inMode(connection, true, use));
         } catch (SQLException e) {
             if (Failure.of(e).isServerReadOnly()) {
                 Database.destroy(connection);

@@ -139,6 +139,7 @@ public final class Protocol {
             reply = worker.answerFailure(attempt);
         } else if (attempt.hasSucceeded()
                 && worker.store().reportsFailedCommits()
+                && !work.transaction.needsConfirmation()
                 && !worker.database().needsConfirmation()) {
             worker.hooks().complete(attempt, Outcome.COMMITTED);
             reply = work.withUse(Replies.committed(work.result), "committed");

@@ -109,6 +109,11 @@ public interface WorkTransaction {
     /** Follows the end of the transaction. */
     default void liftIdleLimit(Connection connection) throws SQLException {}
 
+    /** Returns true if a step has found a synchronous standby, which readiness may not know yet. */
+    default boolean needsConfirmation() {
+        return false;
+    }
+
     /** Returns true once the statement that prepares has been sent. */
     boolean mayBePrepared();
 

@@ -409,6 +409,7 @@ public final class Postgres implements Dialect {
                 statement.addBatch(ending(call, true));
             }
             statement.executeBatch();
+            Pgjdbc.requireReplicated(connection, statement);
             return true;
         }
     }

@@ -13,7 +13,6 @@ import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 
 import java.sql.Connection;
-import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Arrays;
@@ -31,6 +30,7 @@ final class PostgresTransaction implements WorkTransaction {
     private final boolean hasIdentity;
     private String ending;
     private boolean mayBePrepared;
+    private boolean hasStandby;
     private JsonNode opened; // null unless this is a part
 
     PostgresTransaction(Postgres database, boolean mayPrepare) {
@@ -114,11 +114,20 @@ final class PostgresTransaction implements WorkTransaction {
     @Override
     public void leave(Connection connection, Call call, Integer undoes, String result)
             throws SQLException {
-        String sql = ending + "; " + database.select("leave", 4);
-        try (PreparedStatement statement = Database.own(connection).prepareStatement(sql)) {
-            Database.bind(statement, call.xid(), call.branch(), undoes, result);
-            statement.execute();
-        }
+        // The store commits, and hides the warning of a cancelled wait. So this asks for a standby.
+        String sql =
+                ending
+                        + "; SELECT pg_catalog.current_setting('synchronous_standby_names') <> '' FROM "
+                        + database.qualified("leave(?, ?, ?, ?)");
+        hasStandby =
+                (Boolean)
+                        Database.queryAmong(
+                                connection, sql, call.xid(), call.branch(), undoes, result);
+    }
+
+    @Override
+    public boolean needsConfirmation() {
+        return hasStandby;
     }
 
     @Override

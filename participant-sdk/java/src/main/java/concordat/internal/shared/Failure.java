@@ -19,6 +19,7 @@ import java.util.Set;
  */
 public final class Failure {
     public static final Duration SOON = Duration.ofMillis(200);
+    public static final String UNKNOWN_COMPLETION = "40003"; // a SQLSTATE
     private static final int MOST_CAUSES = 50;
     private static final int SESSION_KILLED = 1927;
     private static final Set<Integer> READ_ONLY_NUMBERS = Set.of(1290, 1836);
@@ -132,11 +133,13 @@ public final class Failure {
                 || hasType(NO_CONNECTION_TYPES);
     }
 
-    /**
-     * Returns true if the effect of the statement that failed is unknown. Pools report a closed
-     * connection without a SQLSTATE.
-     */
+    /** Returns true if the effect of the statement that failed is unknown. */
     public boolean hasUnknownEffect() {
+        return needsNewConnection() || state().equals(UNKNOWN_COMPLETION);
+    }
+
+    /** Pools report a closed connection without a SQLSTATE. */
+    public boolean needsNewConnection() {
         return isConnectionLost()
                 || (databaseError == null && find(SQLException.class).isPresent());
     }
@@ -186,11 +189,15 @@ public final class Failure {
      * again.
      */
     private boolean isStalePlan() {
-        return state().equals("0A000")
-                && Reflection.get(databaseError, "getServerErrorMessage")
-                        .flatMap(message -> Reflection.get(message, "getRoutine"))
-                        .filter("RevalidateCachedQuery"::equals)
-                        .isPresent();
+        return state().equals("0A000") && comesFrom(databaseError, "RevalidateCachedQuery");
+    }
+
+    /** Returns true for an error or a warning of pgjdbc from this routine of the server. */
+    public static boolean comesFrom(SQLException report, String routine) {
+        return Reflection.get(report, "getServerErrorMessage")
+                .flatMap(message -> Reflection.get(message, "getRoutine"))
+                .filter(routine::equals)
+                .isPresent();
     }
 
     /**
