@@ -70,7 +70,7 @@ class Customers:
             self.site.wait(partial(self.site.has_ended, xid), f"{xid} has ended, or has never begun")
 
     def left_after(self, orders):
-        """Checks the ids of the stored orders against the answers. Returns the stock and balance that each must have."""
+        """Checks the ids of the stored orders against the answers. Returns what each customer must have left."""
         told = {key for key, outcome in self.outcomes.items() if outcome == "committed"}
         assert told <= orders <= {key for key, outcome in self.outcomes.items() if outcome != "aborted"}
         return {name: PLENTY - sum(order.startswith(f"order-{name}-") for order in orders) for name in CUSTOMERS}
