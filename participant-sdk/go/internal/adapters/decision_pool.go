@@ -91,10 +91,18 @@ func (p *DecisionPool) Query(ctx context.Context, to any, statement string, valu
 	}
 }
 
-// Limited ends each statement after SilenceLimit.
+// WithSilenceLimit returns the context for one statement of the library.
+func WithSilenceLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if shared.AllowsSlow(ctx) {
+		return context.WithTimeout(ctx, DecisionTimeout)
+	}
+	return context.WithTimeout(ctx, SilenceLimit)
+}
+
+// Limited gives each statement a context from WithSilenceLimit.
 func Limited(query QueryFunc) QueryFunc {
 	return func(ctx context.Context, to any, statement string, values ...any) error {
-		ctx, cancel := context.WithTimeout(ctx, SilenceLimit)
+		ctx, cancel := WithSilenceLimit(ctx)
 		defer cancel()
 		return query(ctx, to, statement, values...)
 	}

@@ -80,7 +80,7 @@ func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql
 	for attempt := 0; ; attempt++ {
 		isLost := false
 		err := cmp.Or(d.second, d.application).WithConn(ctx, func(conn *sql.Conn) error {
-			limited, cancel := context.WithTimeout(patient, adapters.SilenceLimit)
+			limited, cancel := adapters.WithSilenceLimit(patient)
 			defer cancel()
 			err := use(limited, conn)
 			if isLost = shared.IsConnectionLost(err); err != nil {

@@ -159,7 +159,7 @@ func (r *Recovery) forget(ctx context.Context) error {
 	if time.Since(r.forgottenAt) < forgetInterval {
 		return nil
 	}
-	hasMore, err := r.db.Forget(ctx)
+	hasMore, err := r.db.Forget(shared.AllowSlow(ctx))
 	if err == nil && !hasMore {
 		r.forgottenAt = time.Now()
 	}

@@ -4,6 +4,7 @@ const { Reservations } = require("../participant/reservations.cjs");
 const { outsideBranch } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
 const { baseUrls } = require("../shared/http_calls.cjs");
+const { allowSlow } = require("../shared/stores/silence.cjs");
 const { Token } = require("../shared/token.cjs");
 const { untraced } = require("../shared/tracing.cjs");
 const { repeat } = require("../shared/waiting.cjs");
@@ -138,7 +139,8 @@ class Recovery {
     const { database } = this.#protocol;
     const doubts = JSON.parse(await database.inDoubt(this.#settings.grace));
     await this.#endAll("prepared", doubts, (operation, doubt) => this.#protocol.finish(operation, doubt));
-    if (performance.now() - this.#forgottenAt >= HOUR && Number(await database.call("forget", [KEPT_DAYS])) < 1000)
+    if (performance.now() - this.#forgottenAt < HOUR) return;
+    if (Number(await allowSlow(() => database.call("forget", [KEPT_DAYS]))) < 1000)
       this.#forgottenAt = performance.now();
   }
 

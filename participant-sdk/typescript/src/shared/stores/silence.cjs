@@ -3,12 +3,34 @@
 const { settlesWithin } = require("../waiting.cjs");
 
 const LONGEST_STATEMENT = 10_000;
+const LONGEST_SLOW_STATEMENT = 60_000;
 
-/** Rejects if the statement takes too long. Its effect is then unknown. @template T @param {Promise<T>} result */
+let slowTasks = 0;
+
+/**
+ * Runs a task whose statements may be slow on large tables. All statements that begin meanwhile get the longer limit.
+ * @template T
+ * @param {() => Promise<T>} task
+ */
+async function allowSlow(task) {
+  slowTasks += 1;
+  try {
+    return await task();
+  } finally {
+    slowTasks -= 1;
+  }
+}
+
+/** A statement was given up. Its effect is unknown. */
+class Unanswered extends Error {}
+
+/** Rejects with Unanswered if the statement takes too long. @template T @param {Promise<T>} result */
 async function inTime(result) {
-  if (await settlesWithin(result, LONGEST_STATEMENT)) return result;
-  throw new Error("the database did not answer in time");
+  if (await settlesWithin(result, slowTasks > 0 ? LONGEST_SLOW_STATEMENT : LONGEST_STATEMENT)) return result;
+  throw new Unanswered("the database did not answer in time");
 }
 
 exports.LONGEST_STATEMENT = LONGEST_STATEMENT;
+exports.Unanswered = Unanswered;
+exports.allowSlow = allowSlow;
 exports.inTime = inTime;

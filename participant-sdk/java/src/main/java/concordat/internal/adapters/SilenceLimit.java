@@ -3,6 +3,7 @@ package concordat.internal.adapters;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
+import concordat.internal.shared.SlowStatements;
 
 import java.lang.System.Logger.Level;
 import java.net.SocketTimeoutException;
@@ -16,6 +17,7 @@ import java.util.Optional;
  */
 public final class SilenceLimit {
     static final int MILLISECONDS = 10_000;
+    private static final int SLOW_MILLISECONDS = 300_000;
 
     /** Statements of the library. */
     public interface Statements<T, E extends Exception> {
@@ -28,7 +30,8 @@ public final class SilenceLimit {
     public static <T, E extends Exception> T run(Connection connection, Statements<T, E> statements)
             throws E, SQLException {
         Optional<Runnable> canceller = Pgjdbc.canceller(connection);
-        boolean isLimited = replace(connection, 0, MILLISECONDS);
+        int limit = SlowStatements.areExpected() ? SLOW_MILLISECONDS : MILLISECONDS;
+        boolean isLimited = replace(connection, 0, limit);
         try {
             return statements.run();
         } catch (Exception e) {
@@ -38,7 +41,7 @@ public final class SilenceLimit {
             throw e;
         } finally {
             if (isLimited) {
-                replace(connection, MILLISECONDS, 0);
+                replace(connection, limit, 0);
             }
         }
     }

@@ -17,6 +17,7 @@ import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
+import concordat.internal.shared.SlowStatements;
 import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
@@ -320,7 +321,7 @@ public final class Recovery {
     private void forget() throws Exception {
         if (System.nanoTime() - forgottenAt >= HOUR) {
             long until = System.nanoTime() + Duration.ofSeconds(1).toNanos();
-            while (dialects.connect().forget()) {
+            while (SlowStatements.run(dialects.connect()::forget)) {
                 if (until - System.nanoTime() < 0) {
                     return;
                 }
