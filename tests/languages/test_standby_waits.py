@@ -65,10 +65,10 @@ def service(language, postgres, tmp_path):
     service.kill()
 
 
-def send(service, xid, path, members=None):
+def send(service, xid, path, members=None, seconds=200):
     body = {"operation": path.removeprefix("ballots/"), "epoch": 1, "protocol": "3pc", "capability": "4f2a"}
     body |= {"participant": "orders", "payload": {"order": xid, "quantity": 1}}
-    return call("POST", f"{service.url}/v1/branches/{xid}/0/{path}", body | (members or {}), 200)
+    return call("POST", f"{service.url}/v1/branches/{xid}/0/{path}", body | (members or {}), seconds)
 
 
 def until_answered(service, *request):
@@ -97,8 +97,28 @@ def test_a_vote_waits_for_the_standby(service, postgres):
         assert vote.result().member("vote") == "yes"
 
 
+@pytest.mark.sampled("language")
+def test_calls_that_are_given_up_do_not_fill_the_server(service, postgres):
+    """A session that waits for the standby outlasts its connection. A service has four connections for decisions."""
+    waiting = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    with ThreadPoolExecutor(4) as pool:
+        for xids in ("abcd", "efgh"):
+            answers = list(pool.map(lambda xid: send(service, xid, "seal", seconds=15), xids))
+            assert {answer.status for answer in answers} <= {0, 500, 503}
+    wait_until(lambda: len(postgres.execute("postgres", waiting)) <= 4, "only the first sessions wait")
+    postgres.reload(synchronous_standby_names="")
+    assert until_answered(service, "i", "prepare").member("vote") == "yes"
+
+
 def test_cancelled_waits_give_no_promise(service, postgres):
+    def first_step():
+        answer = send(service, "first", "commit-one-phase")
+        is_stored = postgres.execute("postgres", "SELECT FROM orders WHERE id = 'first'")
+        assert answer.status != 503 or not is_stored, "503 says that nothing was done"
+        return answer
+
     with Canceller(postgres, "postgres") as canceller:
+        canceller.withholds(first_step, "a step")
         for xid in ("committed", "aborted", "pre-committed", "ballot"):
             canceller.withholds(lambda xid=xid: send(service, xid, "prepare"), f"prepare of {xid}")
         assert len(postgres.prepared_transactions("postgres")) == 4
@@ -108,4 +128,4 @@ def test_cancelled_waits_give_no_promise(service, postgres):
     for xid, path, members, expected in PROMISES:
         answer = until_answered(service, xid, path, members)
         assert (answer.status, {name: answer.member(name) for name in expected}) == (200, expected), answer.text
-    assert postgres.execute("postgres", "SELECT id FROM orders ORDER BY id") == [("committed",), ("step",)]
+    assert postgres.execute("postgres", "SELECT id FROM orders ORDER BY id") == [("committed",), ("first",), ("step",)]

@@ -4,6 +4,7 @@ import pytest
 from stack import call, wait_until
 from stage import new_id
 from standby_waits import Canceller
+from test_branches import reservation
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
@@ -24,8 +25,13 @@ def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
         with Canceller(postgres, store.database) as canceller:
             for xid, operation in calls:
                 canceller.withholds(lambda one=(operation, xid): store.send(*one, payload={"do": []}), operation)
+            # The mark that a reservation has begun must reach the standby before `reserve` can have an effect.
+            seat = new_id()
+            canceller.withholds(lambda: store.send("prepare", seat, **reservation(store, seat)), "a reservation")
+            assert store.notes(seat) == []
+        seats[store] = seat
 
-    xids = {}
+    xids, seats = {}, {}
     postgres.reload(synchronous_standby_names="absent")
     try:
         with Canceller(postgres, "postgres") as canceller:
@@ -35,6 +41,7 @@ def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
         postgres.reload(synchronous_standby_names="")
     for store, (branch, step) in xids.items():
         store.end("commit", branch)
+        store.end("abort", seats[store], participant=f"{store.participant}-seats")
         assert store.work("commit-one-phase", step).member("outcome") == "committed"
         # Later scenes count statements, so the service must forget the standby.
         wait_until(lambda store=store: call("GET", f"{store.url}/readyz").status == 200, "the service is ready")

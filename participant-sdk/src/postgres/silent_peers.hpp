@@ -4,7 +4,8 @@
 //
 // A machine that loses power closes no connection. Linux then repeats an unacknowledged packet for
 // 15 minutes, and probes an idle connection only after two hours. A peer that is only busy still
-// acknowledges packets, so a short limit ends no slow statement and no slow handler.
+// acknowledges packets, so a short limit ends no slow statement and no slow handler. But the limit
+// also counts while the peer's buffer is full, because it has stopped reading a large message.
 
 #include <chrono>
 

@@ -3,7 +3,7 @@ const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs")
 const { explain, isUnavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
-const { inTime } = require("../shared/stores/silence.cjs");
+const { Unanswered, inTime } = require("../shared/stores/silence.cjs");
 const { CatalogCache } = require("./catalog.cjs");
 const { fence } = require("./fence.cjs");
 const { HAS_PIPELINE } = require("./pg_driver.cjs");
@@ -37,6 +37,8 @@ const SWITCHED_OFF = "this service has switched prepared transactions off: use a
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
 const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
+const STANDBY_WAITS = `SELECT count(*)::text FROM pg_stat_activity
+  WHERE wait_event = 'SyncRep' AND datname = current_database() AND query_start < now() - $1::text::interval`;
 
 class PgDatabase {
   catalog = new CatalogCache(() =>
@@ -48,6 +50,7 @@ class PgDatabase {
   #info;
   #hasTransactions;
   #canJoin = false;
+  #hasAbandonedSessions = false;
   /** Undefined until it is asked after a refresh. @type {boolean | undefined} */
   #knowsBlockers;
   /** Set once a connection for decisions has a pipeline. @type {SharedCommits | undefined} */
@@ -104,9 +107,11 @@ class PgDatabase {
   /** Runs a statement of a decision. @type {(sql: string, values: Value[], shared?: SharedCommits) => Promise<unknown>} */
   #decide = async (sql, values, shared) => {
     if (!this.#pool) return inTime(Promise.resolve((this.#decisions ?? this.store).query(sql, values)));
+    if (this.#hasAbandonedSessions) await this.#requireStandby();
     try {
       return await (shared?.send(sql) ?? this.#pool.query(sql, values));
     } catch (error) {
+      this.#hasAbandonedSessions ||= error instanceof Unanswered;
       // The application's pool may have all the connections that the server grants.
       if (!(error instanceof Unavailable) || explain(this.store, error)?.sqlstate !== "53300") throw error;
       const result = this.store.query(sql, values);
@@ -114,6 +119,16 @@ class PgDatabase {
       return result;
     }
   };
+
+  /**
+   * A session that waits for the standby outlasts its connection. While such sessions remain, this rejects with
+   * Unavailable, or the statements that are given up one after another would fill the server.
+   */
+  async #requireStandby() {
+    const waits = await this.#pool?.query(STANDBY_WAITS, ["5 s"]).catch(() => "0"); // the next statement has the error
+    if (waits !== "0") throw new Unavailable("commits wait for the synchronous standby");
+    this.#hasAbandonedSessions = false;
+  }
 
   /** A store need not return the value of a statement without parameters. @type {Query} */
   #decideWithoutValues = (sql) => this.#decide(`${sql} || $1::text`, [""]);
@@ -214,21 +229,23 @@ class PgDatabase {
 
   /**
    * Records a call through the application's pool. Rejects with Unavailable unless the server rejects the statement.
-   * A connection for decisions repeats a call that has an answer, because some pools hide a cancelled wait for the
-   * standby.
+   * A connection for decisions repeats a call that has an answer, or that marks a reservation as begun, because some
+   * pools hide a cancelled wait for the standby.
    * @param {"enter" | "enter_all" | "enter_reservation"} name
    * @param {Value[]} values
    * @returns {Promise<string | null>}
    */
-  async #enter(name, values) {
+  async #enter(name, values, marksAsBegun = false) {
     await this.info();
+    if (this.#hasAbandonedSessions) await this.#requireStandby();
     const result = this.waits.run(() => this.call(name, values, (sql) => this.store.query(sql, values)));
     const answer = await result.catch((cause) => {
       const sqlstate = explain(this.store, cause)?.sqlstate;
       const isRejected = sqlstate && !isUnavailable(sqlstate) && !/^(28|3D)/.test(sqlstate); // not at the login
       throw isRejected ? cause : new Unavailable(describe(cause), { cause });
     });
-    return answer === null || name === "enter_all" || this.sharesPool ? answer : this.call(name, values);
+    const needsStandby = marksAsBegun || (answer !== null && name !== "enter_all");
+    return needsStandby && !this.sharesPool ? this.call(name, values) : answer;
   }
 
   /** Returns why the service prepares no transaction, or null if it does. */
@@ -264,7 +281,7 @@ class PgDatabase {
 
   /** Returns the answer if `reserve` must not run, or null. @param {Entry} entry @param {boolean} countsAsBegun */
   enterReservation({ xid, branch, body, payload }, countsAsBegun) {
-    return this.#enter("enter_reservation", [xid, branch, body, payload, countsAsBegun]);
+    return this.#enter("enter_reservation", [xid, branch, body, payload, countsAsBegun], countsAsBegun);
   }
 
   /** Returns the calls for one transaction of the store. @param {TransactionControl} control */
