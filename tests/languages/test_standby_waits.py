@@ -4,7 +4,9 @@ If its wait for the standby is cancelled, PostgreSQL reports a commit as a succe
 would lose that commit. tests/scenes/test_standby.py covers the other database adapters.
 """
 
+import itertools
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -99,13 +101,21 @@ def test_a_vote_waits_for_the_standby(service, postgres):
 
 @pytest.mark.sampled("language")
 def test_calls_that_are_given_up_do_not_fill_the_server(service, postgres):
-    """A session that waits for the standby outlasts its connection. A service has four connections for decisions."""
+    """A session that waits for the standby outlasts its connection. A service has four connections for decisions, and
+    four further calls may get one before it notices. The callers go on for three times its limit of a statement."""
     waiting = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-    with ThreadPoolExecutor(4) as pool:
-        for xids in ("abcd", "efgh"):
-            answers = list(pool.map(lambda xid: send(service, xid, "seal", seconds=15), xids))
-            assert {answer.status for answer in answers} <= {0, 500, 503}
-    wait_until(lambda: len(postgres.execute("postgres", waiting)) <= 4, "only the first sessions wait")
+    end, numbers = time.monotonic() + 35, itertools.count()
+
+    def call_until_the_end(_):
+        def is_over():
+            assert send(service, f"x-{next(numbers)}", "seal", seconds=12).status in (0, 500, 503)
+            return time.monotonic() > end
+
+        wait_until(is_over, "the callers end")
+
+    with ThreadPoolExecutor(12) as pool:
+        list(pool.map(call_until_the_end, range(12)))
+    wait_until(lambda: len(postgres.execute("postgres", waiting)) <= 8, "only the first sessions wait")
     postgres.reload(synchronous_standby_names="")
     assert until_answered(service, "i", "prepare").member("vote") == "yes"
 

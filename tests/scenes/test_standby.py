@@ -1,5 +1,7 @@
 """Each adapter reads the warning of a cancelled wait. tests/languages/test_standby_waits.py has more kinds of calls."""
 
+from functools import partial
+
 import pytest
 from stack import call, wait_until
 from stage import new_id
@@ -21,10 +23,12 @@ def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
         if store.name.startswith(NEED_A_CHECK):
             wait_until(lambda: call("GET", f"{store.url}/readyz").status == 200, "the service is ready")
         branch, step = xids[store] = new_id(), new_id()
-        calls = (branch, "prepare"), (branch, "prepare"), (step, "commit-one-phase"), (branch, "commit")
+        payload = {"do": [["hooks", branch]]}
+        calls = (branch, "prepare", payload), (step, "commit-one-phase", {"do": []}), (branch, "commit", {})
         with Canceller(postgres, store.database) as canceller:
-            for xid, operation in calls:
-                canceller.withholds(lambda one=(operation, xid): store.send(*one, payload={"do": []}), operation)
+            canceller.withholds(lambda: store.send("prepare", branch, payload=payload), "the first prepare")
+            for xid, operation, work in calls:
+                canceller.withholds(partial(store.send, operation, xid, payload=work), operation)
             # The mark that a reservation has begun must reach the standby before `reserve` can have an effect.
             seat = new_id()
             canceller.withholds(lambda: store.send("prepare", seat, **reservation(store, seat)), "a reservation")
@@ -41,6 +45,7 @@ def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
         postgres.reload(synchronous_standby_names="")
     for store, (branch, step) in xids.items():
         store.end("commit", branch)
+        wait_until(lambda one=(store, branch): one[0].notes(one[1]) == [":commit"], f"{store.name} runs its hook")
         store.end("abort", seats[store], participant=f"{store.participant}-seats")
         assert store.work("commit-one-phase", step).member("outcome") == "committed"
         # Later scenes count statements, so the service must forget the standby.

@@ -125,7 +125,10 @@ class PgDatabase {
    * Unavailable, or the statements that are given up one after another would fill the server.
    */
   async #requireStandby() {
-    const waits = await this.#pool?.query(STANDBY_WAITS, ["5 s"]).catch(() => "0"); // the next statement has the error
+    const waits = await this.#pool?.query(STANDBY_WAITS, ["5 s"]).catch((cause) => {
+      if (explain(this.store, cause)?.sqlstate) return "0"; // the server is full, or will not tell
+      throw new Unavailable(describe(cause), { cause });
+    });
     if (waits !== "0") throw new Unavailable("commits wait for the synchronous standby");
     this.#hasAbandonedSessions = false;
   }

@@ -94,7 +94,8 @@ public record Worker(
         Call call = attempt.call();
         Failure failure = attempt.failure().orElseThrow();
         if (attempt.hasUnknownEffect()) {
-            hooks.keep(attempt, false);
+            // A cancelled wait for the standby proves that this very attempt has ended the work.
+            hooks.keep(attempt, failure.state().equals(Failure.UNKNOWN_COMPLETION));
             Log.LOG.log(
                     Level.ERROR,
                     call.key() + ": the effect of the work is unknown: " + failure.reason());
