@@ -21,6 +21,8 @@ _CTEST = 'ctest --test-dir "$CONCORDAT_BUILD_DIR" -j 2 --timeout 1000000 --outpu
 _RELAY_KILLS = "integration/relay/test_kill_everything.py"
 _SCHEDULES = ("integration/postgres/test_schedules.py", "integration/mysql/test_mysql_schedules.py")
 _NOT_ON_MARIADB = ("scenes/test_killed_group.py", "scenes/test_joining_caller.py::test_one_chain_mixes_all_languages")
+_SILENCE = next(job for job in JOBS if job.name == "silence")
+_SILENCE_PROGRAMS = _SILENCE.targets.names if _SILENCE.targets else ()
 
 ON_REQUEST = ("kubernetes",)  # needs a cluster
 
@@ -31,10 +33,14 @@ def _tests(*paths: str, workers: int = 1, **counts: object) -> Work:
 
 
 def _part(
-    name: str, *works: Work, build: Build | None = BUILD_PROGRAMS, targets: tuple[str, ...] = EVERYTHING
+    name: str,
+    *works: Work,
+    build: Build | None = BUILD_PROGRAMS,
+    targets: tuple[str, ...] = EVERYTHING,
+    needs: tuple[str, ...] = (),
 ) -> tuple[str, Job]:
-    """A part that names its targets needs nothing but their build."""
-    needs = _NEEDS if targets == EVERYTHING else ()
+    """A part that names its targets gets nothing but their build and `needs`."""
+    needs = _NEEDS if targets == EVERYTHING else needs
     return name, Job(f"campaign-{name}", in_turn(*works), needs, Targets(build, targets) if build else None, alone=True)
 
 
@@ -103,7 +109,12 @@ _PARTS = (
     ),
     _part("branches", Pytest(_SCHEDULES, options=("-k", "not broken_guard"), counts={"SCHEDULES": 200})),
     _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
-    _part("silence", _tests("fault/silence", "fault/silence/campaign_outages.py", MEASURE=1)),
+    _part(
+        "silence",
+        _tests("fault/silence/test_silent_machines.py", "fault/silence/campaign_outages.py", MEASURE=1),
+        targets=(*_SILENCE_PROGRAMS, "bin/delay_line"),
+        needs=(*_SILENCE.needs, "kafka", "patroni"),
+    ),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
     _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),

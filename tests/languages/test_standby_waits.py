@@ -10,14 +10,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from language import Language
+from language import LANGUAGES, Language
 from postgres import UNSYNCED, PostgresCluster
 from stack import call, free_ports, program, wait_until
 from standby_waits import Canceller
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
-LANGUAGES = ("python", "typescript", "go", "java")
 START_SECONDS = 180
 BALLOT = {"round": 1, "proposer": 1}
 # Each row has an xid, a path, further members of the call, and members of the answer once the standby is not needed.

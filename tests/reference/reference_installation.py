@@ -11,7 +11,7 @@ import manual
 from customers import CUSTOMERS, PLENTY, place_by_route
 from database_servers import PRODUCTION, Pair
 from hosts import Hosts
-from kafka import KafkaBroker
+from kafka import KafkaBroker, broker_jars, class_archive
 from language import Language
 from links import Links
 from relay_process import probe, records
@@ -67,8 +67,9 @@ def url_of_the_manual(language):
     return re.search(row, (manual.SOURCE / SILENCE).read_text(), re.MULTILINE)[1]
 
 
-def install_libraries(*languages):
+def fetch_packages(*languages):
     """Call it before the test enters its own network, from which no registry can be reached."""
+    class_archive(broker_jars())
     for language in set(languages) - {"cpp", None}:
         Language(language).install()
 

@@ -3,6 +3,7 @@
 from functools import partial
 
 import pytest
+from language import LANGUAGES
 from stack import call, wait_until
 from stage import new_id
 from standby_waits import Canceller
@@ -10,7 +11,6 @@ from test_branches import reservation
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
-LANGUAGES = ("python", "typescript", "go", "java")
 # These stores cannot see the warning at the end of the work, so they must know of the standby from a readiness check.
 NEED_A_CHECK = ("typescript/postgres",)
 WRITE = "SELECT pg_logical_emit_message(true, 'probe', '')"
@@ -18,7 +18,7 @@ WRITE = "SELECT pg_logical_emit_message(true, 'probe', '')"
 
 def test_a_standby_that_becomes_synchronous_counts_at_once(play, postgres):
     def scene(store):
-        if store.kind != "postgresql" or not store.name.startswith(LANGUAGES):
+        if store.kind != "postgresql" or not store.name.startswith(tuple(LANGUAGES)):
             return
         if store.name.startswith(NEED_A_CHECK):
             wait_until(lambda: call("GET", f"{store.url}/readyz").status == 200, "the service is ready")

@@ -7,7 +7,7 @@ from database_servers import BalancedPatroni, Patroni
 from language import LANGUAGES
 from machines import in_own_network
 from outages import lose_a_replica_at_work, report, statements_in_flight, under_load, wait_for_business
-from reference_installation import ReferenceInstallation, install_libraries
+from reference_installation import ReferenceInstallation, fetch_packages
 
 
 def switch_over(site, standby):
@@ -30,10 +30,8 @@ def silence_the_zone(site, _standby):
     return zone
 
 
-@pytest.mark.parametrize("servers", [Patroni, BalancedPatroni])
-@in_own_network
-def test_the_shop_goes_through_the_failovers_of_patroni(servers, tmp_path):
-    with ReferenceInstallation(tmp_path, shipping="cpp", servers=servers) as site, under_load(site) as customers:
+def patroni_fails_over(folder, servers):
+    with ReferenceInstallation(folder, shipping="cpp", servers=servers) as site, under_load(site) as customers:
         for event in (switch_over, kill_the_primary, silence_the_zone):
             standby, began = site.servers.wait_for_standbys(), time.monotonic()
             lost = event(site, standby)
@@ -50,6 +48,12 @@ def test_the_shop_goes_through_the_failovers_of_patroni(servers, tmp_path):
         wait_for_business(site, customers)
 
 
+@pytest.mark.parametrize("servers", [Patroni, BalancedPatroni])
+def test_the_shop_goes_through_the_failovers_of_patroni(servers, tmp_path):
+    fetch_packages()
+    in_own_network(patroni_fails_over)(tmp_path, servers)
+
+
 def the_broker_vanishes(folder, language):
     with ReferenceInstallation(folder, shipping=language, replicas=1) as site, under_load(site) as customers:
         site.replace_broker()
@@ -58,5 +62,5 @@ def the_broker_vanishes(folder, language):
 
 @pytest.mark.parametrize("language", ["cpp", *LANGUAGES])
 def test_relay_and_consumer_find_the_broker_on_its_new_machine(language, tmp_path):
-    install_libraries(language)
+    fetch_packages(language)
     in_own_network(the_broker_vanishes)(tmp_path, language)

@@ -4,9 +4,10 @@ Without limits at both ends, each of these waits would last 15 minutes or more.
 """
 
 import pytest
+from language import LANGUAGES
 from machines import in_own_network
 from outages import lose_a_replica_at_work, report, statements_in_flight, under_load, wait_for_business
-from reference_installation import ReferenceInstallation, install_libraries
+from reference_installation import ReferenceInstallation, fetch_packages
 
 
 def the_primary_vanishes(folder, language):
@@ -35,8 +36,8 @@ def a_replica_vanishes(folder, language):
 
 
 @pytest.mark.sampled("language", "event")
-@pytest.mark.parametrize("language", ["cpp", "python", "typescript", "go", "java"])
+@pytest.mark.parametrize("language", ["cpp", *LANGUAGES])
 @pytest.mark.parametrize("event", [the_primary_vanishes, a_replica_vanishes])
 def test_the_shop_recovers(event, language, tmp_path):
-    install_libraries(language)
+    fetch_packages(language)
     in_own_network(event)(tmp_path, language)
