@@ -66,7 +66,8 @@ class SilenceTest {
     void ownConnectionsAskForThePrimaryUnlessTheApplicationHasChosen() {
         String two = "jdbc:postgresql://db-1,db-2/orders";
         assertThat(urlOfCopy(two, Map.of()))
-                .isEqualTo(two + "?targetServerType=primary&connectTimeout=3");
+                .isEqualTo(
+                        two + "?targetServerType=primary&connectTimeout=2&loadBalanceHosts=true");
         assertThat(urlOfCopy(two + "?connectTimeout=9", Map.of("targetServerType", "any")))
                 .isEqualTo(two + "?connectTimeout=9");
         String one = "jdbc:postgresql://db/orders?currentSchema=a,b";

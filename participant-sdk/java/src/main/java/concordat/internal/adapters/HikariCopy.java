@@ -52,7 +52,12 @@ public class HikariCopy extends HikariDataSource {
             copy.addUnlessSet("connectTimeout", Integer.toString(SilenceLimit.MILLISECONDS));
         } else if (url.matches("jdbc:postgresql://[^/?]*,.*")) { // several hosts
             copy.addUnlessSet("targetServerType", "primary");
-            copy.addUnlessSet("connectTimeout", "3");
+            copy.addUnlessSet("connectTimeout", "2");
+            // Recent drivers share that time among the hosts, so in a fixed order a silent first
+            // host would use it up in every attempt.
+            if (copy.getJdbcUrl().contains("targetServerType=primary")) {
+                copy.addUnlessSet("loadBalanceHosts", "true");
+            }
         }
         copy.setMaximumPoolSize(Pools.SIZE_OF_COPY);
         copy.setMinimumIdle(0);
