@@ -115,10 +115,12 @@ class Patroni(_Servers):
         else:
             settings = manual.block(PATRONI, "synchronous_mode_strict").replace("db-1", machine)
             settings = settings.replace("/usr/lib/postgresql/15/bin", str(self.hosts.postgres_programs))
-            (self.hosts.folder / machine / "etc/patroni.yml").write_text(settings.replace("PASSWORD", "secret"))
+            folder = self.hosts.folder / machine / "etc/patroni"
+            folder.mkdir(exist_ok=True)
+            (folder / "config.yml").write_text(settings.replace("PASSWORD", "secret"))
             # Patroni looks for PostgreSQL's process in /proc, and Debian's PostgreSQL puts its socket below /run.
             mounts = "mount -t proc proc /proc; mount -t tmpfs run /run; mkdir /run/postgresql"
-            command = f"unshare --mount sh -ec '{mounts}; exec as-postgres /usr/bin/patroni /etc/patroni.yml'"
+            command = f"unshare --mount sh -ec '{mounts}; exec as-postgres /usr/bin/patroni /etc/patroni/config.yml'"
         self.hosts.run(machine, f"{command} </dev/null >>/var/lib/{machine}.log 2>&1 &")
 
     def wait_for_standbys(self):
@@ -129,7 +131,7 @@ class Patroni(_Servers):
         return standby
 
     def switch_over(self, candidate):
-        command = f"patronictl -c /etc/patroni.yml switchover --force --candidate {candidate}"
+        command = f"patronictl -c /etc/patroni/config.yml switchover --force --candidate {candidate}"
         self.hosts.run(candidate, command)
 
     def wait_for_promotion(self, server):

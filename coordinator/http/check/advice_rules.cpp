@@ -72,9 +72,9 @@ void advise_on_connections(const Service& service, Report& report) {
         report.advise(Condition::keeps_silent_clients, service.names(),
                       "if a replica's machine vanishes, PostgreSQL keeps its row locks for up to " +
                           rough(database->keeps_silent_client),
-                      "With ALTER ROLE, give the service's role tcp_keepalives_idle = 5, "
-                      "tcp_keepalives_interval = 2 and tcp_user_timeout = 10000. Then restart the "
-                      "service");
+                      "With the service's role as NAME, run ALTER ROLE NAME SET "
+                      "tcp_keepalives_idle = 5; ALTER ROLE NAME SET tcp_keepalives_interval = 2; "
+                      "ALTER ROLE NAME SET tcp_user_timeout = 10000. Then restart the service");
     }
 }
 

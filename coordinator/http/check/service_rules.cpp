@@ -226,15 +226,18 @@ private:
         } else if (database.standbys == 0) {
             fails(Guarantee::survives_failover, Condition::standby_away,
                   "no synchronous standby is connected, so commits wait",
-                  "Start the standby that synchronous_standby_names names");
+                  "Start the standby that synchronous_standby_names names. If it runs, compare "
+                  "that setting with its application_name in pg_stat_replication");
         }
         if (!database.synchronous_subscribers.empty()) {
             fails(Guarantee::survives_failover, Condition::subscriber_as_standby,
                   fmt::format("a logical subscriber can confirm commits in place of a standby, and "
                               "a fail-over then loses them. Its replication slot: {}",
                               fmt::join(database.synchronous_subscribers, ", ")),
-                  "In synchronous_standby_names, name only the standbys that you may promote, and "
-                  "no '*'");
+                  "Replace '*' or the subscriber's name by the standbys' application_name in "
+                  "pg_stat_replication: ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 "
+                  "(\"NAME\", \"NAME\")'; SELECT pg_reload_conf(). Under Patroni, stop the "
+                  "subscriber until a standby is back");
         }
         const auto slots =
             parse_number<std::uint64_t>(database.setting("max_prepared_transactions")).value_or(0);
