@@ -81,7 +81,6 @@ void LineQueue::run() {
         lock.unlock();
         const bool is_written = write(piece);
         lock.lock();
-        waiting_bytes_ -= piece.size();
         if (!is_written) {
             dropped_ += static_cast<std::uint64_t>(std::ranges::count(piece, '\n'));
         } else if (const std::uint64_t missing = dropped_ - told_dropped_; missing > 0) {
@@ -89,6 +88,8 @@ void LineQueue::run() {
             lines_.push_front(tell_dropped_(missing));
             waiting_bytes_ += lines_.front().size();
         }
+        // This comes last, because wait_until_written() reads it without the mutex.
+        waiting_bytes_ -= piece.size();
     }
 }
 
