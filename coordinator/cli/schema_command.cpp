@@ -4,7 +4,7 @@
 
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/grants.hpp"
-#include "participant-sdk/src/postgres/schema_upgrade.hpp"
+#include "participant-sdk/src/postgres/schema/schema_upgrade.hpp"
 
 #include <concordat/mysql.hpp>
 #include <concordat/postgres.hpp>

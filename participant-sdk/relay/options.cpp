@@ -3,7 +3,7 @@
 #include "participant-sdk/relay/kafka/properties.hpp"
 #include "participant-sdk/relay/option_checks.hpp"
 #include "participant-sdk/src/mysql/address.hpp"
-#include "participant-sdk/src/postgres/unreadable_string.hpp"
+#include "participant-sdk/src/postgres/libpq/unreadable_string.hpp"
 
 #include <span>
 #include <string_view>

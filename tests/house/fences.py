@@ -31,9 +31,9 @@ ALLOWED = {
     "coordinator/kubernetes/": ("coordinator/kubernetes/", "participant-sdk/base/wire/", "participant-sdk/base/transport/"),
     "coordinator/cli/": (
         "coordinator/cli/", "participant-sdk/base/wire/", "participant-sdk/base/transport/",
-        "participant-sdk/src/postgres/unreadable_string.hpp", "coordinator/log/backup_file.hpp",
-        "participant-sdk/src/postgres/connection_string.hpp",
-        "participant-sdk/src/postgres/schema_upgrade.hpp", "participant-sdk/base/command_line/", *VOCABULARY),
+        "participant-sdk/src/postgres/libpq/unreadable_string.hpp", "coordinator/log/backup_file.hpp",
+        "participant-sdk/src/postgres/libpq/connection_string.hpp",
+        "participant-sdk/src/postgres/schema/schema_upgrade.hpp", "participant-sdk/base/command_line/", *VOCABULARY),
     "participant-sdk/base/": ("participant-sdk/base/", "participant-sdk/include/"),
     **dict.fromkeys(("participant-sdk/relay/engine/", "participant-sdk/relay/kafka/"), (
         "participant-sdk/relay/engine/", "participant-sdk/relay/kafka/", "participant-sdk/relay/options.hpp",

@@ -1,6 +1,6 @@
 // The statements of reservations, and what the run learns from their rows.
 
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "tests/simulation/modelled_answers.hpp"
 #include "tests/simulation/modelled_postgres.hpp"

@@ -4,8 +4,8 @@
 #include "coordinator/http/calls/call_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
-#include "participant-sdk/src/postgres/prepared_branches.hpp"
-#include "participant-sdk/src/postgres/reserved_branches.hpp"
+#include "participant-sdk/src/postgres/protocol/prepared_branches.hpp"
+#include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
 #include "tests/simulation/participant_bugs.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 

@@ -1,8 +1,8 @@
 #include "coordinator/cli/cuts/databases.hpp"
 
 #include "participant-sdk/base/wire/passwords.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/unreadable_string.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/unreadable_string.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>

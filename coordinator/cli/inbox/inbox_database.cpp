@@ -1,7 +1,7 @@
 #include "coordinator/cli/inbox/inbox_database.hpp"
 
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/unreadable_string.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/unreadable_string.hpp"
 
 #include <fmt/format.h>
 #include <pqxx/pqxx>

@@ -1,6 +1,6 @@
 #include "participant-sdk/relay/postgres/connection.hpp"
 
-#include "participant-sdk/src/postgres/shared_sessions.hpp"
+#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
 
 #include <arpa/inet.h>
 #include <endian.h>

@@ -12,7 +12,7 @@
 
 #include "participant-sdk/relay/engine/database_error.hpp"
 #include "participant-sdk/relay/uuid.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 
 #include <libpq-fe.h>
 

@@ -3,7 +3,7 @@
 #include "participant-sdk/relay/postgres/admin.hpp"
 #include "participant-sdk/relay/postgres/leases.hpp"
 #include "participant-sdk/relay/postgres/source.hpp"
-#include "participant-sdk/src/postgres/shared_sessions.hpp"
+#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include "participant-sdk/relay/postgres/leases.hpp"
 
 #include "participant-sdk/relay/postgres/rights.hpp"
-#include "participant-sdk/src/postgres/durable_commits.hpp"
+#include "participant-sdk/src/postgres/libpq/durable_commits.hpp"
 
 #include <utility>
 

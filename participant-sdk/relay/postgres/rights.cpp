@@ -1,7 +1,7 @@
 #include "participant-sdk/relay/postgres/rights.hpp"
 
-#include "participant-sdk/src/postgres/hidden_rows.hpp"
-#include "participant-sdk/src/postgres/missing_rights.hpp"
+#include "participant-sdk/src/postgres/schema/hidden_rows.hpp"
+#include "participant-sdk/src/postgres/schema/missing_rights.hpp"
 
 #include <string_view>
 #include <vector>

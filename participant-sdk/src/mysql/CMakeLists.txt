@@ -4,7 +4,8 @@ file(GLOB migration_files CONFIGURE_DEPENDS "${migrations}/*.up.sql")
 set(generated "${CMAKE_CURRENT_BINARY_DIR}/migrations.cpp")
 add_custom_command(
     OUTPUT "${generated}"
-    COMMAND "${CMAKE_COMMAND}" -DSTORE=mysql "-DFOLDER=${migrations}" "-DTEXTS=${migrations}.sql"
+    COMMAND "${CMAKE_COMMAND}" -DSTORE=mysql -DHEADER=mysql/migrations.hpp
+            "-DFOLDER=${migrations}" "-DTEXTS=${migrations}.sql"
             "-DOUTPUT=${generated}" -P "${embed}"
     DEPENDS ${migration_files} "${migrations}.sql" "${embed}" "${PROJECT_SOURCE_DIR}/cmake/CppLiterals.cmake"
     COMMENT "Embedding the migrations for MySQL"

@@ -4,7 +4,8 @@ set(texts "${migrations}.sql" "${PROJECT_SOURCE_DIR}/migrations/installed.sql")
 set(generated "${CMAKE_CURRENT_BINARY_DIR}/migrations.cpp")
 add_custom_command(
     OUTPUT "${generated}"
-    COMMAND "${CMAKE_COMMAND}" -DSTORE=postgres "-DFOLDER=${migrations}" "-DTEXTS=${texts}" "-DOUTPUT=${generated}" -P
+    COMMAND "${CMAKE_COMMAND}" -DSTORE=postgres -DHEADER=postgres/schema/migrations.hpp
+            "-DFOLDER=${migrations}" "-DTEXTS=${texts}" "-DOUTPUT=${generated}" -P
             "${CMAKE_CURRENT_SOURCE_DIR}/../store/EmbedMigrations.cmake"
     DEPENDS ${migration_files} ${texts} ../store/EmbedMigrations.cmake "${PROJECT_SOURCE_DIR}/cmake/CppLiterals.cmake"
     COMMENT "Embedding the participant's migrations"
@@ -14,23 +15,23 @@ concordat_add_library(
     concordat_postgres
     ALIAS concordat::postgres
     SOURCES
-        acceptor_store.cpp
-        branch_store.cpp
-        branch_work.cpp
+        protocol/acceptor_store.cpp
+        protocol/branch_store.cpp
+        libpq/branch_work.cpp
         connection.cpp
         connection_pool.cpp
         fence.cpp
-        identity_store.cpp
+        protocol/identity_store.cpp
         joined_branches.cpp
-        libpq_connection.cpp
-        libpq_guard.cpp
-        libpq_pipeline.cpp
-        lock_waits.cpp
-        postgres_resource.cpp
-        prepared_statements.cpp
-        reservation_resource.cpp
-        schema.cpp
-        schema_upgrade.cpp
+        libpq/libpq_connection.cpp
+        libpq/libpq_guard.cpp
+        libpq/libpq_pipeline.cpp
+        protocol/lock_waits.cpp
+        protocol/prepared_branches.cpp
+        libpq/prepared_statements.cpp
+        protocol/reserved_branches.cpp
+        schema/schema.cpp
+        schema/schema_upgrade.cpp
         testing.cpp
         ../store/torment.cpp
     PUBLIC concordat::participant concordat_dep::pqxx concordat_dep::pq

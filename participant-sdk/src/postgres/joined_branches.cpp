@@ -1,8 +1,8 @@
 #include "participant-sdk/src/postgres/joined_branches.hpp"
 
 #include "participant-sdk/base/wire/json_value.hpp"
-#include "participant-sdk/src/postgres/branch_work.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
 #include <fmt/format.h>

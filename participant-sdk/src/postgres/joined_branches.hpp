@@ -8,7 +8,7 @@
 //
 // Threading: any thread.
 
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/joined_work.hpp"
 
 #include <expected>

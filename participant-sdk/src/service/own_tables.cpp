@@ -3,7 +3,7 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 
 namespace concordat::service {
 namespace {

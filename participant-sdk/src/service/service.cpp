@@ -1,9 +1,9 @@
 #include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
-#include "participant-sdk/src/postgres/branch_work.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
 

@@ -3,9 +3,9 @@
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
+#include "participant-sdk/src/joining/tickets.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
-#include "participant-sdk/src/service/tickets.hpp"
 
 #include <algorithm>
 #include <cctype>

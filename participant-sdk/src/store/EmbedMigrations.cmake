@@ -1,5 +1,5 @@
 # Writes the forward migrations into a source file, so that an installed library can apply them itself.
-# Run as a script: cmake -DSTORE=postgres -DFOLDER=… -DTEXTS=… -DOUTPUT=… -P EmbedMigrations.cmake
+# Run as a script: cmake -DSTORE=postgres -DHEADER=… -DFOLDER=… -DTEXTS=… -DOUTPUT=… -P EmbedMigrations.cmake
 # Each file in the list TEXTS becomes a function with its name.
 
 include("${CMAKE_CURRENT_LIST_DIR}/../../../cmake/CppLiterals.cmake")
@@ -27,7 +27,7 @@ foreach(file IN LISTS TEXTS)
 endforeach()
 
 set(content
-    "#include \"participant-sdk/src/${STORE}/migrations.hpp\"
+    "#include \"participant-sdk/src/${HEADER}\"
 
 #pragma GCC diagnostic ignored \"-Woverlength-strings\" // GCC and Clang have no such limit
 

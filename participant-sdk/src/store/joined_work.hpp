@@ -2,7 +2,7 @@
 
 // What joined transactions ask of a database: docs/internals/joining.md and open-parts.md.
 //
-// The protocol is in src/service. A database only runs work whose branch has no number yet, keeps
+// The protocol is in src/joining. A database only runs work whose branch has no number yet, keeps
 // its transaction open between requests, and prepares it.
 //
 // Errors: PartFailure. After one, destroy the session.

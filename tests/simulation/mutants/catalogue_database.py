@@ -6,10 +6,10 @@ from mutant import Mutant, expression, statement
 
 _SDK = "participant-sdk/src/"
 ACCEPTOR = "coordinator/core/transactions/quorum/acceptor.cpp"
-BRANCHES = _SDK + "postgres/branch_store.cpp"
-STORED_ACCEPTORS = _SDK + "postgres/acceptor_store.cpp"
+BRANCHES = _SDK + "postgres/protocol/branch_store.cpp"
+STORED_ACCEPTORS = _SDK + "postgres/protocol/acceptor_store.cpp"
 RECOVERY = _SDK + "participant/recovery.cpp"
-RESOURCE = _SDK + "postgres/postgres_resource.cpp"
+RESOURCE = _SDK + "postgres/protocol/prepared_branches.cpp"
 
 _SPLIT = ("I1", "I4")
 _NEW_ROW = """

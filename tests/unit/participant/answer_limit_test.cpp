@@ -1,6 +1,6 @@
 // A server that works within its own limits is never taken for one that hangs.
 
-#include "participant-sdk/src/postgres/answer_limit.hpp"
+#include "participant-sdk/src/postgres/libpq/answer_limit.hpp"
 
 #include <gtest/gtest.h>
 

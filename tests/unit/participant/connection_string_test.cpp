@@ -1,4 +1,4 @@
-#include "participant-sdk/src/postgres/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 
 #include <gtest/gtest.h>
 

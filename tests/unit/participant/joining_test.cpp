@@ -1,4 +1,4 @@
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/joining.hpp>

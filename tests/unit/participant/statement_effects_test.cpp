@@ -1,4 +1,4 @@
-#include "participant-sdk/src/postgres/statement_effects.hpp"
+#include "participant-sdk/src/postgres/libpq/statement_effects.hpp"
 
 #include <gtest/gtest.h>
 

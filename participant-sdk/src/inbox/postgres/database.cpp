@@ -1,8 +1,8 @@
 #include "participant-sdk/src/inbox/postgres/database.hpp"
 
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/durable_commits.hpp"
-#include "participant-sdk/src/postgres/missing_rights.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/durable_commits.hpp"
+#include "participant-sdk/src/postgres/schema/missing_rights.hpp"
 
 #include <libpq-events.h>
 

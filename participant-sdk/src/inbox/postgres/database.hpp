@@ -7,7 +7,7 @@
 // Threading: one thread. Errors: in words.
 #pragma once
 
-#include "participant-sdk/src/postgres/pqxx_view.hpp"
+#include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
 
 #include <concordat/inbox.hpp>
 

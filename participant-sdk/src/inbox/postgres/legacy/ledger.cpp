@@ -2,7 +2,7 @@
 
 #include "participant-sdk/src/inbox/postgres/array.hpp"
 #include "participant-sdk/src/inbox/postgres/skipped.hpp"
-#include "participant-sdk/src/postgres/missing_rights.hpp"
+#include "participant-sdk/src/postgres/schema/missing_rights.hpp"
 
 #include <fmt/format.h>
 

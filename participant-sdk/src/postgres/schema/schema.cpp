@@ -1,6 +1,6 @@
-#include "participant-sdk/src/postgres/branch_store.hpp"
-#include "participant-sdk/src/postgres/migrations.hpp"
-#include "participant-sdk/src/postgres/schema_upgrade.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
+#include "participant-sdk/src/postgres/schema/migrations.hpp"
+#include "participant-sdk/src/postgres/schema/schema_upgrade.hpp"
 
 #include <concordat/postgres.hpp>
 

@@ -1,4 +1,4 @@
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/wire/characters.hpp"

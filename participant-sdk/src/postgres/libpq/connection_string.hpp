@@ -14,9 +14,9 @@
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/base/wire/pem_joint.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
-#include "participant-sdk/src/postgres/host_order.hpp"
-#include "participant-sdk/src/postgres/silent_peers.hpp"
-#include "participant-sdk/src/postgres/unreadable_string.hpp"
+#include "participant-sdk/src/postgres/libpq/host_order.hpp"
+#include "participant-sdk/src/postgres/libpq/silent_peers.hpp"
+#include "participant-sdk/src/postgres/libpq/unreadable_string.hpp"
 
 #include <libpq-fe.h>
 

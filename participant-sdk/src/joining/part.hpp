@@ -7,8 +7,8 @@
 // calls, which may outlive the work.
 
 #include "participant-sdk/src/client/joined_work.hpp"
-#include "participant-sdk/src/service/joining_messages.hpp"
-#include "participant-sdk/src/service/tickets.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
+#include "participant-sdk/src/joining/tickets.hpp"
 #include "participant-sdk/src/store/joined_work.hpp"
 
 #include <concordat/joining.hpp>

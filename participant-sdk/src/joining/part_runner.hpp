@@ -5,8 +5,8 @@
 //
 // Threading: any thread; calls block. Ownership: see OpenParts.
 
-#include "participant-sdk/src/service/open_parts.hpp"
-#include "participant-sdk/src/service/part.hpp"
+#include "participant-sdk/src/joining/open_parts.hpp"
+#include "participant-sdk/src/joining/part.hpp"
 
 #include <expected>
 #include <functional>

@@ -1,9 +1,9 @@
-#include "participant-sdk/src/postgres/schema_upgrade.hpp"
+#include "participant-sdk/src/postgres/schema/schema_upgrade.hpp"
 
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/migrations.hpp"
-#include "participant-sdk/src/postgres/shared_sessions.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
+#include "participant-sdk/src/postgres/schema/migrations.hpp"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "participant-sdk/src/service/part_runner.hpp"
+#include "participant-sdk/src/joining/part_runner.hpp"
 
 #include <concordat/status.hpp>
 

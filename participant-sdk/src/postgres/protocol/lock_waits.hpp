@@ -10,7 +10,7 @@
 // Threading: any thread. The first watch() starts a thread, which the destructor joins. It asks on
 // a connection of the pool, and only about branches that have worked for a quarter of lock_timeout.
 
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 
 #include <chrono>
 #include <condition_variable>

@@ -10,9 +10,9 @@
 // Threading: any thread. Ownership: stop the exchanges of all parts before the destructor.
 
 #include "participant-sdk/src/client/interactive_saga.hpp"
+#include "participant-sdk/src/joining/admissions.hpp"
+#include "participant-sdk/src/joining/tickets.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
-#include "participant-sdk/src/service/admissions.hpp"
-#include "participant-sdk/src/service/tickets.hpp"
 
 #include <chrono>
 #include <cstdint>

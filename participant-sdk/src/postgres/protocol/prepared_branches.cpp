@@ -1,11 +1,12 @@
+#include "participant-sdk/src/postgres/protocol/prepared_branches.hpp"
+
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/branch_entry.hpp"
 #include "participant-sdk/src/postgres/joined_branches.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/lock_waits.hpp"
-#include "participant-sdk/src/postgres/prepared_branches.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_entry.hpp"
+#include "participant-sdk/src/postgres/protocol/lock_waits.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
 #include <concordat/postgres.hpp>

@@ -1,7 +1,7 @@
 // BranchStore: the database's ids and facts, and the first uses of its branches. The rows are those
 // of migrations/functions/postgresql/identity.sql.
 
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
 #include <fmt/format.h>

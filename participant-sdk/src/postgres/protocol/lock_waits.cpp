@@ -1,4 +1,4 @@
-#include "participant-sdk/src/postgres/lock_waits.hpp"
+#include "participant-sdk/src/postgres/protocol/lock_waits.hpp"
 
 #include <fmt/format.h>
 

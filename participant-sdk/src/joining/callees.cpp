@@ -1,7 +1,7 @@
-#include "participant-sdk/src/service/callees.hpp"
+#include "participant-sdk/src/joining/callees.hpp"
 
 #include "participant-sdk/base/transport/forwarded_host.hpp"
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 
 #include <future>
 #include <utility>

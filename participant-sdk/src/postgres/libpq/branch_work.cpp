@@ -1,9 +1,9 @@
-#include "participant-sdk/src/postgres/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 
 #include "participant-sdk/base/wire/branch_transaction.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/statement_effects.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/statement_effects.hpp"
 #include "participant-sdk/src/store/answers.hpp"
 
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 
-#include "participant-sdk/src/postgres/answer_limit.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/pqxx_view.hpp"
+#include "participant-sdk/src/postgres/libpq/answer_limit.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>

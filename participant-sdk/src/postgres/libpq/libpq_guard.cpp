@@ -4,7 +4,7 @@
 // with its transaction, so closing it also proves that the transaction is still the same. It needs
 // no function, because the SDK works with the tables of earlier versions.
 
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 
 #include <utility>
 

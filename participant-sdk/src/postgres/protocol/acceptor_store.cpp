@@ -1,7 +1,7 @@
 // BranchStore: what the database says of a branch, and changes of its acceptor that rest on it.
 
 #include "participant-sdk/base/failpoint/acceptor_kinds.hpp"
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 
 #include <algorithm>

@@ -1,8 +1,9 @@
+#include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
+
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/branch_store.hpp"
-#include "participant-sdk/src/postgres/branch_work.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/reserved_branches.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
 #include "participant-sdk/src/store/uses.hpp"

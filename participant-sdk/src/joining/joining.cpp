@@ -3,8 +3,8 @@
 #include "participant-sdk/base/wire/problem_document.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/client/interactive_saga.hpp"
-#include "participant-sdk/src/service/callees.hpp"
-#include "participant-sdk/src/service/part_runner.hpp"
+#include "participant-sdk/src/joining/callees.hpp"
+#include "participant-sdk/src/joining/part_runner.hpp"
 
 #include <concordat/joining.hpp>
 

@@ -12,7 +12,7 @@
 // Threading and errors: as Connection.
 
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/prepared_statements.hpp"
+#include "participant-sdk/src/postgres/libpq/prepared_statements.hpp"
 
 #include <concordat/postgres.hpp>
 

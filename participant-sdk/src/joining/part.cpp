@@ -1,4 +1,4 @@
-#include "participant-sdk/src/service/part.hpp"
+#include "participant-sdk/src/joining/part.hpp"
 
 #include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/src/client/exchange.hpp"

@@ -1,11 +1,11 @@
-#include "participant-sdk/src/service/tickets.hpp"
+#include "participant-sdk/src/joining/tickets.hpp"
 
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 
 #include <fmt/format.h>
 

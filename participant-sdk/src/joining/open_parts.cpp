@@ -1,6 +1,6 @@
-#include "participant-sdk/src/service/open_parts.hpp"
+#include "participant-sdk/src/joining/open_parts.hpp"
 
-#include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/joining/joining_messages.hpp"
 
 #include <tuple>
 #include <utility>

@@ -1,6 +1,6 @@
-#include "participant-sdk/src/postgres/prepared_statements.hpp"
+#include "participant-sdk/src/postgres/libpq/prepared_statements.hpp"
 
-#include "participant-sdk/src/postgres/statement_effects.hpp"
+#include "participant-sdk/src/postgres/libpq/statement_effects.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 // LibpqConnection: commands that are prepared once and travel together.
 
-#include "participant-sdk/src/postgres/answer_limit.hpp"
-#include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/libpq/answer_limit.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 
 #include <fmt/format.h>
 

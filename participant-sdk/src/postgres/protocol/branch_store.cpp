@@ -1,9 +1,9 @@
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/connection_string.hpp"
-#include "participant-sdk/src/postgres/durable_commits.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/durable_commits.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 
 #include <fmt/format.h>

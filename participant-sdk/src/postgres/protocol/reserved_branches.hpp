@@ -5,8 +5,8 @@
 //
 // Threading and errors: as Resource.
 
-#include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 
 #include <concordat/postgres.hpp>
 

@@ -3,7 +3,7 @@
 // How an attempt to enter a prepared branch or a step has ended. An unknown effect makes
 // store::twice() try again.
 
-#include "participant-sdk/src/postgres/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 
 #include <algorithm>
 #include <vector>
