@@ -24,6 +24,7 @@ _RELAY = ("concordat-relay", "kafka_probe")
 _EXAMPLES = (*_SHOP, *_RELAY, "shipping-service", "trip-service")
 _API = (*_NODE, "concordat-relay", "lock_client", "sleeping_clock.so", "slow_names.so")
 _WITH_CRASH_POINTS = ("concordatd-failpoints", "order-service-failpoints", "inventory-service-failpoints")
+_ON_POSTGRES = ("branch_service", "handler_table", "joined_bank", "scene_service", "tormented_service")
 _WITH_THREADS = ("unit_client", "unit_participant", "daemon_test", "concordat_transport_test")
 _LIBRARIES = ("coordinator/all", "participant-sdk/all")
 _SIMULATOR = programs(_SEARCHES, "simulation_trace", "simulation_story", also=("concordat_layer_simulation",))
@@ -149,7 +150,7 @@ JOBS = (
         "postgres",
         Pytest(("integration/postgres",), workers=2),
         ("pytest", "postgres", "pgbouncer", "proxies", "http", "history"),
-        programs(BUILD_PROGRAMS, *_NODE, "branch_service", "joined_bank", "scene_service", "tormented_service"),
+        programs(BUILD_PROGRAMS, *_NODE, *_ON_POSTGRES),
         wants=(needs.history,),
         seeded=True,
     ),

@@ -39,6 +39,10 @@ ALLOWED = {
         "participant-sdk/relay/engine/", "participant-sdk/relay/kafka/", "participant-sdk/relay/options.hpp",
         "participant-sdk/relay/telemetry.hpp", "participant-sdk/relay/uuid.hpp", "participant-sdk/base/",
         "participant-sdk/src/kafka/", "participant-sdk/src/outbox/")),
+    "participant-sdk/src/postgres/protocol/": (
+        "participant-sdk/base/", "participant-sdk/src/store/", *(f"participant-sdk/src/postgres/{name}" for name in (
+            "protocol/", "connection.hpp", "connection_pool.hpp", "work.hpp", "joined_branches.hpp",
+            "libpq/connection_string.hpp"))),
     "participant-sdk/": ("participant-sdk/",),
 }
 
@@ -166,6 +170,7 @@ CHECKS = {
         {"coordinator/http/a.cpp": "#include <concordat/participant.hpp>\n"},
         {"coordinator/core/a.cpp": '#include "participant-sdk/include/concordat/identifiers.hpp"\n'},
         {"participant-sdk/src/a.cpp": '#include "coordinator/core/b.hpp"\n'},
+        {"participant-sdk/src/postgres/protocol/a.cpp": '#include "participant-sdk/src/postgres/libpq/pipeline.hpp"\n'},
         {"participant-sdk/base/wire/a.cpp": '#include "participant-sdk/src/client/b.hpp"\n'},
     ],
     protocols_stay_out_of_the_other_rooms: [

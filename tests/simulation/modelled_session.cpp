@@ -8,6 +8,8 @@
 namespace concordat::simulation {
 namespace {
 
+using postgres::Commands;
+using postgres::SqlDone;
 using postgres::SqlError;
 using postgres::SqlResult;
 
@@ -39,7 +41,7 @@ public:
         if (is_cut) {
             backend_->has_client = false; // it carries on, and nobody will hear of it
         }
-        auto answer = take_lead();
+        auto answer = send_opening();
         if (answer && *answer) {
             answer = database_.round_trip(*backend_, statements);
         }
@@ -51,24 +53,56 @@ public:
         return std::move(*answer);
     }
 
-    void lead(postgres::Commands commands) override {
-        lead_ = std::move(commands);
-        has_led_ = lead_.empty();
+    SqlDone execute(Commands commands) override {
+        auto answer = run(sql_of(commands));
+        if (!answer) {
+            return std::unexpected(std::move(answer.error()));
+        }
+        for (std::size_t at = 0; at < commands.size(); ++at) {
+            if (commands[at].result != nullptr) {
+                *commands[at].result = std::move(answer->at(at));
+            }
+        }
+        return {};
     }
 
-    bool has_led() override {
-        if (!lead_.empty()) {
+    void begin(Commands opening) override {
+        opening_ = std::move(opening);
+        has_opened_ = false;
+    }
+
+    SqlDone begin_and_read(Commands opening) override { return execute(std::move(opening)); }
+
+    // The statements that renew the session change nothing here, but time passes between them.
+    SqlDone end(postgres::Ending ending) override {
+        Commands commands = std::move(ending.undo);
+        append(commands, Commands(ending.prepares() ? 3 : 5, {"RESET ALL"}));
+        append(commands, std::move(ending.records));
+        commands.push_back(std::move(ending.last));
+        SqlDone done = execute(std::move(commands));
+        if (!done) {
+            done.error().source =
+                has_opened_ ? SqlError::Source::ending : SqlError::Source::opening;
+        }
+        return done;
+    }
+
+    SqlDone roll_back() override {
+        if (!opening_.empty()) {
             static_cast<void>(run({}));
         }
-        return has_led_;
+        if (!has_opened_) {
+            return std::unexpected(SqlError{{}, "not opened", false, SqlError::Source::opening});
+        }
+        return reset() ? SqlDone() : std::unexpected(lost("the connection to the database broke"));
     }
 
     bool reset() override {
         if (!is_usable()) {
             return false;
         }
-        lead_.clear();
-        has_led_ = true;
+        opening_.clear();
+        has_opened_ = true;
         return !is_in_transaction_ || run("ROLLBACK").has_value();
     }
 
@@ -78,18 +112,18 @@ public:
 
     bool is_in_transaction() const override {
         return is_usable() &&
-               (!lead_.empty() || (backend_->transaction && !backend_->transaction->has_failed));
+               (!opening_.empty() || (backend_->transaction && !backend_->transaction->has_failed));
     }
 
 private:
     // In the same round trip as what follows.
-    std::optional<SqlResult> take_lead() {
-        if (lead_.empty()) {
-            return has_led_ ? SqlResult{}
-                            : std::unexpected(SqlError{{}, "what had to come first has failed"});
+    std::optional<SqlResult> send_opening() {
+        if (opening_.empty()) {
+            return has_opened_ ? SqlResult{}
+                               : std::unexpected(SqlError{{}, "what had to come first has failed"});
         }
-        auto answer = database_.round_trip(*backend_, sql_of(std::exchange(lead_, {})));
-        has_led_ = answer && *answer;
+        auto answer = database_.round_trip(*backend_, sql_of(std::exchange(opening_, {})));
+        has_opened_ = answer && *answer;
         return answer;
     }
 
@@ -114,8 +148,8 @@ private:
     const ModelledPostgres::BackendPtr backend_;
     bool is_in_transaction_ = false; ///< as the server's last answer said
     bool is_broken_ = false;
-    postgres::Commands lead_;
-    bool has_led_ = true;
+    Commands opening_;
+    bool has_opened_ = true;
 };
 
 } // namespace

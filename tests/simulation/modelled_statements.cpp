@@ -11,6 +11,8 @@ namespace {
 constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::begin, "BEGIN"},
     {Shape::begin_repeatable_read, "BEGIN ISOLATION LEVEL REPEATABLE READ"},
+    {Shape::begin, "BEGIN READ WRITE"},
+    {Shape::begin_repeatable_read, "BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE"},
     {Shape::begin_serializable, "BEGIN ISOLATION LEVEL SERIALIZABLE"},
     {Shape::commit, "COMMIT"},
     {Shape::commit_and_chain, "COMMIT AND CHAIN"},
@@ -20,13 +22,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::prepare_transaction, "PREPARE TRANSACTION ?"},
     {Shape::commit_prepared, "COMMIT PREPARED ?"},
     {Shape::rollback_prepared, "ROLLBACK PREPARED ?"},
-    {Shape::set_up, "SET CONSTRAINTS ALL IMMEDIATE"},
-    {Shape::set_up, "RESET SESSION AUTHORIZATION"},
-    {Shape::set_up, "RESET ROLE"},
+    {Shape::set_up, "RESET ALL"},
     {Shape::set_up, "SET LOCAL enable_seqscan = off"},
-    {Shape::set_up, "RESET search_path"},
-    {Shape::set_up, "SELECT set_config('synchronous_commit', 'on', false) "
-                    "WHERE current_setting('synchronous_commit') IN ('off', 'local')"},
     {Shape::set_local_asynchronous, "SET LOCAL synchronous_commit = off"},
     {Shape::set_asynchronous, "SET synchronous_commit = off"},
     {Shape::set_local_lock_timeout, "SET LOCAL lock_timeout = ?"},

@@ -1,14 +1,15 @@
-// Three ways to test a participant's function, with GoogleTest. The last needs 25 desks in stock.
+// Three ways to test a participant's function, with GoogleTest.
 
 #include <concordat/testing.hpp>
 
 #include <gtest/gtest.h>
 
 concordat::VoteCast take_goods(concordat::PostgresBranch& branch); // the function to be tested
+constexpr const char* tables = "CREATE TABLE stock (sku text PRIMARY KEY, quantity bigint)";
 
 TEST(Inventory, has_two_lamps_and_no_third) {
-    concordat::testing::Database database("dbname=inventory_test");
-    database.transaction().exec("INSERT INTO stock VALUES ('lamp', 2)");
+    concordat::testing::TemporaryDatabase database({.url = "dbname=postgres"}, tables);
+    database.query({"INSERT INTO stock VALUES ('lamp', 2)"});
     EXPECT_EQ(database.vote(take_goods, R"({"sku": "lamp", "quantity": 2})").vote,
               concordat::Vote::yes);
     EXPECT_EQ(database.vote(take_goods, R"({"sku": "lamp", "quantity": 1})").reason,
@@ -26,22 +27,16 @@ TEST(Inventory, needs_no_database) {
 }
 
 TEST(Inventory, takes_goods_once) {
-    const std::string url = "dbname=inventory_test";
-    ASSERT_TRUE(concordat::apply_participant_schema(url));
-    const auto left = [&url] {
-        pqxx::connection database(url);
-        return pqxx::work(database)
-            .exec("SELECT quantity FROM stock WHERE sku = 'desk'")[0][0]
-            .as<long>();
+    concordat::testing::TemporaryDatabase database({.url = "dbname=postgres"}, tables);
+    database.query({"INSERT INTO stock VALUES ('desk', 25)"});
+    const auto open = [&] {
+        return concordat::PostgresResource::open({.url = database.url()}, take_goods).value();
     };
-    const long before = left();
-    EXPECT_EQ(
-        concordat::testing::torment(
-            {.open =
-                 [&url] {
-                     return concordat::PostgresResource::open({.url = url}, take_goods).value();
-                 },
-             .payload = R"({"sku": "desk", "quantity": 1})",
-             .effects = [&] { return before - left(); }}),
-        std::vector<std::string>{});
+    const auto taken = [&] {
+        return std::stol(
+            database.query({"SELECT 25 - quantity FROM stock"}).rows[0][0].value_or(""));
+    };
+    EXPECT_EQ(concordat::testing::torment(
+                  {.open = open, .payload = R"({"sku": "desk", "quantity": 1})", .effects = taken}),
+              std::vector<std::string>{});
 }

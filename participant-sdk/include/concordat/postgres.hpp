@@ -126,13 +126,13 @@ public:
 
     /// Runs one statement, and all that add() has put off before it, in one round trip. Each text
     /// is prepared once for a session, which serves many branches: this is the fast way. What the
-    /// server refuses is thrown as pqxx::sql_error.
+    /// server refuses is thrown as pqxx::sql_error, or as its subclass for that error.
     [[nodiscard]] StatementResult run(const Statement& statement) const;
     /// For a statement whose result nobody needs: it travels with the next run(), or with the end
     /// of the branch. When the server refuses it there, the vote is no.
     void add(Statement statement) const;
-    /// add() for an INSERT, UPDATE or DELETE without RETURNING that must change a row: when it
-    /// changes none, the vote is no with this reason.
+    /// add() for a write that must change a row. If run() would report no affected row, the vote is
+    /// no with this reason, even if the work catches the exception of its next run().
     void require(Statement statement, std::string reason) const;
     /// Where the service's SQL runs through libpqxx. It must not be kept, and the SDK ends it: its
     /// commit() commits nothing, and after its abort() the vote is no. What add() has put off comes
@@ -144,7 +144,7 @@ public:
 
     /// Runs `hook` once the branch has committed, in this process, on a thread of the SDK that runs
     /// all hooks in turn. A crash loses it. What it throws is logged. The branch object is gone by
-    /// then. No hook runs after a read-only vote, or in the tests of <concordat/testing.hpp>.
+    /// then. No hook runs after a read-only vote, in testing::Database or in testing::vote().
     void after_commit(const std::function<void()>& hook) const;
     /// The same once the branch has aborted, also by its own vote.
     void after_abort(const std::function<void()>& hook) const;

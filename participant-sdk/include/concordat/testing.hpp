@@ -3,13 +3,11 @@
 // For the tests of a service, with any framework: no coordinator and no HTTP, with a database or
 // without one.
 //
-//   concordat::testing::Database database(url);
-//   database.transaction().exec("INSERT INTO wallet VALUES ('eve', 100)");
-//   EXPECT_EQ(database.vote(charge, R"({"account": "eve", "amount": 120})").reason, "out of
-//   money");
+//   concordat::testing::TemporaryDatabase database({.url = url}, tables);
+//   database.query({"INSERT INTO wallet VALUES ('eve', 100)"});
+//   EXPECT_EQ(database.vote(charge, R"({"account": "eve", "amount": 120})").reason, "no money");
 //
-// Votes are those that a coordinator would get: what require() refuses, and what the work throws,
-// is a no.
+// What require() refuses, and what the work throws, is a no.
 
 #include <concordat/postgres.hpp>
 
@@ -21,7 +19,39 @@
 
 namespace concordat::testing {
 
-/// Runs the service's functions in one transaction, which is rolled back at the end.
+/// A new database, in which the service's functions run exactly as they do in production, with real
+/// commits and hooks. The destructor drops it. Use it from one thread at a time.
+///
+/// Where a coordinator would call again, the vote is a no whose reason begins with "later: ".
+class TemporaryDatabase {
+public:
+    /// `server` names any database of the server, and a role with CREATEDB. The new database gets
+    /// Concordat's tables, and then runs the SQL of `tables`. Throws std::runtime_error.
+    explicit TemporaryDatabase(const PostgresOptions& server, const std::string& tables = {});
+    ~TemporaryDatabase();
+    TemporaryDatabase(const TemporaryDatabase&) = delete;
+    TemporaryDatabase& operator=(const TemporaryDatabase&) = delete;
+
+    /// Prepares a branch of two-phase commit, and commits it after a yes.
+    [[nodiscard]] VoteCast vote(const PostgresWork& work, std::string_view payload);
+    /// Runs a step of a saga. A yes has the step's result.
+    [[nodiscard]] VoteCast step(const PostgresWork& work, std::string_view payload);
+    /// Runs the undo of a step that gave `result`.
+    [[nodiscard]] VoteCast undo(const PostgresWork& work, std::string_view payload,
+                                std::string_view result = {});
+    /// As Service::query(): to fill tables, and to see what has become of them.
+    StatementResult query(const Statement& statement);
+    /// The connection string of the new database, for a Service or for torment().
+    [[nodiscard]] const std::string& url() const noexcept;
+
+private:
+    struct State;
+    std::unique_ptr<State> state_;
+};
+
+/// Runs the service's functions in one transaction of libpqxx, which is rolled back at the end. It
+/// needs no right to create databases, but its votes can differ from those of production: each
+/// statement runs at once, no deferred constraint is checked, and the session is never reset.
 class Database {
 public:
     explicit Database(const std::string& url);

@@ -263,6 +263,8 @@ template <class Value>
         return value ? text_of(*value) : std::nullopt;
     } else if constexpr (std::same_as<Value, Json>) {
         return value.dump();
+    } else if constexpr (std::is_pointer_v<Value> && std::convertible_to<Value, const char*>) {
+        return value == nullptr ? std::nullopt : std::optional<std::string>(value);
     } else if constexpr (std::convertible_to<const Value&, std::string_view>) {
         return std::string(std::string_view(value));
     } else {
@@ -299,7 +301,7 @@ template <class Result>
 }
 
 /// sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1", "lamp", 3). Values are of any
-/// type that libpqxx can write, JSON, or optional; nullptr is NULL.
+/// type that libpqxx can write, JSON, or optional; a null pointer is NULL.
 template <class... Values>
 [[nodiscard]] Statement sql(std::string text, const Values&... values) {
     return {std::move(text), {typing::text_of(values)...}};

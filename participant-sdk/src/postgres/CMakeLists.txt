@@ -15,23 +15,28 @@ concordat_add_library(
     concordat_postgres
     ALIAS concordat::postgres
     SOURCES
-        protocol/acceptor_store.cpp
-        protocol/branch_store.cpp
-        libpq/branch_work.cpp
         connection.cpp
         connection_pool.cpp
         fence.cpp
-        protocol/identity_store.cpp
         joined_branches.cpp
+        libpq/branch_work.cpp
         libpq/libpq_connection.cpp
-        libpq/libpq_guard.cpp
-        libpq/libpq_pipeline.cpp
+        libpq/pipeline.cpp
+        libpq/pqxx_errors.cpp
+        libpq/session_settings.cpp
+        libpq/statement_cache.cpp
+        libpq/statement_text.cpp
+        protocol/acceptor_store.cpp
+        protocol/branch_store.cpp
+        protocol/first_phase.cpp
+        protocol/identity_store.cpp
         protocol/lock_waits.cpp
         protocol/prepared_branches.cpp
-        libpq/prepared_statements.cpp
         protocol/reserved_branches.cpp
+        resources.cpp
         schema/schema.cpp
         schema/schema_upgrade.cpp
+        temporary_database.cpp
         testing.cpp
         ../store/torment.cpp
     PUBLIC concordat::participant concordat_dep::pqxx concordat_dep::pq

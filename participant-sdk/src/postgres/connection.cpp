@@ -2,6 +2,8 @@
 
 #include "participant-sdk/base/wire/json_text.hpp"
 
+#include <concordat/vocabulary.hpp>
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -23,11 +25,11 @@ std::uint64_t parse_number(std::string_view text) {
 
 bool Rows::is_null(std::size_t row, int column) const {
     return result_ ? PQgetisnull(result_.get(), static_cast<int>(row), column) != 0
-                   : !modelled_->table[row][static_cast<std::size_t>(column)];
+                   : !table_[row][static_cast<std::size_t>(column)];
 }
 
 std::string_view Rows::modelled_text(std::size_t row, int column) const {
-    const Cell& cell = modelled_->table[row][static_cast<std::size_t>(column)];
+    const Cell& cell = table_[row][static_cast<std::size_t>(column)];
     return cell ? std::string_view(*cell) : std::string_view{};
 }
 
@@ -40,7 +42,7 @@ std::uint64_t Rows::affected() const {
     if (result_) {
         return parse_number(PQcmdTuples(result_.get()));
     }
-    return parse_number(std::string_view(modelled_->tag).substr(modelled_->tag.rfind(' ') + 1));
+    return parse_number(std::string_view(tag_).substr(tag_.rfind(' ') + 1));
 }
 
 std::string sql_of(const Commands& commands) {
@@ -66,50 +68,8 @@ std::string sql_of(const Commands& commands) {
     return text;
 }
 
-SqlResult Connection::prepare(Commands first, const std::string& gid) {
-    add_leave_work(first);
-    first.push_back(prepare_transaction(gid));
-    return execute(first);
-}
-
-Commands Connection::guarded(Commands entry) {
-    Commands commands = begin_guarded(std::move(entry.front()));
-    std::move(entry.begin() + 1, entry.end(), std::back_inserter(commands));
-    std::ranges::move(set_guard(), std::back_inserter(commands));
-    return commands;
-}
-
-void add_leave_work(Commands& commands) {
-    for (const char* const statement :
-         {"SET CONSTRAINTS ALL IMMEDIATE", "RESET SESSION AUTHORIZATION", "RESET ROLE"}) {
-        commands.push_back({statement});
-    }
-}
-
-namespace {
-
-constexpr std::string_view no_row = "concordat: no row changed, ";
-
-} // namespace
-
-// No command raises an error by itself, but a text that is no number does, and the server's log
-// quotes it. The cast depends on the rows, so that no plan can try it before. PostgreSQL runs the
-// statement to its end, although EXISTS reads only one row.
-Command must_change_a_row(Command statement, std::string refusal) {
-    statement.values.emplace_back(readable(fmt::format("{}{}", no_row, refusal)));
-    statement.sql = fmt::format("WITH changed AS ({} RETURNING 1) SELECT (CASE WHEN NOT EXISTS "
-                                "(SELECT FROM changed) THEN ${}::text END)::integer",
-                                statement.sql, statement.values.size());
-    statement.refusal = std::move(refusal);
-    return statement;
-}
-
-bool has_changed_no_row(std::string_view error) {
-    return error.contains(no_row);
-}
-
-Command prepare_transaction(const std::string& gid) {
-    return {.sql = "PREPARE TRANSACTION '" + gid + "'", .is_usual = false};
+void append(Commands& commands, Commands more) {
+    std::ranges::move(more, std::back_inserter(commands));
 }
 
 std::string_view primary_message(std::string_view error) {
@@ -120,6 +80,19 @@ std::string_view primary_message(std::string_view error) {
     const bool is_there = severity != std::string_view::npos &&
                           line.substr(0, severity).find(' ') == std::string_view::npos;
     return is_there ? line.substr(severity + behind_severity.size()) : line;
+}
+
+std::string reason_of(std::string_view state, std::string_view text) {
+    text = primary_message(text);
+    if (state.empty() || text == work_has_ended_transaction) {
+        return std::string(text);
+    }
+    // The holder of a lock may wait for this transaction in another database, which no server sees.
+    const bool is_conflict =
+        state == sqlstate::serialization_failure || state == sqlstate::deadlock_detected ||
+        state == sqlstate::lock_not_available || state == sqlstate::query_canceled;
+    return fmt::format("{}SQLSTATE {}: {}", is_conflict ? vocabulary::conflict_mark : "", state,
+                       text);
 }
 
 std::string readable(std::string_view text) {

@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/first_phase.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
 #include <fmt/format.h>
@@ -21,6 +22,9 @@ using store::PartResult;
 
 // The guard's cursor proves that this is still the transaction in which the work began.
 constexpr const char* sql_is_guarded = "MOVE 0 IN concordat_guard; ";
+// Deferred triggers run under the role of the work. The SDK's statements need the session's own.
+constexpr const char* sql_after_work =
+    "SET CONSTRAINTS ALL IMMEDIATE; RESET SESSION AUTHORIZATION; RESET ROLE; RESET search_path; ";
 // True if no independent request can hold the lock next to `key`.
 constexpr const char* sql_probe_neighbour =
     "CASE WHEN pg_try_advisory_lock(key # 1) THEN pg_advisory_unlock(key # 1) END";
@@ -70,17 +74,17 @@ public:
     PartResult begin() {
         // This turns prepared statements off. Work that meets an outdated one must run again, which
         // a handler cannot do after its calls.
-        connection_.mark_as_lent();
-        Commands commands = connection_.guarded({setting_.branches.begin()});
-        commands.push_back(try_lock(access_));
-        const auto begun = connection_.execute(commands);
+        connection_.lend();
+        Rows locked;
+        const SqlDone begun = connection_.begin_and_read(
+            {setting_.branches.begin(), into(locked, try_lock(access_))});
         if (!begun) {
             return failure(begun.error());
         }
-        if (!begun->back().is_true(0, 0)) {
+        if (!locked.is_true(0, 0)) {
             return store::already_joined(setting_.participant);
         }
-        return begun->back().is_true(0, 1) ? PartResult() : check_unseen_write();
+        return locked.is_true(0, 1) ? PartResult() : check_unseen_write();
     }
     [[nodiscard]] bool is_lost() const { return !connection_.is_usable(); }
 
@@ -96,7 +100,7 @@ public:
             return Need::step;
         }
         connection_.reset(); // without its lock, others may still write
-        const auto begun = connection_.execute(connection_.guarded({setting_.branches.begin()}));
+        const auto begun = connection_.begin_and_read({setting_.branches.begin()});
         if (!begun) {
             return failure(begun.error());
         }
@@ -106,19 +110,21 @@ public:
     PartResult limit_idle_time(Time limit) override { return send(sql_limit_idle_time(limit)); }
 
     PartResult resume(Time limit) override {
-        const auto asked = connection_.renew_and_run(
-            sql_limit_idle_time(limit) + "SAVEPOINT concordat_request; " + sql_find_deferred);
+        Rows rows;
+        const SqlDone asked = connection_.pass_on({{sql_limit_idle_time(limit)},
+                                                   {"SAVEPOINT concordat_request"},
+                                                   into(rows, {sql_find_deferred})});
         if (!asked) {
             return failure(asked.error());
         }
-        const Rows& rows = asked->back();
         return rows.size() == 0 ? PartResult() : send(std::string(rows.text(0, 0)));
     }
 
     PartResult prepare(std::uint16_t branch) override {
         const BranchKey key{xid(), branch};
-        const auto prepared =
-            connection_.prepare({setting_.branches.claim_new(key)}, setting_.branches.gid(key));
+        const std::string gid = setting_.branches.gid(key);
+        const SqlDone prepared =
+            connection_.end({.records = {claim(key, gid)}, .last = prepare_transaction(gid)});
         if (prepared || prepared.error().connection_lost) { // the hooks' poll finds out
             keep_hooks(branch);
         }
@@ -133,7 +139,7 @@ public:
     }
 
     PartResult commit() override {
-        const auto committed = connection_.finish(sql_after_work() + "COMMIT");
+        const auto committed = connection_.end({});
         if (!committed && committed.error().connection_lost) {
             drop_hooks();
             return store::commit_is_unknown();
@@ -177,12 +183,12 @@ private:
 
     PartResult end_request(Time limit, bool undoes) override {
         return send(fmt::format("{}{}RELEASE concordat_request; {}{}", sql_is_guarded,
-                                undoes ? "ROLLBACK TO concordat_request; " : "", sql_after_work(),
+                                undoes ? "ROLLBACK TO concordat_request; " : "", sql_after_work,
                                 sql_limit_idle_time(limit)));
     }
 
     std::expected<bool, PartFailure> has_written() {
-        const auto asked = connection_.run(sql_is_guarded + sql_after_work() +
+        const auto asked = connection_.run(std::string(sql_is_guarded) + sql_after_work +
                                            "SELECT pg_current_xact_id_if_assigned() IS NOT NULL");
         if (!asked) {
             return failure(asked.error());
@@ -202,11 +208,12 @@ private:
             return true;
         }
         // Later readers would see old values.
-        const auto locked = connection_.execute({try_lock(JoinAccess::write)});
-        if (!locked) {
-            return failure(locked.error());
+        Rows locked;
+        if (const SqlDone tried = connection_.execute({into(locked, try_lock(JoinAccess::write))});
+            !tried) {
+            return failure(tried.error());
         }
-        if (!locked->back().is_true(0, 0)) {
+        if (!locked.is_true(0, 0)) {
             return store::reader_cannot_write();
         }
         return true;
@@ -214,16 +221,18 @@ private:
 
     /// Raises the doubt if an independent request holds the lock that the probe has missed.
     PartResult check_unseen_write() {
-        const auto holders = connection_.execute(
+        Rows is_held;
+        const SqlDone holders = connection_.execute(
             {{"SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND mode = "
               "'ShareLock' AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = "
               "hashtextextended($1::text, 0) # 1)",
-              {lock_name()}}});
+              {lock_name()},
+              &is_held}});
         if (!holders) {
             return failure(holders.error());
         }
-        return holders->back().is_true(0, 0) ? store::doubt_unseen_write(setting_.participant)
-                                             : PartResult();
+        return is_held.is_true(0, 0) ? store::doubt_unseen_write(setting_.participant)
+                                     : PartResult();
     }
 
     [[nodiscard]] std::string lock_name() const {
@@ -311,29 +320,29 @@ std::expected<VoteCast, NotDone> JoinableBranches::store_vote(const PrepareOrder
     if (!lease) {
         return std::unexpected(not_done(lease.error(), NotDone::Kind::unknown));
     }
-    const auto looked = (*lease)->execute(store_.look(order.key));
-    if (!looked) {
-        return std::unexpected(not_done(looked.error(), NotDone::Kind::unknown));
+    Looked looked;
+    if (const SqlDone read = (*lease)->execute(store_.look(order.key, looked)); !read) {
+        return std::unexpected(not_done(read.error(), NotDone::Kind::unknown));
     }
-    BranchFacts facts = BranchStore::seen(*looked);
+    BranchFacts facts = looked.facts();
     if (!facts.prepared && !facts.outcome) {
         return std::unexpected(later("the branch is being worked on"));
     }
     // This commit also waits until a synchronous standby has what the look has seen.
     const std::string work = wire::digest_of_value("null");
-    const auto stored = (*lease)->execute(BranchStore::upsert(order, work));
-    if (!stored) {
-        return std::unexpected(not_done(stored.error(), NotDone::Kind::unknown));
+    StoredCall stored;
+    if (const SqlDone done = (*lease)->execute(BranchStore::upsert(order, work, stored)); !done) {
+        return std::unexpected(not_done(done.error(), NotDone::Kind::unknown));
     }
-    facts.use = use_in(stored->back());
-    if (stored->back().number(0, 0) > order.epoch) {
+    facts.use = stored.first_use();
+    if (stored.epoch() > order.epoch) {
         return std::unexpected(
             refused("a later epoch has been seen", std::nullopt, facts.first_use()));
     }
     if (facts.outcome == Outcome::aborted) {
         return vote_no(facts.reason);
     }
-    if (stored->back().text(0, 1) != work || store::digests_differ(facts.use, order.context.use)) {
+    if (stored.work() != work || store::digests_differ(facts.use, order.context.use)) {
         return std::unexpected(refused(other_work, facts.outcome, facts.first_use()));
     }
     return VoteCast{.vote = Vote::yes, .first_use = facts.first_use()};

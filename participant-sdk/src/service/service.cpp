@@ -534,8 +534,8 @@ StatementResult Service::query(const Statement& statement) {
             throw pqxx::broken_connection(connection.error().message);
         }
         // The server may have closed an idle connection, and the statement must not be sent twice.
-        // If this test fails, the pool drops all its idle connections.
-        if (!is_first || (*connection)->run("SELECT")) {
+        // If this empty round trip fails, the pool drops all its idle connections.
+        if (!is_first || (*connection)->execute({})) {
             return postgres::run_alone(**connection, statement);
         }
     }

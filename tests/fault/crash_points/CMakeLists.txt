@@ -34,6 +34,7 @@ concordat_add_failpoint_objects(
     SOURCES "${sdk}/src/participant/delivery.cpp" "${sdk}/src/participant/operations.cpp"
             "${sdk}/src/participant/participant.cpp" "${sdk}/src/participant/recovery.cpp"
             "${sdk}/src/postgres/protocol/acceptor_store.cpp" "${sdk}/src/postgres/protocol/prepared_branches.cpp"
+            "${sdk}/src/postgres/protocol/first_phase.cpp"
     PRIVATE concordat_postgres concordat_dep::fmt)
 foreach(service order inventory)
     concordat_add_executable(

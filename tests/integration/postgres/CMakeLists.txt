@@ -22,3 +22,8 @@ concordat_add_executable(
     OUTPUT tormented_service
     SOURCES programs/tormented_service.cpp
     PRIVATE concordat::client concordat::postgres concordat_dep::json)
+concordat_add_executable(
+    concordat_handler_table
+    OUTPUT handler_table
+    SOURCES programs/handler_table.cpp
+    PRIVATE concordat::outbox concordat::service concordat_dep::json)

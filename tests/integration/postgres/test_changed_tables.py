@@ -21,9 +21,9 @@ def branch(service: BranchService, xid: str, *steps: object, ending: str = "yes"
     assert service.commit(xid).status == 200
 
 
-def warm_up(service: BranchService, *steps: object) -> None:
+def warm_up(service: BranchService, *steps: object, ending: str = "yes") -> None:
     for number in range(WARM):
-        branch(service, f"before{number}", *steps)
+        branch(service, f"before{number}", *steps, ending=ending)
 
 
 # What is there before, the values, the change, and what a statement that is prepared now stores.
@@ -77,7 +77,7 @@ def test_every_way_to_end_a_branch_notices(visits: Database, style: str, ending:
     visits.execute("CREATE TABLE visit (id text, at date)")
     service = visits.service(style=style, connections=1)
     visit = {"add": "INSERT INTO visit (id, at) VALUES ($1, $2)"}
-    warm_up(service, visit | {"values": ["x", "2026-01-05"]}, *rest)
+    warm_up(service, visit | {"values": ["x", "2026-01-05"]}, *rest, ending=ending)
     visits.execute("ALTER TABLE visit ALTER at TYPE timestamp")
     branch(service, "y", visit | {"values": ["y", "2026-01-05 14:30"]}, *rest, ending=ending)
     assert stored(visits, "y") == "2026-01-05 14:30:00"
@@ -102,17 +102,29 @@ def test_a_change_between_two_statements_of_a_branch(visits: Database, pool: Exe
     assert stored(visits, "y") == "2026-01-05 14:30:00"
 
 
-def test_a_no_is_not_taken_from_an_old_statement(visits: Database) -> None:
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("ending", ["yes", "one phase"])
+def test_a_no_is_not_taken_from_an_old_statement(visits: Database, style: str, ending: str) -> None:
     """It compares the time with a day, and finds nothing."""
     visits.execute("CREATE TABLE visit (id text, at date); INSERT INTO visit VALUES ('free', '2026-01-05')")
-    service = visits.service(connections=1)
+    service = visits.service(style=style, connections=1)
     take = {"require": "UPDATE visit SET id = $1 WHERE at = $2", "reason": "not free"}
     warm_up(service, take | {"values": ["free", "2026-01-05"]})
     visits.execute("ALTER TABLE visit ALTER at TYPE timestamp USING at + interval '14 hours'")
-    branch(service, "y", take | {"values": ["taken", "2026-01-05 14:00"]})
+    branch(service, "y", take | {"values": ["taken", "2026-01-05 14:00"]}, ending=ending)
     assert stored(visits, "taken") == "2026-01-05 14:00:00"
     refused = service.prepare("z", take | {"values": ["taken", "2026-01-06 14:00"]})
     assert (refused.vote, refused.reason) == ("no", "not free")
+
+
+def test_a_confirmation_notices_too(visits: Database) -> None:
+    visits.execute("CREATE TABLE visit (id text, at date)")
+    service = visits.service(style="reservation", connections=1)
+    for xid in "xy":
+        visit = {"add": "INSERT INTO visit (id, at) VALUES ($1, $2)", "values": [xid, "2026-01-05 14:30"]}
+        assert (service.prepare(xid, confirm=[visit]).vote, service.commit(xid).status) == ("yes", 200)
+        visits.execute("ALTER TABLE visit ALTER at TYPE timestamp")
+    assert stored(visits, "y") == "2026-01-05 14:30:00"
 
 
 def test_views_and_functions_that_are_replaced(visits: Database) -> None:

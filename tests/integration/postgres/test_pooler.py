@@ -53,3 +53,14 @@ def test_tables_are_not_made_in_shared_sessions(database: Database) -> None:
                                   timeout=60, check=False)
             assert (done.returncode != 0, answer in done.stderr) == (bool(answer), True)
     assert database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
+
+
+def test_a_name_means_the_same_statement_in_every_session(database: Database) -> None:
+    """A pooler may be switched to shared sessions under running services, which then use each other's names."""
+    database.execute("CREATE TABLE seen (name text, statement text)")
+    for xid in "ab":
+        service = database.service()
+        look = {"add": "INSERT INTO seen SELECT name, statement FROM pg_prepared_statements"}
+        assert service.prepare(xid, {"add": f"SELECT '{xid}'"}, look).vote == "yes"
+        service.commit(xid)
+    assert database.execute("SELECT DISTINCT count(DISTINCT statement) FROM seen GROUP BY name") == [(1,)]

@@ -8,6 +8,7 @@ _SDK = "participant-sdk/src/"
 ACCEPTOR = "coordinator/core/transactions/quorum/acceptor.cpp"
 BRANCHES = _SDK + "postgres/protocol/branch_store.cpp"
 STORED_ACCEPTORS = _SDK + "postgres/protocol/acceptor_store.cpp"
+FIRST_PHASE = _SDK + "postgres/protocol/first_phase.cpp"
 RECOVERY = _SDK + "participant/recovery.cpp"
 RESOURCE = _SDK + "postgres/protocol/prepared_branches.cpp"
 
@@ -43,7 +44,7 @@ ACCEPTORS = [
     Mutant(
         "pre_commit_told_unseen", "Q5", "a branch is told to have accepted the commit, whatever its row says",
         "world", _SPLIT,
-        (expression(STORED_ACCEPTORS, "has_row_of((*done)[2], keys[at])", "true"),)),
+        (expression(STORED_ACCEPTORS, "has_row_of(changed, keys[at])", "true"),)),
     Mutant(
         "refusal_of_a_ballot_not_stored", "Q2", "who refuses when peers ask may vote yes later",
         "world", (*_SPLIT, "S1", "S3", "S6"),
@@ -63,7 +64,7 @@ ACCEPTORS = [
         "world", ("I", "S1"),
         (expression(BRANCHES, '"SET LOCAL synchronous_commit = off"',
                     '"SET synchronous_commit = off"'),
-         expression(BRANCHES, _NEW_ROW, _NEW_ROW.replace("true", "false")))),
+         expression(FIRST_PHASE, _NEW_ROW, _NEW_ROW.replace("true", "false")))),
     Mutant(
         "group_promise_not_logged", "Q1", "the coordinator group's promise is not in the log",
         "world", ("Q1",),
@@ -100,27 +101,16 @@ ANSWERING = [
     Mutant(
         "no_without_tombstone", "Q2", "a refusal leaves, and its tombstone is not written",
         "world", ("I", "S", "L8"),
-        (statement(RESOURCE, """
-            if (!connection.reset()) {
-                return std::unexpected(later("the connection to the database broke: " + reason));
-            }""", """
-            if (!connection.reset()) {
-                return std::unexpected(later("the connection to the database broke: " + reason));
-            }
-            return vote_no(reason);"""),)),
+        (statement(FIRST_PHASE, "reason = escaped_reason(std::move(reason));", "return vote_no(reason);"),)),
     Mutant(
         "refused_prepare_counts", "I2", "a PREPARE TRANSACTION that the database refused counts as prepared",
         "world", ("I", "S5"),
-        (statement(RESOURCE, """
-            return end_with_no(connection, key,
-                               no_room ? "resource: " + reason + " (max_prepared_transactions)"
-                                       : reason);""", """
-            static_cast<void>(no_room);
-            return vote_yes();"""),)),
+        (expression(FIRST_PHASE, "refuse(call, reason)",
+                    "call.phases == Phases::two ? Voted(vote_yes()) : refuse(call, reason)"),)),
     Mutant(
         "reader_writes", "I6", "what a branch has written before it votes read-only is committed",
         "world", ("I6",),
-        (expression(RESOURCE, "sql_of(store_.undo_work(connection, key)) + postgres::sql_after_work()", "postgres::sql_after_work()"),)),
+        (expression(FIRST_PHASE, "vote == Vote::read_only ? undo_work(key) : Commands()", "Commands()"),)),
     Mutant(
         "abort_keeps_prepared", "I5", "an abort does not roll the prepared transaction back",
         "world", ("I5", "I9"),
@@ -128,8 +118,8 @@ ANSWERING = [
     Mutant(
         "known_branch_refused", "I2", "a PREPARE that comes again is answered with no, whatever the first one was told",
         "world", ("I", "S", "L8"),
-        (statement(RESOURCE, """
-            return connection.reset() ? prepare_known(connection, order) : std::unexpected(not_new());""", """
+        (statement(FIRST_PHASE, """
+            return call.connection.reset() ? prepare_known(call) : unknown(connection_broke);""", """
             return vote_no("known");"""),)),
     Mutant(
         "commits_beside_a_refused_one_count", "I9", "when one commit of several is refused, those behind it count as done",
@@ -138,7 +128,7 @@ ANSWERING = [
     Mutant(
         "epoch_not_checked", "C10", "a PREPARE of an earlier leader is obeyed",
         "world", ("C10",),
-        (expression(RESOURCE, "row.number(0, 0) > order.epoch", "false"),)),
+        (expression(FIRST_PHASE, "stored.epoch() > order.epoch", "false"),)),
 ]
 
 DATABASE: list[Mutant] = [*ACCEPTORS, *RECOVERING, *ANSWERING]

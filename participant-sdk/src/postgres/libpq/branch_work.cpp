@@ -3,10 +3,10 @@
 #include "participant-sdk/base/wire/branch_transaction.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/libpq/statement_effects.hpp"
+#include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
+#include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
+#include "participant-sdk/src/postgres/libpq/statement_text.hpp"
 #include "participant-sdk/src/store/answers.hpp"
-
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <exception>
@@ -18,18 +18,14 @@ namespace concordat::postgres {
 
 namespace {
 
-std::string retryable(std::string_view state, std::string_view text) {
-    return fmt::format("{}SQLSTATE {}: {}", store::conflict_mark, state, text);
-}
-
-Command command_of(const Statement& statement) {
+Command command_of(Statement statement) {
     const auto has_nul = [](const auto& text) {
         return text && text->find('\0') != std::string::npos;
     };
     if (std::ranges::any_of(statement.values, has_nul)) {
         throw std::invalid_argument("a value of a statement holds a NUL character");
     }
-    return {.sql = statement.sql, .values = statement.values, .is_foreign = true};
+    return {std::move(statement.sql), std::move(statement.values)};
 }
 
 StatementResult copy_of(const Rows& rows) {
@@ -45,15 +41,22 @@ StatementResult copy_of(const Rows& rows) {
     return result;
 }
 
-[[noreturn]] void throw_error(const SqlError& error, const std::string& statement) {
-    if (error.connection_lost) {
-        throw pqxx::broken_connection(error.message);
+/// The session as libpqxx sees it, for as long as the loan lasts. What libpqxx itself remembers of
+/// a connection, prepared statements for instance, begins and ends with it. Throws as libpqxx does.
+class PqxxLoan {
+public:
+    explicit PqxxLoan(LibpqConnection& session) : session_(session), view_(session.handle()) {
+        ignore_notices(session.handle()); // libpqxx has asked for them
     }
-    if (!error.refusal.empty()) {
-        throw store::Refusal(error.refusal);
-    }
-    throw pqxx::sql_error(error.message, statement, error.sqlstate.c_str());
-}
+    ~PqxxLoan() { session_.take_back(); }
+    PqxxLoan(const PqxxLoan&) = delete;
+    PqxxLoan& operator=(const PqxxLoan&) = delete;
+    [[nodiscard]] pqxx::connection_base& connection() { return view_.connection(); }
+
+private:
+    LibpqConnection& session_;
+    PqxxView view_;
+};
 
 /// Thrown through the service's work: the database knows the branch, or the session is gone. What
 /// the work would make of an error is not asked for.
@@ -72,28 +75,22 @@ public:
     LibpqBranchSession& operator=(const LibpqBranchSession&) = delete;
     ~LibpqBranchSession() override {
         if (!leaves_rest_) {
-            session_.drop_put_off();
+            session_.drop_queue();
         }
     }
 
     StatementResult run(const Statement& statement) override {
-        const Command command = command_of(statement);
-        session_.guard_lead(); // later it would cost transaction() a round trip
-        session_.mark_as_used(command);
-        const auto done = session_.execute({command});
-        check(done, statement.sql);
-        return copy_of(done->back());
+        repeat_refusal();
+        Rows rows;
+        session_.queue(into(rows, command_of(statement)));
+        check(session_.send_queue(), statement.sql);
+        return copy_of(rows);
     }
 
-    void add(Statement statement) override {
-        if (may_end_transaction(statement.sql)) {
-            session_.guard_lead();
-        }
-        session_.put_off(command_of(statement));
-    }
+    void add(Statement statement) override { session_.queue(command_of(std::move(statement))); }
 
     void require(Statement statement, std::string reason) override {
-        session_.put_off(must_change_a_row(command_of(statement), std::move(reason)));
+        session_.queue(command_of(std::move(statement)), std::move(reason));
     }
 
     void run_apart(const Statement& statement) override {
@@ -109,13 +106,10 @@ public:
     // A nontransaction sends what it is given and nothing of its own: neither a BEGIN nor, when it
     // is destroyed, a ROLLBACK. A pqxx::work could not be ended by PREPARE TRANSACTION.
     pqxx::transaction_base& transaction() override {
-        session_.guard_lead();
-        send_rest();
-        if (!session_.has_led()) {
-            throw NotEntered{};
-        }
+        repeat_refusal();
+        check(session_.send_queue());
         if (!loan_) {
-            session_.mark_as_lent();
+            session_.lend();
             loan_.emplace(session_);
         }
         pqxx::connection_base& connection = loan_->connection();
@@ -130,6 +124,19 @@ public:
         hooks_.push_back({outcome, hook});
     }
 
+    /// Call it when the work has agreed. Otherwise its queue is dropped with this object.
+    void finish(PutOff rest) {
+        repeat_refusal();
+        refuse_if_aborted();
+        // After an error, the queue may hold the ROLLBACK TO SAVEPOINT that repairs the
+        // transaction.
+        if (rest == PutOff::is_sent || !session_.is_in_transaction()) {
+            check(session_.send_queue());
+        }
+        leaves_rest_ = true;
+    }
+
+private:
     /// The abort() of a nontransaction sends nothing, but the work relies on it. Its commit() sends
     /// nothing either, and fails after an abort().
     void refuse_if_aborted() {
@@ -142,15 +149,6 @@ public:
         }
     }
 
-    /// For the end of the branch. Otherwise it is dropped with this object.
-    void leave_rest() noexcept { leaves_rest_ = true; }
-    void send_rest() {
-        if (session_.has_put_off()) {
-            check(session_.execute({}), {});
-        }
-    }
-
-private:
     // libpqxx shows it only by refusing a second one.
     static bool has_open_transaction(pqxx::connection_base& connection) {
         try {
@@ -161,18 +159,31 @@ private:
         }
     }
 
-    void check(const SqlResult& done, const std::string& statement) const {
-        if (!done && !session_.has_led()) {
+    void check(const SqlDone& done, const std::string& statement = {}) {
+        if (done) {
+            return;
+        }
+        if (done.error().source == SqlError::Source::opening) {
             throw NotEntered{};
         }
-        if (!done) {
-            throw_error(done.error(), statement);
+        if (done.error().source == SqlError::Source::refusal) {
+            refusal_ = done.error().message;
+        }
+        repeat_refusal();
+        throw_error(done.error(), statement);
+    }
+
+    // A refusal by require() stands, even if the work has caught it.
+    void repeat_refusal() const {
+        if (refusal_) {
+            throw store::Refusal(*refusal_);
         }
     }
 
     LibpqConnection& session_;
     store::Hooks& hooks_;
     bool leaves_rest_ = false;
+    std::optional<std::string> refusal_;
     std::optional<PqxxLoan> loan_;
     std::optional<pqxx::nontransaction> transaction_;
 };
@@ -202,11 +213,13 @@ Worked result_of(const ErrorSink& errors, const BranchKey& key, const Act& act) 
         tell(errors, key, error.what());
         const bool deadlock = dynamic_cast<const pqxx::deadlock_detected*>(&error) != nullptr;
         return vote_no(
-            retryable(deadlock ? sqlstate::deadlock_detected : sqlstate::serialization_failure,
-                      primary_message(error.what())));
+            reason_of(deadlock ? sqlstate::deadlock_detected : sqlstate::serialization_failure,
+                      error.what()));
     } catch (const pqxx::sql_error& error) {
         tell(errors, key, error.what());
-        std::string reason = reason_of(error.sqlstate(), error.what());
+        std::string reason = is_about_guard(error.sqlstate(), error.what())
+                                 ? work_has_ended_transaction
+                                 : reason_of(error.sqlstate(), error.what());
         return sqlstate::is_unavailable(error.sqlstate())
                    ? worked_later(store::later(std::move(reason)))
                    : Worked(vote_no(std::move(reason)));
@@ -226,32 +239,25 @@ LibpqConnection& libpq(Connection& connection) {
 
 } // namespace
 
-std::string reason_of(std::string_view state, std::string_view text) {
-    if (is_about_guard(text)) {
-        return work_has_ended_transaction;
-    }
-    text = primary_message(text);
-    // Whoever held the lock may wait for this transaction in another database, which no server
-    // sees.
-    if (state == sqlstate::serialization_failure || state == sqlstate::deadlock_detected ||
-        state == sqlstate::lock_not_available || state == sqlstate::query_canceled) {
-        return retryable(state, text);
-    }
-    return state.empty() ? std::string(text) : fmt::format("SQLSTATE {}: {}", state, text);
-}
-
 StatementResult run_alone(Connection& connection, const Statement& statement) {
-    Command command = command_of(statement);
-    command.is_usual = false; // a prepared statement would fail once after an ALTER TABLE
-    libpq(connection).mark_as_used(command);
-    const auto done = connection.execute({command});
+    Rows rows;
+    const Command command = into(rows, command_of(statement));
+    const SqlDone done = connection.with_retry([&] {
+        if (!is_about_rows(statement.sql)) { // VACUUM and others cannot run inside a transaction
+            libpq(connection).queue(command);
+            return libpq(connection).send_queue();
+        }
+        connection.begin({{"BEGIN"}});
+        libpq(connection).queue(command);
+        return connection.end({});
+    });
     if (!done) {
         throw_error(done.error(), statement.sql);
     }
     if (connection.is_in_transaction()) { // the next statement would commit outside of it
         throw std::logic_error("query() commits each statement, and cannot begin a transaction");
     }
-    return copy_of(done->back());
+    return copy_of(rows);
 }
 
 Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& connection,
@@ -261,14 +267,8 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
         LibpqBranchSession session(libpq(connection), hooks);
         PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step);
         VoteCast vote = store::checked(errors, order.key, work(branch));
-        if (vote.vote == Vote::no) {
-            return vote;
-        }
-        session.refuse_if_aborted();
-        if (rest == PutOff::is_sent) {
-            session.send_rest();
-        } else {
-            session.leave_rest();
+        if (vote.vote != Vote::no) {
+            session.finish(rest);
         }
         return vote;
     });

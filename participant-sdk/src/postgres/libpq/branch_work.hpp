@@ -2,35 +2,15 @@
 
 // Runs the service's callback in a transaction that the SDK has begun and will end.
 
-#include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/store/branch_hooks.hpp"
-#include "participant-sdk/src/store/service_work.hpp"
+#include "participant-sdk/src/postgres/work.hpp"
 
 #include <concordat/postgres.hpp>
 
 #include <cstdint>
 #include <functional>
-#include <optional>
-#include <string>
 #include <string_view>
-#include <utility>
 
 namespace concordat::postgres {
-
-/// How one run of the service's work has ended.
-struct Worked {
-    Worked(VoteCast cast) : vote(std::move(cast)) {}
-
-    VoteCast vote;
-    std::optional<NotDone> later; ///< takes the place of the vote: nothing is to be recorded
-    store::Hooks hooks;
-};
-
-/// The service's work on a session whose transaction is open. Throws nothing.
-using BranchWork = std::function<Worked(Connection& connection, const PrepareOrder& order)>;
-
-using store::ErrorSink; ///< PostgresOptions::on_error
-using store::tell;
 
 /// What PostgresBranch::add() has put off and no later statement has taken along.
 enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
@@ -39,9 +19,6 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 /// step of a saga.
 [[nodiscard]] BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors,
                                   PutOff rest = PutOff::waits_for_the_end);
-
-/// PostgresOptions::after_commit on a session without a transaction. Throws nothing.
-using AfterCommit = std::function<void(Connection& connection)>;
 
 /// `act`, which may be empty, on sessions of libpq_sessions().
 [[nodiscard]] AfterCommit on_libpq(std::function<void(pqxx::connection_base&)> act);
@@ -58,9 +35,5 @@ using AfterCommit = std::function<void(Connection& connection)>;
 
 /// Service::query() on a session of libpq_sessions() that has no transaction.
 [[nodiscard]] StatementResult run_alone(Connection& connection, const Statement& statement);
-
-/// The reason of a no that an error of the server caused, without the rows that the server quotes.
-/// It begins with "retryable: " when the same work may succeed in a new transaction.
-[[nodiscard]] std::string reason_of(std::string_view sqlstate, std::string_view text);
 
 } // namespace concordat::postgres

@@ -1,95 +1,64 @@
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 
-#include "participant-sdk/src/postgres/libpq/answer_limit.hpp"
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
-#include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
+#include "participant-sdk/src/postgres/libpq/statement_text.hpp"
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstdint>
-#include <string_view>
-#include <tuple>
+#include <iterator>
 #include <utility>
 
 namespace concordat::postgres {
 
 namespace {
 
-// Until the server has told its limit of a statement.
-constexpr std::chrono::milliseconds usual_timeout{30000};
+using Source = SqlError::Source;
 
-// Cancelled by hand or by a time-out, the wait ends, and the command succeeds with this warning.
-// Its text depends on lc_messages, where it comes from does not.
-bool is_end_of_wait_for_standby(const PGresult* notice) {
-    const char* const function = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
-    return function != nullptr && std::string_view(function) == "SyncRepWaitForLSN";
+constexpr std::size_t most_unwrappable = 200;
+
+// The guard keeps the work from ending its transaction. PostgreSQL evaluates a cursor WITH HOLD at
+// COMMIT, and this one fails then. It ends with its transaction, so closing it also proves that the
+// transaction is still the same. After a ROLLBACK, the setting lets the work write no more. The
+// guard needs no function, because the SDK works with the tables of earlier versions.
+constexpr const char* sql_guard_cursor =
+    "DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT "
+    "pg_catalog.current_setting('concordat_guard: the work of a branch must not commit')";
+constexpr const char* sql_guard_setting = "SET default_transaction_read_only = on";
+
+// Further columns for sql_reset_role: what the SDK's records and a durable COMMIT need.
+constexpr const char* sql_settings_for_commit =
+    ", set_config('client_encoding', 'UTF8', false), "
+    "set_config('client_min_messages', 'warning', false), "
+    "CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') "
+    "THEN set_config('synchronous_commit', 'on', false) END";
+
+constexpr const char* sql_statements_of_work =
+    "SELECT string_agg(format('DEALLOCATE %I', name), '; ') FROM pg_prepared_statements "
+    "WHERE NOT starts_with(name, 'concordat_')";
+
+void add(Requests& requests, Commands commands) {
+    for (Command& command : commands) {
+        requests.push_back({std::move(command)});
+    }
 }
 
-// With RESET ALL behind it as DISCARD ALL, which cannot travel with other statements. Plans stay:
-// they are right whatever they were made for, and to make them anew is what would cost something.
-constexpr const char* sql_discard =
-    "CLOSE ALL; UNLISTEN *; SELECT pg_advisory_unlock_all(); DISCARD TEMP; DISCARD SEQUENCES; ";
-
-// What the session has and returns to, and whether `options=…` in the connection string has set it.
-// The two differ where a pooler sets what its client has asked for. A name with a backslash comes
-// behind the setting that says what that means.
-constexpr const char* sql_settings =
-    "SELECT name, setting, reset_val, source = 'client' FROM pg_settings WHERE name IN ("
-    "'application_name', 'client_encoding', 'client_min_messages', 'DateStyle', "
-    "'default_transaction_isolation', 'lock_timeout', 'standard_conforming_strings', "
-    "'statement_timeout', 'synchronous_commit', 'TimeZone') ORDER BY name DESC";
-
-// What a setting of the SDK's sessions must be where it is `value` by itself.
-std::string wanted_setting(std::string_view name, std::string_view value) {
-    if (name == "client_encoding") {
-        return "UTF8";
-    }
-    if (name == "default_transaction_isolation") {
-        return "read committed";
-    }
-    if (name == "standard_conforming_strings") {
-        return "on";
-    }
-    if (name == "synchronous_commit" && (value == "off" || value == "local")) {
-        return "on";
-    }
-    if (name == "client_min_messages" && value == "error") {
-        return "warning"; // see is_end_of_wait_for_standby()
-    }
-    return std::string(value);
-}
-
-// Such an error says that the session's server may have been replaced by another one. It may also
-// come from the branch's work, which forbade itself writes or went to yet another server.
-bool casts_doubt_on_server(std::string_view state) {
-    return state == sqlstate::read_only_transaction || state.starts_with("57P") ||
-           state.starts_with("08");
-}
-
-void ignore_notices(PGconn* connection) {
-    PQsetNoticeProcessor(connection, [](void*, const char*) {}, nullptr);
+// The tag of a statement such as CALL has no number of rows.
+SqlError refusal_of(const std::string& reason, std::string_view tag) {
+    return {.sqlstate = {},
+            .message = tag.ends_with(" 0")
+                           ? reason
+                           : fmt::format("require() cannot tell whether {} has changed a row", tag),
+            .source = Source::refusal};
 }
 
 } // namespace
 
-PqxxLoan::PqxxLoan(LibpqConnection& session)
-    : view_(std::make_unique<PqxxView>(session.handle_.get())) {
-    ignore_notices(session.handle_.get()); // libpqxx has asked for them
-}
+// ------------------------------------------------------------------------------------- the session
 
-PqxxLoan::~PqxxLoan() = default;
-
-pqxx::connection_base& PqxxLoan::connection() {
-    return view_->connection();
-}
-
-LibpqConnection::LibpqConnection(Handle handle, const ConnectionSettings& settings)
-    : handle_(std::move(handle)), opened_with_(settings), statement_timeout_(usual_timeout) {}
-
-LibpqConnection::~LibpqConnection() = default;
+LibpqConnection::LibpqConnection(Pipeline::Handle handle, const ConnectionSettings& settings)
+    : pipeline_(std::move(handle), settings.stop), opened_with_(settings) {}
 
 std::expected<std::unique_ptr<LibpqConnection>, SqlError>
 LibpqConnection::open(const ConnectionSettings& settings) {
@@ -101,272 +70,345 @@ LibpqConnection::open(const ConnectionSettings& settings) {
     if (!conninfo) {
         return std::unexpected(SqlError{{}, conninfo.error(), true});
     }
-    Handle handle(connect_to(*conninfo), &PQfinish);
+    Pipeline::Handle handle(connect_to(*conninfo), &PQfinish);
     if (PQstatus(handle.get()) != CONNECTION_OK) {
         return std::unexpected(SqlError{{}, why_not_connected(handle.get()), true});
     }
     std::unique_ptr<LibpqConnection> connection(new LibpqConnection(std::move(handle), settings));
-    connection->hear_notices();
-    if (const auto ready = connection->set_up(settings); !ready) {
+    if (const auto ready = connection->set_up(); !ready) {
         return std::unexpected(ready.error());
     }
     return connection;
 }
 
-std::expected<void, SqlError> LibpqConnection::set_up(const ConnectionSettings& settings) {
-    const auto known = run(fmt::format("{}; {}", sql_settings, sql_missing_tcp_limits));
-    if (!known) {
-        return std::unexpected(known.error());
+SqlDone LibpqConnection::set_up() {
+    auto settings = settings_for(*this, opened_with_);
+    if (!settings) {
+        return std::unexpected(std::move(settings.error()));
     }
-    const Rows& rows = known->front();
-    settings_ = {{"RESET ALL"}};
-    leave_.sql =
-        "SELECT pg_advisory_unlock_all(), set_config('session_authorization', NULL, false), "
-        "set_config('role', NULL, false)";
-    const auto keep = [this](std::string_view name, std::string_view value) {
-        settings_.push_back({fmt::format("SET {} = {}", name, quoted_literal(value))});
-        leave_.values.emplace_back(value);
-        leave_.sql += fmt::format(", set_config('{}', ${}, false)", name, leave_.values.size());
-    };
-    for (std::size_t row = 0; row < known->back().size(); ++row) {
-        keep(known->back().text(row, 0), known->back().text(row, 1));
+    settings_ = std::move(*settings);
+    pipeline_.expect_answers_within(settings_.statement_timeout);
+    Rows is_read_only;
+    SqlDone renewed = send_and_renew({{into(is_read_only, {sql_takes_no_writes})}});
+    if (renewed && is_read_only.text(0, 0) == "on") {
+        return std::unexpected(pipeline_.give_up(takes_no_writes));
     }
-    for (std::size_t row = 0; row < rows.size(); ++row) {
-        const std::string_view name = rows.text(row, 0);
-        const bool is_told = rows.is_true(row, 3);
-        std::string wanted = wanted_setting(name, rows.text(row, 1));
-        if (name == "lock_timeout") {
-            lock_timeout_ =
-                is_told ? std::chrono::milliseconds(rows.number(row, 1)) : settings.lock_timeout;
-            wanted = std::to_string(lock_timeout_.count());
-        } else if (name == "statement_timeout") {
-            statement_timeout_ = std::chrono::milliseconds(rows.number(row, 1));
-            if (!is_told && settings.statement_timeout) {
-                statement_timeout_ = *settings.statement_timeout;
-                wanted = std::to_string(statement_timeout_.count());
-            }
-        }
-        if (wanted != rows.text(row, 2)) {
-            keep(name, wanted);
-        }
-    }
-    sql_renew_ = sql_discard + sql_of(settings_);
-    // A pooler may pass on a session in which others have prepared statements.
-    const auto prepared = run("DEALLOCATE ALL; " + sql_renew_ + sql_takes_no_writes);
-    if (!prepared) {
-        return std::unexpected(prepared.error());
-    }
-    if (prepared->back().text(0, 0) == "on") {
-        return std::unexpected(SqlError{{}, takes_no_writes, true});
-    }
-    return {};
-}
-
-bool LibpqConnection::is_usable() const {
-    return !lost_ && PQstatus(handle_.get()) == CONNECTION_OK;
-}
-
-bool LibpqConnection::is_in_transaction() const {
-    return is_usable() && (!lead_.empty() || PQtransactionStatus(handle_.get()) == PQTRANS_INTRANS);
-}
-
-void LibpqConnection::hear_notices() {
-    PGconn* const raw = handle_.get();
-    ignore_notices(raw);
-    pass_on_ = PQsetNoticeReceiver(raw, nullptr, nullptr);
-    PQsetNoticeReceiver(
-        raw,
-        [](void* self, const PGresult* notice) {
-            auto& connection = *static_cast<LibpqConnection*>(self);
-            connection.standby_may_lack_it_ |= is_end_of_wait_for_standby(notice);
-            connection.pass_on_(nullptr, notice);
-        },
-        this);
-}
-
-SqlError LibpqConnection::lost(std::string message) {
-    lost_ = true;
-    if (message.empty()) {
-        message = PQerrorMessage(handle_.get());
-    }
-    return {.sqlstate = {}, .message = std::move(message), .connection_lost = true};
-}
-
-bool LibpqConnection::wait_readable(std::chrono::steady_clock::time_point deadline) const {
-    const std::chrono::milliseconds longest(opened_with_.stop.stop_possible() ? 100 : 60'000);
-    for (;;) {
-        const auto left = std::chrono::ceil<std::chrono::milliseconds>(
-            deadline - std::chrono::steady_clock::now());
-        if (left.count() <= 0 || opened_with_.stop.stop_requested()) {
-            return false;
-        }
-        pollfd socket{.fd = PQsocket(handle_.get()), .events = POLLIN, .revents = 0};
-        const int ready = ::poll(&socket, 1, static_cast<int>(std::min(left, longest).count()));
-        if (ready > 0 || (ready < 0 && errno != EINTR)) {
-            return true; // an error shows when the input is consumed
-        }
-    }
+    return renewed;
 }
 
 SqlResult LibpqConnection::run(const std::string& statements) {
-    std::vector<Rows> results;
-    if (auto failure = exchange(statements, results)) {
-        return std::unexpected(std::move(*failure));
+    Answers answers = pipeline_.exchange(statements);
+    if (answers.error) {
+        return std::unexpected(explain(std::move(*answers.error), {}));
     }
-    return results;
+    return std::move(answers.results);
 }
 
-// What is left in the server when others have prepared something, or when the session has names for
-// it no more.
-std::string LibpqConnection::renewal() const {
-    return (is_lent_ || statements_.has_leftovers() ? "DEALLOCATE ALL; " : "") + sql_renew_;
+SqlDone LibpqConnection::execute(Commands commands) {
+    Requests requests;
+    add(requests, std::move(commands));
+    return send(std::move(requests));
 }
 
-// Behind renewal().
-void LibpqConnection::end_branch() {
-    if (is_lent_ || statements_.has_leftovers()) {
-        statements_.deallocated();
+void LibpqConnection::run_attempts(const std::function<bool()>& attempt) {
+    given_up_.reset();
+    may_retry_ = true;
+    const bool needs_retry = !attempt() && reset() && given_up_;
+    may_retry_ = false;
+    if (needs_retry) {
+        attempt();
     }
-    statements_.end_branch();
-    is_used_ = is_lent_ = false;
 }
 
-// Fails when a table of a statement has changed since that was prepared.
-PreparedStatements::Call LibpqConnection::comparison() {
-    return statements_.has_earlier() && !has_stale_statements_
-               ? statements_.call("SELECT true" + statements_.condition())
-               : PreparedStatements::Call{};
+// ----------------------------------------------------------------------- a transaction of the work
+
+void LibpqConnection::begin(Commands opening) {
+    work_.opening = std::move(opening);
+    given_up_.reset();
 }
 
-SqlResult LibpqConnection::finish(const std::string& statements) {
-    if (has_put_off()) {
-        if (auto done = execute({}); !done) {
-            return done;
+SqlDone LibpqConnection::begin_and_read(Commands opening) {
+    begin(std::move(opening));
+    return send_queue();
+}
+
+// Adds the guard to an opening that is not sent yet. Work that only queues statements about rows
+// cannot end its transaction, so it does not pay for the guard. The setting is committed, so that
+// it outlasts a rollback. The chained transaction stays as writable as the first one.
+void LibpqConnection::guard() {
+    Commands& opening = work_.opening;
+    if (opening.empty() || work_.is_guarded) {
+        return;
+    }
+    work_.is_guarded = work_.has_used_session = true;
+    const auto last_begin = std::find_if(opening.rbegin(), opening.rend(), [](const Command& one) {
+        return one.sql.starts_with("BEGIN");
+    });
+    opening.insert(last_begin.base(), {Command{sql_guard_setting}, Command{"COMMIT AND CHAIN"}});
+    opening.push_back({sql_guard_cursor});
+}
+
+// A wrapped statement of require() fails in the server, so the end of the transaction can follow it
+// in the same round trip. send() checks the others.
+void LibpqConnection::queue(Command statement, std::optional<std::string> refusal) {
+    if (may_end_transaction(statement.sql)) {
+        guard();
+    }
+    work_.has_used_session = true;
+    if (may_change_meaning(statement.sql)) {
+        lend();
+    }
+    Request request{std::move(statement), Request::Kind::uncached_work, std::move(refusal)};
+    if (may_retry_ && !work_.is_opaque) {
+        request.kind = Request::Kind::work;
+        work_.uses_cache |= !request.command.values.empty();
+    }
+    if (may_retry_ && request.refusal && unwrappable_.size() < most_unwrappable) {
+        auto wrapped = failing_without_row(request.command.sql, PQserverVersion(handle()));
+        if (wrapped && !unwrappable_.contains(*wrapped)) {
+            request.command.sql = std::move(*wrapped);
+            request.is_wrapped = true;
         }
     }
-    if (!is_used_) {
-        return run(statements);
-    }
-    const PreparedStatements::Call first = comparison();
-    std::vector<Rows> results;
-    auto failure = exchange(
-        fmt::format("{}; {}{}; {}", first.text, sql_of(lift_guard()), statements, renewal()),
-        results);
-    if (!failure) {
-        end_branch();
-        results.erase(results.begin(),
-                      results.begin() + static_cast<std::ptrdiff_t>(first.statements));
-        return results;
-    }
-    if (results.size() < first.statements && !failure->connection_lost) {
-        has_stale_statements_ = true;
-        statements_.forget();
-    }
-    const bool has_ended =
-        std::ranges::any_of(results, [](const Rows& result) { return result.tag() == "COMMIT"; });
-    if (has_ended) { // so the failure came behind it
-        return std::unexpected(lost(std::move(failure->message)));
-    }
-    return std::unexpected(std::move(*failure));
+    work_.queue.push_back(std::move(request));
 }
 
-LibpqConnection::Deadline
-LibpqConnection::deadline_of(std::optional<std::chrono::milliseconds> limit) {
-    return limit ? std::chrono::steady_clock::now() + *limit : Deadline::max();
+SqlDone LibpqConnection::send_queue() {
+    guard(); // later it would cost a round trip
+    const bool is_empty = work_.opening.empty() && work_.queue.empty();
+    return is_empty && !work_.failed_opening ? SqlDone() : send({});
 }
 
-std::expected<PGresult*, SqlError> LibpqConnection::next_result(Deadline deadline) {
-    while (PQisBusy(handle_.get()) != 0) {
-        if (!wait_readable(deadline)) {
-            return std::unexpected(lost("the server does not answer"));
-        }
-        if (PQconsumeInput(handle_.get()) == 0) {
-            return std::unexpected(lost({}));
-        }
-    }
-    return PQgetResult(handle_.get());
-}
-
-void LibpqConnection::take(PGresult* result, Responses& responses) {
-    Rows rows(result);
-    const ExecStatusType status = PQresultStatus(result);
-    if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) {
-        responses.results.push_back(std::move(rows));
-    } else if (!responses.failure) {
-        const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        responses.failure =
-            SqlError{state != nullptr ? state : "", PQresultErrorMessage(result), false};
-        if (is_about_guard(responses.failure->message)) {
-            responses.failure = {std::string(sqlstate::ended_by_work), work_has_ended_transaction};
-        }
-        server_is_doubtful_ |= casts_doubt_on_server(responses.failure->sqlstate);
+void LibpqConnection::lend() {
+    work_.has_used_session = work_.is_opaque = true;
+    if (!may_retry_) { // the work may deallocate the SDK's statements, which only a retry repairs
+        pipeline_.cache().clear();
     }
 }
 
-std::optional<SqlError> LibpqConnection::end_of(Responses& responses) {
-    if (PQstatus(handle_.get()) != CONNECTION_OK) {
-        return lost(responses.failure ? responses.failure->message : std::string{});
-    }
-    if (standby_may_lack_it_) {
-        return lost("the wait for the synchronous standby was cut off");
-    }
-    return std::move(responses.failure);
+SqlDone LibpqConnection::pass_on(Commands commands) {
+    Commands all{{"CLOSE ALL"},     {"DEALLOCATE ALL"},  {"DISCARD SEQUENCES"}, {"RESET ALL"},
+                 settings_.restore, {sql_guard_setting}, {sql_guard_cursor}};
+    append(all, std::move(commands));
+    pipeline_.cache().clear();
+    return execute(std::move(all));
 }
 
-std::optional<SqlError> LibpqConnection::exchange(const std::string& statements,
-                                                  std::vector<Rows>& results) {
-    if (lost_ || PQsendQuery(handle_.get(), statements.c_str()) == 0) {
-        return lost(lost_ ? "the connection is lost" : std::string{});
-    }
-    const Deadline deadline = deadline_of(answer_limit(statements, statement_timeout_));
-    standby_may_lack_it_ = false;
-    Responses responses;
-    for (;;) {
-        const auto result = next_result(deadline);
-        if (!result) {
-            return result.error();
+SqlDone LibpqConnection::end(Ending ending) {
+    const auto is_unchecked = [](const Request& one) { return one.refusal && !one.is_wrapped; };
+    if (std::ranges::any_of(work_.queue, is_unchecked)) {
+        if (SqlDone sent = send({}); !sent) {
+            return sent;
         }
-        if (*result == nullptr) {
-            break;
-        }
-        take(*result, responses);
     }
-    results = std::move(responses.results);
-    return end_of(responses);
+    if (given_up_) {
+        return std::unexpected(work_.failed_opening.value_or(*given_up_));
+    }
+    Requests requests;
+    // A failed transaction cannot close the cursor. Its rollback drops it.
+    if (std::exchange(work_.is_guarded, false) &&
+        PQtransactionStatus(handle()) != PQTRANS_INERROR) {
+        add(requests, {{"CLOSE concordat_guard"}});
+    }
+    add(requests, std::move(ending.undo));
+    add(requests, {{"SET CONSTRAINTS ALL IMMEDIATE"}});
+    // A prepared transaction belongs to the role that is current at its end. It can leave no
+    // temporary table or cursor, so the whole renewal fits before it. A commit keeps the work's
+    // session locks, and a stricter synchronous_commit, until it is done.
+    const bool prepares = ending.prepares();
+    if (prepares) {
+        std::ranges::move(reset_settings(), std::back_inserter(requests));
+    } else {
+        add(requests,
+            {{"RESET search_path"}, {std::string(sql_reset_role) + sql_settings_for_commit}});
+    }
+    requests.back() = with_type_check(std::move(requests.back().command));
+    add(requests, std::move(ending.records));
+    Rows before_last;
+    Rows last;
+    requests.back().command.result = &before_last;
+    requests.push_back({into(last, std::move(ending.last))});
+
+    SqlDone sent = send_and_renew(std::move(requests), prepares);
+    if (last.tag() == "ROLLBACK") { // that is how a prepare succeeds without a transaction
+        return std::unexpected(
+            SqlError{std::string(sqlstate::ended_by_work), work_has_ended_transaction});
+    }
+    if (sent || sent.error().connection_lost) {
+        return sent;
+    }
+    if (!last.tag().empty()) { // only the renewal has failed
+        reset();
+        return {};
+    }
+    if (!before_last.tag().empty() && !given_up_) {
+        sent.error().source = Source::ending;
+    }
+    return sent;
 }
+
+SqlDone LibpqConnection::roll_back() {
+    drop_queue();
+    if (!work_.opening.empty() || work_.failed_opening) {
+        if (SqlDone opened = send({}); !opened) {
+            return opened;
+        }
+    }
+    if (!reset()) {
+        return std::unexpected(pipeline_.give_up("the connection to the database broke"));
+    }
+    return given_up_ ? std::unexpected(*given_up_) : SqlDone();
+}
+
+bool LibpqConnection::is_in_transaction() const {
+    return is_usable() &&
+           (!work_.opening.empty() || PQtransactionStatus(handle()) == PQTRANS_INTRANS);
+}
+
+bool LibpqConnection::has_lost_transaction() const {
+    return work_.is_guarded && work_.opening.empty() && !work_.failed_opening &&
+           PQtransactionStatus(handle()) == PQTRANS_IDLE;
+}
+
+// ------------------------------------------------------------------------------- a session as new
 
 bool LibpqConnection::reset() {
-    if (!is_usable()) {
-        return false;
-    }
-    lead_.clear();
-    has_lead_failed_ = is_guarded_ = false;
-    pending_.clear();
-    const PreparedStatements::Call first = comparison();
-    has_stale_statements_ = false;
-    std::string statements;
-    if (PQtransactionStatus(handle_.get()) != PQTRANS_IDLE) {
-        statements = "ROLLBACK; ";
-    }
-    if (is_used_ || statements_.has_leftovers()) {
-        statements += first.text + "; " + renewal();
-    }
-    if (!statements.empty() && !run(statements)) {
-        if (first.text.empty() || !is_usable()) {
-            return false;
+    work_.opening.clear();
+    work_.queue.clear();
+    work_.failed_opening.reset();
+    const auto clean_up = [this] {
+        Requests requests;
+        if (PQtransactionStatus(handle()) != PQTRANS_IDLE) {
+            add(requests, {{"ROLLBACK"}});
         }
-        has_stale_statements_ = true;
-        statements_.forget();
-        if (!run(renewal())) {
-            return false;
+        if (work_.uses_cache) { // an outdated statement may have caused the work's refusal
+            requests.push_back(with_type_check({"SELECT true"}));
         }
-    }
-    end_branch();
-    if (std::exchange(server_is_doubtful_, false)) {
+        return send_and_renew(std::move(requests), !work_.has_used_session).has_value();
+    };
+    // If the cache was wrong the first time, it is empty the second time.
+    bool is_clean = is_usable() && clean_up();
+    is_clean = is_clean || (is_usable() && clean_up());
+    if (is_clean && pipeline_.take_doubt()) {
         const auto answer = run(sql_takes_no_writes);
-        lost_ = !answer || answer->front().text(0, 0) == "on";
+        is_clean = answer && answer->front().text(0, 0) != "on";
     }
-    return !lost_;
+    if (!is_clean) {
+        pipeline_.give_up();
+    }
+    return is_clean;
+}
+
+// The request fails if a table has changed since the work's statements were prepared.
+Request LibpqConnection::with_type_check(Command select) {
+    if (!work_.uses_cache || pipeline_.cache().condition().empty()) {
+        return {std::move(select)};
+    }
+    select.sql += pipeline_.cache().condition();
+    return {std::move(select), Request::Kind::type_check};
+}
+
+Requests LibpqConnection::reset_settings() const {
+    Requests requests{{{"RESET ALL"}}, {{"DISCARD SEQUENCES"}}, {settings_.restore}};
+    requests.back().command.sql += ", pg_advisory_unlock_all()";
+    return requests;
+}
+
+// Follows the requests with the parts of DISCARD ALL, which cannot travel with other statements and
+// would drop all plans. `is_renewed` says that only prepared statements can be left.
+SqlDone LibpqConnection::send_and_renew(Requests requests, bool is_renewed) {
+    if (!is_renewed) {
+        std::ranges::move(reset_settings(), std::back_inserter(requests));
+        add(requests, {{"CLOSE ALL"}, {"UNLISTEN *"}, {"DISCARD TEMP"}});
+    }
+    Rows deallocation;
+    const bool deallocates_all = pipeline_.cache().needs_deallocation();
+    if (deallocates_all) {
+        add(requests, {{"DEALLOCATE ALL"}});
+    } else if (work_.is_opaque) {
+        requests.push_back({into(deallocation, {sql_statements_of_work})});
+    }
+    if (SqlDone sent = requests.empty() ? SqlDone() : send(std::move(requests)); !sent) {
+        return sent;
+    }
+    if (deallocates_all) {
+        pipeline_.cache().deallocated();
+    } else if (work_.is_opaque && !deallocation.is_null(0, 0) &&
+               !run(std::string(deallocation.text(0, 0)))) {
+        pipeline_.cache().clear();
+    }
+    work_ = {};
+    return {};
+}
+
+// ------------------------------------------------------------------------------------ a round trip
+
+SqlDone LibpqConnection::send(Requests own) {
+    if (work_.failed_opening) { // the work would run outside its transaction
+        drop_queue();
+        return std::unexpected(*work_.failed_opening);
+    }
+    const std::size_t opening = work_.opening.size();
+    Requests requests;
+    requests.reserve(opening + work_.queue.size() + own.size());
+    add(requests, std::exchange(work_.opening, {}));
+    std::ranges::move(std::exchange(work_.queue, {}), std::back_inserter(requests));
+    std::ranges::move(own, std::back_inserter(requests));
+
+    Answers answers = pipeline_.exchange(requests);
+    const std::size_t done = answers.results.size();
+    if (answers.error && done < requests.size()) {
+        answers.error = explain(std::move(*answers.error), requests[done]);
+    }
+    if (answers.error && answers.error->source == Source::session) {
+        given_up_ = answers.error;
+    }
+    if (answers.error && done < opening) {
+        answers.error->source = Source::opening;
+        work_.failed_opening = answers.error;
+    }
+    for (std::size_t at = 0; at < done; ++at) {
+        const Request& request = requests[at];
+        if (request.refusal && !request.is_wrapped && answers.results[at].affected() == 0) {
+            return std::unexpected(refusal_of(*request.refusal, answers.results[at].tag()));
+        }
+        if (request.command.result != nullptr) {
+            *request.command.result = std::move(answers.results[at]);
+        }
+    }
+    return answers.error ? std::unexpected(std::move(*answers.error)) : SqlDone();
+}
+
+// Replaces errors whose message from the server would not name the cause.
+SqlError LibpqConnection::explain(SqlError error, const Request& request) {
+    const Command& command = request.command;
+    if (is_about_guard(error.sqlstate, error.message)) {
+        return {std::string(sqlstate::ended_by_work), work_has_ended_transaction};
+    }
+    if (request.is_wrapped && error.sqlstate == sqlstate::undefined_object &&
+        primary_message(error.message).contains(no_row_changed)) {
+        return {{}, request.refusal.value_or(""), false, Source::refusal};
+    }
+    // PostgreSQL does not nest a write to a table with rules, which the text does not show.
+    if (request.is_wrapped && error.sqlstate == sqlstate::feature_not_supported) {
+        unwrappable_.insert(command.sql);
+        return {{}, std::move(error.message), false, Source::session};
+    }
+    if (error.sqlstate == sqlstate::wrong_parameters) {
+        if (const std::size_t needed = placeholders_in(command.sql);
+            needed != command.values.size()) {
+            error.message =
+                fmt::format("wrong number of values: the statement needs {}, and got {}\n{}",
+                            needed, command.values.size(), command.sql);
+        }
+    }
+    return error;
+}
+
+bool is_about_guard(std::string_view state, std::string_view error) {
+    constexpr std::string_view unknown_cursor = "34000";
+    return (state == sqlstate::undefined_object || state == unknown_cursor) &&
+           primary_message(error).contains("concordat_guard");
 }
 
 SessionFactory libpq_sessions(const PostgresOptions& options) {

@@ -73,7 +73,7 @@ Command read_outcome(const BranchKey& key) {
 
 // Prepared first, outcome second and on a later snapshot: a branch that is committed between the
 // two is seen twice rather than not at all.
-Commands BranchStore::look(const BranchKey& key) const {
+Commands BranchStore::look(const BranchKey& key, Looked& looked) const {
     Command prepared{"SELECT EXISTS (SELECT FROM pg_prepared_xacts WHERE gid = $1::text "
                      "AND database = current_database())",
                      {gid(key)}};
@@ -84,31 +84,33 @@ Commands BranchStore::look(const BranchKey& key) const {
                     name_of_branch(key)};
         prepared.values.emplace_back(begun_mark);
     }
-    Commands commands{std::move(prepared), read_outcome(key)};
+    Commands commands{into(looked.prepared, std::move(prepared)),
+                      into(looked.outcome, read_outcome(key))};
     if (identity_ == Identity::present) {
-        commands.push_back(read_use(key));
+        commands.push_back(into(looked.use, read_use(key)));
     }
     return commands;
 }
 
-BranchFacts BranchStore::seen(std::span<const Rows> answers) {
-    BranchFacts facts = facts_of(answers[1]);
-    facts.prepared = !facts.outcome && answers[0].is_true(0, 0);
-    if (answers.size() > 2 && answers[2].size() == 1) {
-        facts.use = answers[2].text(0, 0);
+BranchFacts Looked::facts() const {
+    BranchFacts facts = facts_of(outcome);
+    facts.prepared = !facts.outcome && prepared.is_true(0, 0);
+    if (use.size() == 1) {
+        facts.use = use.text(0, 0);
     }
     return facts;
 }
 
 std::expected<BranchFacts, SqlError> BranchStore::facts(Connection& connection,
                                                         const BranchKey& key) const {
-    Commands commands = look(key);
+    Looked looked;
+    Commands commands = look(key, looked);
     commands.push_back(touch(key));
     const auto answer = connection.execute(commands);
     if (!answer) {
         return std::unexpected(answer.error());
     }
-    return seen(std::span(*answer).first(answer->size() - 1));
+    return looked.facts();
 }
 
 std::expected<AcceptorState, NotDone>
@@ -121,17 +123,23 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
         return std::unexpected(nothing_done(lease.error()));
     }
     Connection& connection = **lease;
+    Rows row;
+    Rows locked;
+    Looked looked;
     // The row lock orders concurrent rules; the advisory lock tells whether the branch is free.
     Commands commands{
         {"BEGIN"},
-        {"SELECT context, promised_round, promised_proposer, accepted_round, accepted_proposer, "
-         "accepted_value FROM concordat_branch WHERE (xid, branch) = ($1::text, $2::integer) FOR "
-         "UPDATE",
-         name_of_branch(key)},
-        {"SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))", {gid(key)}}};
-    std::ranges::move(look(key), std::back_inserter(commands));
+        into(row,
+             {"SELECT context, promised_round, promised_proposer, accepted_round, "
+              "accepted_proposer, "
+              "accepted_value FROM concordat_branch WHERE (xid, branch) = ($1::text, $2::integer) "
+              "FOR UPDATE",
+              name_of_branch(key)}),
+        into(locked,
+             {"SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))", {gid(key)}})};
+    append(commands, look(key, looked));
     auto read = connection.execute(commands);
-    if (read && (*read)[1].size() == 0) { // not prepared yet, or never
+    if (read && row.size() == 0) { // not prepared yet, or never
         commands.front() = {"INSERT INTO concordat_branch (xid, branch) "
                             "VALUES ($1::text, $2::integer) ON CONFLICT DO NOTHING",
                             name_of_branch(key)};
@@ -140,12 +148,11 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
     if (!read) {
         return std::unexpected(nothing_done(read.error()));
     }
-    const Rows& row = (*read)[1];
     if (row.size() != 1) { // between the two statements forget_finished() took it away
         return std::unexpected(later("the branch has just been forgotten"));
     }
-    const BranchFacts known = seen(std::span(*read).subspan(3));
-    const bool is_free = (*read)[2].is_true(0, 0);
+    const BranchFacts known = looked.facts();
+    const bool is_free = locked.is_true(0, 0);
     if (!is_free && !known.outcome && !known.prepared) {
         return std::unexpected(later("the branch is being worked on"));
     }
@@ -195,6 +202,7 @@ std::vector<bool> BranchStore::accept_first(std::span<const BranchKey> keys) {
         add_element(gids, gid(key));
     }
     Values columns{xids + '}', branches + '}', gids + '}'};
+    Rows changed;
     const Commands commands{
         {"BEGIN"},
         {"SET LOCAL enable_seqscan = off"}, // the plan may be made while the table is small
@@ -205,13 +213,13 @@ std::vector<bool> BranchStore::accept_first(std::span<const BranchKey> keys) {
          "(SELECT gid FROM pg_prepared_xacts WHERE database = current_database()))) "
          "AND accepted_round IS NULL AND (promised_round, promised_proposer) = (0, 0) "
          "RETURNING xid, branch",
-         std::move(columns)},
+         std::move(columns), &changed},
         {"COMMIT"}};
     CONCORDAT_FAILPOINT("acceptor.*.before", name_of(vocabulary::Operation::pre_commit));
     const auto done = (*lease)->execute(commands);
     CONCORDAT_FAILPOINT("acceptor.*.after", name_of(vocabulary::Operation::pre_commit));
     for (std::size_t at = 0; done && at < keys.size(); ++at) {
-        accepted[at] = has_row_of((*done)[2], keys[at]);
+        accepted[at] = has_row_of(changed, keys[at]);
     }
     return accepted;
 }

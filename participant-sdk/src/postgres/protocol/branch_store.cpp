@@ -3,8 +3,8 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
-#include "participant-sdk/src/postgres/libpq/durable_commits.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
+#include "participant-sdk/src/store/service_work.hpp"
 
 #include <fmt/format.h>
 
@@ -19,14 +19,6 @@ namespace concordat::postgres {
 namespace {
 
 constexpr std::size_t forget_batch = 1000;
-
-// Of concordat_branch: xid, branch, epoch, context, payload.
-Values row_of(const PrepareOrder& order, const std::string& work,
-              wire::Operation operation = wire::Operation::prepare) {
-    return {std::string(order.key.xid.value()), std::to_string(order.key.branch),
-            std::to_string(order.epoch), readable(store::encode_context(order.context, operation)),
-            work.empty() ? std::nullopt : std::optional(readable(work))};
-}
 
 // Returns an array for each column of the rows, which have no NULL.
 Values arrays_of(std::span<const Values> rows) {
@@ -64,12 +56,16 @@ Outcome outcome_of(std::string_view text) {
     return vocabulary::word_from<Outcome>(text).value_or(Outcome::aborted);
 }
 
-Values name_of_branch(const BranchKey& key) {
-    return {std::string(key.xid.value()), std::to_string(key.branch)};
+Values name_of_branch(const BranchKey& key, Values more) {
+    more.insert(more.begin(), {key.xid.value(), std::to_string(key.branch)});
+    return more;
 }
 
-std::string sql_key(const BranchKey& key) {
-    return fmt::format("('{}', {})", key.xid.value(), key.branch);
+Values row_of_branch(const PrepareOrder& order, const std::string& work,
+                     wire::Operation operation) {
+    return {std::string(order.key.xid.value()), std::to_string(order.key.branch),
+            std::to_string(order.epoch), readable(store::encode_context(order.context, operation)),
+            work.empty() ? std::nullopt : std::optional(readable(work))};
 }
 
 Command touch(const BranchKey& key) {
@@ -78,29 +74,14 @@ Command touch(const BranchKey& key) {
             name_of_branch(key)};
 }
 
-std::string sql_after_work() {
-    // Deferred triggers run first, under the role of the work. A prepared transaction belongs to
-    // the role that is current at its end, and no other can finish it. The SDK's tables are found
-    // by the search_path of the session.
-    return fmt::format("SET CONSTRAINTS ALL IMMEDIATE; RESET SESSION AUTHORIZATION; RESET ROLE; "
-                       "RESET search_path; {}; ",
-                       sql_durable_commits);
-}
-
-std::string sql_result(const BranchKey& key, std::string_view result) {
-    return result.empty() ? std::string()
-                          : fmt::format("UPDATE concordat_outcome SET reason = {} "
-                                        "WHERE (xid, branch) = {}; ",
-                                        quoted_literal(result), sql_key(key));
-}
-
-std::string sql_undone_by(const BranchKey& key, std::string_view payload) {
-    const auto undo =
-        key.branch < wire::first_undo_branch ? std::nullopt : wire::decode_undo(payload);
-    return undo ? fmt::format("UPDATE concordat_outcome SET outcome = 'aborted', reason = 'undone' "
-                              "WHERE (xid, branch) = {} AND outcome = 'committed'; ",
-                              sql_key({key.xid, undo->branch}))
-                : std::string();
+Commands mark_step_undone(const BranchKey& key, std::string_view payload) {
+    const auto undo = store::undo_in(key, payload);
+    if (!undo) {
+        return {};
+    }
+    return {{"UPDATE concordat_outcome SET outcome = 'aborted', reason = 'undone' "
+             "WHERE (xid, branch) = ($1::text, $2::integer) AND outcome = 'committed'",
+             name_of_branch({key.xid, undo->branch})}};
 }
 
 BranchFacts facts_of(const Rows& outcome) {
@@ -163,22 +144,6 @@ std::optional<BranchKey> BranchStore::key_of_gid(std::string_view gid) const {
     return BranchKey{*xid, branch};
 }
 
-// Asynchronous, as remember() commits it.
-Commands BranchStore::enter_new(const PrepareOrder& order) const {
-    Command row{"INSERT INTO concordat_branch (xid, branch, epoch, context, payload) "
-                "VALUES ($1::text, $2::integer, $3::bigint, $4::text, $5::text) "
-                "RETURNING set_config('synchronous_commit', 'off', true)"};
-    row.values = row_of(order, wire::digest_of_value(order.payload));
-    Commands commands{begin(), std::move(row)};
-    if (!order.context.use.empty()) {
-        commands.push_back(insert_use(order));
-    }
-    commands.push_back({"COMMIT AND CHAIN"});
-    commands.push_back(claim_new(order.key));
-    add_savepoint(commands);
-    return commands;
-}
-
 // Always in one order: of two that write the same rows one waits for the other, and not both.
 Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     std::map<BranchKey, const PrepareOrder*> sorted;
@@ -188,7 +153,7 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     std::vector<Values> branches;
     branches.reserve(sorted.size());
     for (const auto& [key, order] : sorted) {
-        branches.push_back(row_of(*order, wire::digest_of_value(order->payload)));
+        branches.push_back(row_of_branch(*order, wire::digest_of_value(order->payload)));
     }
     // Two prepares of one branch may have different uses, so they must violate the key.
     std::vector<Values> uses;
@@ -211,58 +176,12 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     return commands;
 }
 
-Commands BranchStore::enter_new(const BranchKey& key) const {
-    Commands commands{begin(), claim_new(key)};
-    add_savepoint(commands);
-    return commands;
-}
-
-// The claim of claim_new(), whose outcome is also NULL if the branch's row is missing. An insert
-// finds that out: a query could keep a plan that was made for an empty table, and would make
-// serializable branches conflict.
-Commands BranchStore::enter_remembered(const BranchKey& key) const {
-    Commands commands{
-        begin(),
-        {"WITH missing AS (INSERT INTO concordat_branch (xid, branch) "
-         "VALUES ($1::text, $2::integer) ON CONFLICT DO NOTHING RETURNING xid) "
-         "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer, "
-         "CASE WHEN NOT EXISTS (SELECT FROM missing) "
-         "AND pg_try_advisory_xact_lock(hashtextextended($3::text, 0)) THEN 'committed' END)",
-         {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}}};
-    add_savepoint(commands);
-    return commands;
-}
-
-// What a serializable transaction has read is checked when it commits, also if it has changed
-// nothing. To the others a savepoint would only be a cost.
-void BranchStore::add_savepoint(Commands& commands) const {
-    if (isolation_ == Isolation::serializable) {
-        commands.push_back({sql_begin_work});
-    }
-}
-
-Commands BranchStore::undo_work(const Connection& connection, const BranchKey& key) const {
-    if (isolation_ == Isolation::serializable) {
-        return {{sql_undo_work}};
-    }
-    if (connection.is_guarded()) {
-        return {{"ROLLBACK"}, begin(), {"SET TRANSACTION READ WRITE"}, claim_new(key)};
-    }
-    return {{"ROLLBACK"}, begin(), claim_new(key)};
-}
-
-// Where the lock is taken the outcome is NULL, which the column forbids.
-Command BranchStore::claim_new(const BranchKey& key) const {
-    return {
-        "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer, "
-        "CASE WHEN pg_try_advisory_xact_lock(hashtextextended($3::text, 0)) THEN 'committed' END)",
-        {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}};
-}
-
-Commands BranchStore::upsert(const PrepareOrder& order, const std::string& work,
+Commands BranchStore::upsert(const PrepareOrder& order, const std::string& work, StoredCall& stored,
                              wire::Operation operation) {
     if (!order.context.use.empty()) {
-        return upsert_with_use(order, row_of(order, work, operation));
+        Commands commands = upsert_with_use(order, row_of_branch(order, work, operation));
+        commands.back().result = &stored.row;
+        return commands;
     }
     Command command{"INSERT INTO concordat_branch AS b (xid, branch, epoch, context, payload) "
                     "VALUES ($1::text, $2::integer, $3::bigint, $4::text, $5::text) ON CONFLICT "
@@ -272,13 +191,14 @@ Commands BranchStore::upsert(const PrepareOrder& order, const std::string& work,
                     "AND coalesce(b.payload = excluded.payload, true) THEN excluded.context "
                     "ELSE coalesce(b.context, excluded.context) END, "
                     "payload = coalesce(b.payload, excluded.payload) RETURNING epoch, payload"};
-    command.values = row_of(order, work, operation);
-    return {std::move(command)};
+    command.values = row_of_branch(order, work, operation);
+    return {into(stored.row, std::move(command))};
 }
 
-Commands BranchStore::remember(const PrepareOrder& order, const std::string& work) {
+Commands BranchStore::remember(const PrepareOrder& order, const std::string& work,
+                               StoredCall& stored) {
     Commands commands{{"BEGIN"}, commit_unflushed()};
-    std::ranges::move(upsert(order, work), std::back_inserter(commands));
+    append(commands, upsert(order, work, stored));
     commands.push_back({"COMMIT"});
     return commands;
 }
@@ -295,15 +215,8 @@ Command BranchStore::begin() const {
     return {"BEGIN"};
 }
 
-Commands BranchStore::enter(const BranchKey& key) const {
-    Commands commands{
-        begin(),
-        {"INSERT INTO concordat_outcome (xid, branch, outcome) SELECT $1::text, $2::integer, "
-         "'committed' "
-         "WHERE pg_try_advisory_xact_lock(hashtextextended($3::text, 0)) ON CONFLICT DO NOTHING",
-         {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}}};
-    add_savepoint(commands);
-    return commands;
+Command BranchStore::lock(const BranchKey& key) const {
+    return {"SELECT pg_advisory_xact_lock(hashtextextended($1::text, 0))", {gid(key)}};
 }
 
 SqlResult BranchStore::end_prepared(Connection& connection, const BranchKey& key,
@@ -334,8 +247,7 @@ SqlResult BranchStore::end_prepared(Connection& connection, const BranchKey& key
 Commands BranchStore::commit_prepared(std::span<const BranchKey> keys) const {
     Commands commands;
     for (const BranchKey& key : keys) {
-        commands.push_back(
-            {.sql = fmt::format("COMMIT PREPARED '{}'", gid(key)), .is_usual = false});
+        commands.push_back({fmt::format("COMMIT PREPARED '{}'", gid(key))});
     }
     return commands;
 }
@@ -355,24 +267,28 @@ std::optional<std::string> BranchStore::other_database_of(Connection& connection
 std::expected<BranchFacts, SqlError>
 BranchStore::write_tombstone(Connection& connection, const BranchKey& key, std::string_view reason,
                              std::chrono::milliseconds lock_timeout) const {
-    const auto answer = connection.run(fmt::format(
-        "BEGIN; SET LOCAL lock_timeout = {}; "
-        "SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); "
-        "INSERT INTO concordat_outcome (xid, branch, outcome, reason) "
-        "VALUES ('{}', {}, 'aborted', {}) ON CONFLICT DO NOTHING; "
-        "SELECT outcome, reason FROM concordat_outcome WHERE (xid, branch) = {}; COMMIT",
-        lock_timeout.count(), gid(key), key.xid.value(), key.branch, quoted_literal(reason),
-        sql_key(key)));
+    Rows inserted;
+    Rows outcome;
+    const SqlDone answer = connection.execute(
+        {{"BEGIN"},
+         {fmt::format("SET LOCAL lock_timeout = {}", lock_timeout.count())},
+         lock(key),
+         into(inserted,
+              {"INSERT INTO concordat_outcome (xid, branch, outcome, reason) "
+               "VALUES ($1::text, $2::integer, 'aborted', $3::text) ON CONFLICT DO NOTHING",
+               name_of_branch(key, {readable(reason)})}),
+         into(outcome, read_outcome(key)),
+         {"COMMIT"}});
     if (!answer) {
         if (answer.error().sqlstate != sqlstate::lock_not_available || !connection.reset()) {
             return std::unexpected(answer.error());
         }
         return BranchFacts{};
     }
-    if ((*answer)[3].affected() == 0) {
+    if (inserted.affected() == 0) {
         return facts(connection, key); // another session's row, so this one had nothing to wait for
     }
-    return facts_of((*answer)[4]);
+    return facts_of(outcome);
 }
 
 std::string BranchStore::sql_in_doubt(std::chrono::milliseconds min_age, std::size_t limit) const {
@@ -460,7 +376,8 @@ std::map<BranchKey, Outcome> BranchStore::outcomes(std::span<const BranchKey> ke
     std::map<BranchKey, Outcome> ended;
     std::string names;
     for (const BranchKey& key : keys) {
-        names += (names.empty() ? "" : ", ") + sql_key(key);
+        names +=
+            fmt::format("{}('{}', {})", names.empty() ? "" : ", ", key.xid.value(), key.branch);
         if (style_ == Style::prepared_transaction) {
             ended.emplace(key, Outcome::aborted); // unless it is prepared or committed
         }

@@ -56,6 +56,27 @@ struct BranchFacts {
     [[nodiscard]] FirstUse first_use() const;
 };
 
+/// The answers to BranchStore::look().
+struct Looked {
+    Rows prepared;
+    Rows outcome;
+    Rows use;
+
+    [[nodiscard]] BranchFacts facts() const;
+};
+
+/// The answer to BranchStore::upsert(): what the branch's calls have stored so far.
+struct StoredCall {
+    Rows row;
+
+    [[nodiscard]] std::uint64_t epoch() const { return row.number(0, 0); } ///< the highest
+    [[nodiscard]] std::string_view work() const { return row.text(0, 1); } ///< of the first call
+    /// Empty unless the order has a use.
+    [[nodiscard]] std::string first_use() const {
+        return std::string(row.size() == 1 && row.columns() > 2 ? row.text(0, 2) : "");
+    }
+};
+
 enum class Style : std::uint8_t { prepared_transaction, reservation };
 
 class BranchStore {
@@ -75,38 +96,22 @@ public:
     [[nodiscard]] std::string gid(const BranchKey& key) const;
     [[nodiscard]] std::optional<BranchKey> key_of_gid(std::string_view gid) const;
 
-    /// For a branch that the database does not know yet, as nearly all are: a committed row with
-    /// context, epoch and digest, and the transaction of the service's work with its claim.
-    /// Whatever is known of the branch, or is being done with it, makes one of the commands fail.
-    [[nodiscard]] Commands enter_new(const PrepareOrder& order) const;
-    /// The same without the first row, for a branch that is committed in one phase.
-    [[nodiscard]] Commands enter_new(const BranchKey& key) const;
-    /// The rows of enter_new() for several branches, in one commit: when one of them is known, none
-    /// is written. What follows for each is enter_remembered().
+    /// Inserts the rows of several new branches in one commit. If one is known, none is written.
     [[nodiscard]] static Commands remember_new(std::span<const PrepareOrder> orders);
-    /// As enter_new(key), but it also fails if a crash has lost the row of remember_new().
-    [[nodiscard]] Commands enter_remembered(const BranchKey& key) const;
-    /// Remembers context, epoch and `work` in a committed row; the last answer before the COMMIT
-    /// has one row: the highest epoch, the work of the first PREPARE and, for an order with a use,
-    /// the first use. The context is the one of that epoch: a BEGIN that was lost had another
-    /// capability. But who comes with other work is refused, and its peers must not take this
-    /// branch for one of theirs. The commit is not flushed by itself: every answer that relies on
-    /// it flushes the WAL behind it.
-    [[nodiscard]] static Commands remember(const PrepareOrder& order, const std::string& work);
-    /// The same in a transaction that is open already. The last command answers with that row.
+    /// Remembers context, epoch and `work` in a committed row. The context is the one of the
+    /// highest epoch: a BEGIN that was lost had another capability. But a call with other work is
+    /// refused, and its peers must not take this branch for one of theirs. The commit is not
+    /// flushed by itself: every answer that relies on it flushes the WAL behind it.
+    [[nodiscard]] static Commands remember(const PrepareOrder& order, const std::string& work,
+                                           StoredCall& stored);
+    /// remember() in a transaction that is open already.
     [[nodiscard]] static Commands
-    upsert(const PrepareOrder& order, const std::string& work,
+    upsert(const PrepareOrder& order, const std::string& work, StoredCall& stored,
            vocabulary::Operation operation = vocabulary::Operation::prepare);
+    /// BEGIN, with the isolation level of the service's work.
     [[nodiscard]] Command begin() const;
-    /// Begins the transaction of the service's work and claims the branch by writing its
-    /// 'committed' row. The second command affects no row when the branch is finished, prepared, or
-    /// being worked on elsewhere.
-    [[nodiscard]] Commands enter(const BranchKey& key) const;
-    /// Claims the branch in an open transaction. It violates a constraint if the branch is taken.
-    [[nodiscard]] Command claim_new(const BranchKey& key) const;
-    /// Undoes the service's work and nothing else: the transaction goes on with its claim. Fails
-    /// when somebody else has got hold of the branch meanwhile.
-    [[nodiscard]] Commands undo_work(const Connection& connection, const BranchKey& key) const;
+    /// Waits for the branch's lock.
+    [[nodiscard]] Command lock(const BranchKey& key) const;
 
     /// Ends the prepared transaction with `command`, "COMMIT" or "ROLLBACK". Only its owner and
     /// superusers may: where the session's login is another one and a member of the owner's role,
@@ -118,9 +123,7 @@ public:
     /// The other database of this server that has prepared a transaction with the branch's name.
     [[nodiscard]] std::optional<std::string> other_database_of(Connection& connection,
                                                                const BranchKey& key) const;
-    /// Two commands, and a third for the first use; seen() says what their answers mean.
-    [[nodiscard]] Commands look(const BranchKey& key) const;
-    [[nodiscard]] static BranchFacts seen(std::span<const Rows> answers);
+    [[nodiscard]] Commands look(const BranchKey& key, Looked& looked) const;
     /// To be answered to others: what it says is durable. Outside a transaction.
     [[nodiscard]] std::expected<BranchFacts, SqlError> facts(Connection& connection,
                                                              const BranchKey& key) const;
@@ -180,7 +183,6 @@ private:
     [[nodiscard]] std::expected<AcceptorState, SqlError>
     store_acceptor(Connection& connection, const BranchKey& key, const AcceptorState& before,
                    const AcceptorState& after) const;
-    void add_savepoint(Commands& commands) const;
     [[nodiscard]] std::string sql_in_doubt(std::chrono::milliseconds min_age,
                                            std::size_t limit) const;
 
@@ -226,12 +228,14 @@ protected:
 };
 
 /// xid and branch, for `(xid, branch) = ($1::text, $2::integer)`: a prepared statement keeps the
-/// types that it finds, so the SDK's own say theirs.
-[[nodiscard]] Values name_of_branch(const BranchKey& key);
+/// types that it finds, so the SDK's own say theirs. `more` follows as $3, $4, …
+[[nodiscard]] Values name_of_branch(const BranchKey& key, Values more = {});
+/// The values of concordat_branch: xid, branch, epoch, context, payload.
+[[nodiscard]] Values
+row_of_branch(const PrepareOrder& order, const std::string& work,
+              vocabulary::Operation operation = vocabulary::Operation::prepare);
 /// Appends to the text of an array, which still needs its closing brace.
 void add_element(std::string& array, std::string_view text);
-/// xid and branch as SQL literals, with their parentheses.
-[[nodiscard]] std::string sql_key(const BranchKey& key);
 /// Writes the branch's row as it is. What another session has prepared or committed is seen
 /// when its wait for the synchronous standby is cut off, and what it has prepared even before. A
 /// commit waits behind all that, but only if it has written something itself.
@@ -240,27 +244,16 @@ void add_element(std::string& array, std::string_view text);
 /// before it stays, and so do the branch's lock and, under serializable isolation, the check of
 /// what was read.
 inline constexpr const char* sql_begin_work = "SAVEPOINT concordat_work";
-inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_work; ";
-/// SQL between the service's work and the end of its transaction: takes back what the work has set
-/// and the SDK relies on until then. The rest is Connection::finish()'s.
-[[nodiscard]] std::string sql_after_work();
-/// SQL in the transaction of a step's work: its result; and in that of an undo: the step that it
-/// undoes is aborted from now on, whoever asks. Nothing for all other branches.
-[[nodiscard]] std::string sql_result(const BranchKey& key, std::string_view result);
-[[nodiscard]] std::string sql_undone_by(const BranchKey& key, std::string_view payload);
-/// SQL in the transaction of a step's work, which stores its use if it has one.
-[[nodiscard]] std::string sql_use_of_step(const PrepareOrder& order);
-/// Stores the use of a new branch. It violates a constraint if the branch has a use or an outcome:
-/// both outlive the row in concordat_branch.
-[[nodiscard]] Command insert_use(const PrepareOrder& order);
-/// The same for a batch, with an array for each column of row_of_use().
+inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_work";
+/// For the transaction of an undo: its step is aborted from now on. Nothing for other branches.
+[[nodiscard]] Commands mark_step_undone(const BranchKey& key, std::string_view payload);
+/// Stores the uses of new branches, with an array for each column of row_of_use(). It violates a
+/// constraint if a branch has a use or an outcome.
 [[nodiscard]] Command insert_uses(Values arrays);
 /// The xid, the branch and the use.
 [[nodiscard]] Values row_of_use(const PrepareOrder& order);
 /// BranchStore::upsert() for an order with a use. `row` has the values for concordat_branch.
 [[nodiscard]] Commands upsert_with_use(const PrepareOrder& order, Values row);
-/// The first use in the answer of BranchStore::upsert().
-[[nodiscard]] std::string use_in(const Rows& upserted);
 [[nodiscard]] Command read_use(const BranchKey& key);
 [[nodiscard]] Command read_outcome(const BranchKey& key);
 [[nodiscard]] bool lacks_step(const Rows& outcome);

@@ -12,9 +12,7 @@
 namespace concordat::postgres {
 
 Values row_of_use(const PrepareOrder& order) {
-    Values row = name_of_branch(order.key);
-    row.emplace_back(order.context.use);
-    return row;
+    return name_of_branch(order.key, {order.context.use});
 }
 
 // The first question spares the log of a server without the migration an error each second.
@@ -77,13 +75,6 @@ FirstUse BranchFacts::first_use() const {
     return prepared ? FirstUse{use, BranchState::prepared} : FirstUse{};
 }
 
-Command insert_use(const PrepareOrder& order) {
-    return {"INSERT INTO concordat_use (xid, branch, first_use) VALUES ($1::text, $2::integer, "
-            "(SELECT $3::text WHERE NOT EXISTS (SELECT FROM concordat_outcome "
-            "WHERE (xid, branch) = ($1::text, $2::integer))))",
-            row_of_use(order)};
-}
-
 // The subquery hides the number of rows. PostgreSQL would otherwise plan each small batch anew.
 Command insert_uses(Values arrays) {
     return {"INSERT INTO concordat_use (xid, branch, first_use) SELECT xid, branch, CASE WHEN "
@@ -91,17 +82,6 @@ Command insert_uses(Values arrays) {
             "IS NULL THEN first_use END FROM (SELECT unnest((SELECT $1::text[])), "
             "unnest($2::integer[]), unnest($3::text[])) k (xid, branch, first_use)",
             std::move(arrays)};
-}
-
-// An earlier row is that of a prepare whose work was never done.
-std::string sql_use_of_step(const PrepareOrder& order) {
-    if (order.context.use.empty()) {
-        return {};
-    }
-    return sql_of({{"INSERT INTO concordat_use (xid, branch, first_use) VALUES ($1::text, "
-                    "$2::integer, $3::text) "
-                    "ON CONFLICT (xid, branch) DO UPDATE SET first_use = excluded.first_use",
-                    row_of_use(order)}});
 }
 
 // Under the lock of the branch's row, the use is stored with the first context. A call with another
@@ -125,10 +105,6 @@ Commands upsert_with_use(const PrepareOrder& order, Values row) {
          "LEFT JOIN concordat_use USING (xid, branch) "
          "WHERE (b.xid, b.branch) = (c.xid, c.branch) RETURNING b.epoch, b.payload, first_use",
          std::move(row)}};
-}
-
-std::string use_in(const Rows& upserted) {
-    return std::string(upserted.columns() > 2 ? upserted.text(0, 2) : "");
 }
 
 Command read_use(const BranchKey& key) {

@@ -6,7 +6,7 @@
 // Threading and errors: as Resource. Sessions must be set up as LibpqConnection::open() does it.
 
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/work.hpp"
 
 #include <concordat/postgres.hpp>
 #include <concordat/resource.hpp>

@@ -1,8 +1,6 @@
 #include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
-#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
@@ -12,19 +10,11 @@
 
 #include <fmt/format.h>
 
-#include <span>
 #include <utility>
 
-namespace concordat {
+namespace concordat::postgres {
 
 namespace {
-
-using postgres::Connection;
-using postgres::later;
-using postgres::nothing_done;
-using postgres::refused;
-using postgres::soon;
-using postgres::sql_key;
 
 // A branch whose lock is held, as its rows say.
 struct LockedBranch {
@@ -47,19 +37,18 @@ struct LockedBranch {
     }
 };
 
-// What a call sends under the branch's lock, before the branch is read.
+// What a call does under the branch's lock, before the branch is read.
 struct Entry {
-    postgres::Commands commands{};
-    bool reads_step = false; ///< with the first command
-    bool reads_use = false;  ///< as the last column of the last command
-
-    void read(std::span<const postgres::Rows> answers, LockedBranch& branch) const {
-        branch.lacks_step = reads_step && postgres::lacks_step(answers.front());
-        if (reads_use && answers.back().size() == 1) {
-            branch.use = answers.back().text(0, answers.back().columns() - 1);
-        }
-    }
+    const PrepareOrder* order = nullptr; ///< is stored, for a call that asks for a vote
+    wire::Operation operation = wire::Operation::prepare;
+    bool reads_use = false; ///< for a call without an order
 };
+
+// Limits a statement to the branch's row. Further values stand in `sql` as $3, $4, …
+Command for_branch(const std::string& sql, const BranchKey& key, Values more = {}) {
+    return {sql + " WHERE (xid, branch) = ($1::text, $2::integer)",
+            name_of_branch(key, std::move(more))};
+}
 
 // A prepare and a commit in one phase belong to different transactions. Version 0.5.0 has stored
 // the latter as a prepare without a capability.
@@ -71,17 +60,17 @@ bool has_same_phases(const std::string& stored, wire::Operation operation) {
            store::decode_context(stored).value_or(BranchContext{}).capability.empty();
 }
 
-class Reservations final : public postgres::StoredBranches<ReservationResource> {
+class Reservations final : public StoredBranches<ReservationResource> {
 public:
-    Reservations(const PostgresOptions& options, postgres::SessionFactory sessions,
-                 postgres::ReservedWork work, postgres::AfterCommit after_commit)
-        : StoredBranches(options, std::move(sessions), postgres::Style::reservation),
+    Reservations(const PostgresOptions& options, SessionFactory sessions, ReservedWork work,
+                 AfterCommit after_commit)
+        : StoredBranches(options, std::move(sessions), Style::reservation),
           work_(std::move(work)),
           after_commit_(std::move(after_commit)) {}
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
         return store_.with_storable(order, [this](const PrepareOrder& one) {
-            Attempt attempt{.order = one, .failure = postgres::not_voted};
+            Attempt attempt{.order = one, .failure = not_voted};
             return vote(attempt);
         });
     }
@@ -112,8 +101,7 @@ public:
             }
             return release(connection, key, branch);
         };
-        return second_phase(key, Outcome::aborted, act,
-                            {.commands = {postgres::read_use(key)}, .reads_use = true});
+        return second_phase(key, Outcome::aborted, act, {.reads_use = true});
     }
 
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
@@ -140,7 +128,7 @@ public:
     }
 
 private:
-    using Failure = NotDone (*)(const postgres::SqlError&); ///< what an error makes of a vote
+    using Failure = NotDone (*)(const SqlError&); ///< what an error makes of a vote
 
     // One call that asks for a vote.
     struct Attempt {
@@ -183,12 +171,7 @@ private:
     std::expected<VoteCast, NotDone> vote(Attempt& attempt) {
         const PrepareOrder& order = attempt.order;
         const Failure failure = attempt.failure;
-        Entry first{.commands = store_.upsert(order, order.payload, attempt.operation),
-                    .reads_use = !order.context.use.empty()};
-        if (auto step = store_.look_for_step(order)) {
-            first.commands.insert(first.commands.begin(), std::move(*step));
-            first.reads_step = true;
-        }
+        const Entry first{&order, attempt.operation};
         if (work_.release_when_begun) {
             if (auto noted = note_begin(attempt, first); !noted) {
                 return std::unexpected(std::move(noted.error()));
@@ -223,43 +206,59 @@ private:
         if (!lease) {
             return std::unexpected(nothing_done(lease.error()));
         }
-        const std::string begin = postgres::sql_of((*lease)->begin_guarded(store_.begin()));
-        const postgres::Commands guard = (*lease)->set_guard();
-        const auto read = (*lease)->run(fmt::format(
-            "{} SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); "
-            "SELECT context FROM concordat_branch WHERE (xid, branch) = {}; {} "
-            "SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch "
-            "WHERE (xid, branch) = {}; "
-            "SELECT outcome, reason FROM concordat_outcome WHERE (xid, branch) = {}; "
-            "{}; {}",
-            begin, store_.gid(key), sql_key(key), postgres::sql_of(first.commands), sql_key(key),
-            sql_key(key), postgres::sql_begin_work, postgres::sql_of(guard)));
-        if (!read) {
-            return std::unexpected(failure(read.error()));
+        return (*lease)->with_retry([&]() -> std::expected<T, NotDone> {
+            auto branch = lock_branch(**lease, key, first);
+            return branch ? act(**lease, *branch) : std::unexpected(failure(branch.error()));
+        });
+    }
+
+    std::expected<LockedBranch, SqlError> lock_branch(Connection& connection, const BranchKey& key,
+                                                      const Entry& first) {
+        Rows before;
+        Rows step;
+        StoredCall stored;
+        Rows use;
+        Rows row;
+        Rows outcome;
+        Commands opening{store_.begin(), store_.lock(key),
+                         into(before, for_branch("SELECT context FROM concordat_branch", key))};
+        const auto read_step =
+            first.order != nullptr ? store_.look_for_step(*first.order) : std::nullopt;
+        if (read_step) {
+            opening.push_back(into(step, *read_step));
         }
-        const postgres::Rows& row = (*read)[read->size() - guard.size() - 3];
-        const postgres::Rows& outcome = (*read)[read->size() - guard.size() - 2];
+        if (first.order != nullptr) {
+            append(opening, BranchStore::upsert(*first.order, first.order->payload, stored,
+                                                first.operation));
+        } else if (first.reads_use) {
+            opening.push_back(into(use, read_use(key)));
+        }
+        opening.push_back(into(
+            row, for_branch("SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch",
+                            key)));
+        append(opening, {into(outcome, read_outcome(key)), {sql_begin_work}});
+        if (SqlDone opened = connection.begin_and_read(std::move(opening)); !opened) {
+            return std::unexpected(std::move(opened.error()));
+        }
         LockedBranch branch;
-        const std::size_t entry = read->size() - guard.size() - 3 - first.commands.size();
-        first.read(std::span(*read).subspan(entry, first.commands.size()), branch);
-        if (const postgres::Rows& before = (*read)[entry - 1]; before.size() == 1) {
-            branch.context = before.text(0, 0);
-        }
+        branch.lacks_step = read_step && lacks_step(step);
+        branch.use = use.size() == 1 ? std::string(use.text(0, 0)) : stored.first_use();
+        branch.context = before.size() == 1 ? before.text(0, 0) : "";
         if (row.size() == 1) {
             std::string_view payload = row.text(0, 1);
             branch.needs_release = row.is_true(0, 0);
-            branch.reserved = branch.needs_release && !payload.starts_with(postgres::begun_mark);
+            branch.reserved = branch.needs_release && !payload.starts_with(begun_mark);
             if (branch.needs_release && !branch.reserved) {
-                payload.remove_prefix(postgres::begun_mark.size());
+                payload.remove_prefix(begun_mark.size());
             }
             branch.payload = payload;
             branch.epoch = row.number(0, 2);
         }
-        postgres::BranchFacts facts = postgres::facts_of(outcome);
+        BranchFacts facts = facts_of(outcome);
         branch.outcome = facts.outcome;
         branch.reason = std::move(facts.reason);
         branch.is_read_only = facts.is_read_only;
-        return act(**lease, branch);
+        return branch;
     }
 
     template <class Act>
@@ -290,25 +289,22 @@ private:
                     return {}; // reserve() has the answer
                 }
                 return finish(connection,
-                              fmt::format("UPDATE concordat_branch SET reserved = true, "
-                                          "payload = '{}' || coalesce(payload, ''), "
-                                          "created_at = clock_timestamp() "
-                                          "WHERE (xid, branch) = {}; ",
-                                          postgres::begun_mark, sql_key(order.key)));
+                              {for_branch("UPDATE concordat_branch SET reserved = true, "
+                                          "payload = $3::text || coalesce(payload, ''), "
+                                          "created_at = clock_timestamp()",
+                                          order.key, {std::string(begun_mark)})});
             },
             attempt.failure);
     }
 
-    // `first` comes before what the work has put off is carried out.
-    static std::expected<void, NotDone>
-    finish(Connection& connection, const std::string& statements, const std::string& first = {}) {
+    static std::expected<void, NotDone> finish(Connection& connection, Commands records,
+                                               Commands undo = {}) {
         if (!connection.is_in_transaction()) {
             return std::unexpected(later("a statement of the work had failed"));
         }
-        const auto done =
-            connection.finish(first + postgres::sql_after_work() + statements + "COMMIT");
+        const auto done = connection.end({std::move(undo), std::move(records)});
         if (!done) {
-            return std::unexpected(postgres::not_done(done.error(), NotDone::Kind::unknown));
+            return std::unexpected(not_done(done.error(), NotDone::Kind::unknown));
         }
         return {};
     }
@@ -316,53 +312,58 @@ private:
     // The answer to a repeated delivery: what was read may still wait for its standby.
     template <class T>
     static std::expected<T, NotDone> known(Connection& connection, const BranchKey& key, T answer) {
-        if (auto ended = finish(connection, postgres::sql_of({postgres::touch(key)})); !ended) {
+        if (auto ended = finish(connection, {touch(key)}); !ended) {
             return std::unexpected(std::move(ended.error()));
         }
         return answer;
     }
 
-    static std::string sql_outcome(const BranchKey& key, Outcome outcome, std::string_view reason) {
-        return fmt::format("INSERT INTO concordat_outcome (xid, branch, outcome, reason) "
-                           "VALUES ('{}', {}, '{}', {}); ",
-                           key.xid.value(), key.branch, name_of(outcome),
-                           postgres::quoted_literal(reason));
+    static Command store_outcome(const BranchKey& key, Outcome outcome, std::string_view reason) {
+        return {"INSERT INTO concordat_outcome (xid, branch, outcome, reason) "
+                "VALUES ($1::text, $2::integer, $3::text, $4::text)",
+                name_of_branch(key, {std::string(name_of(outcome)), readable(reason)})};
     }
 
-    static std::string sql_settled(const BranchKey& key) {
-        return fmt::format("UPDATE concordat_branch SET reserved = false, payload = NULL "
-                           "WHERE (xid, branch) = {}; ",
-                           sql_key(key));
+    static Commands store_commit(const BranchKey& key, std::string_view payload) {
+        Commands records{store_outcome(key, Outcome::committed, {})};
+        append(records, mark_step_undone(key, payload));
+        return records;
+    }
+
+    // Adds to the records that the branch needs no release any more.
+    static Commands settled(const BranchKey& key, Commands records) {
+        records.push_back(
+            for_branch("UPDATE concordat_branch SET reserved = false, payload = NULL", key));
+        return records;
     }
 
     // What a vote that is no refusal leaves behind.
-    static std::string sql_vote(const Attempt& attempt, const LockedBranch& branch, Vote vote) {
+    static Commands store_vote(const Attempt& attempt, const LockedBranch& branch, Vote vote) {
         const PrepareOrder& order = attempt.order;
-        std::string statements;
+        Commands records;
         if (vote == Vote::read_only && attempt.operation == wire::Operation::commit_one_phase) {
-            statements = sql_outcome(order.key, Outcome::committed, {}) +
-                         postgres::sql_undone_by(order.key, order.payload);
+            records = store_commit(order.key, order.payload);
         } else if (vote == Vote::read_only) {
-            statements = fmt::format("INSERT INTO concordat_outcome (xid, branch, outcome) "
-                                     "VALUES ('{}', {}, 'read_only'); ",
-                                     order.key.xid.value(), order.key.branch);
+            records.push_back({"INSERT INTO concordat_outcome (xid, branch, outcome) "
+                               "VALUES ($1::text, $2::integer, 'read_only')",
+                               name_of_branch(order.key)});
         }
         if (branch.needs_release) { // without its mark, and for the call that is answered
             const BranchContext context =
                 store::next_context(order.context, branch.context, branch.use);
-            statements += fmt::format(
-                "UPDATE concordat_branch SET payload = {}, context = {}, "
-                "reserved = false WHERE (xid, branch) = {}; ",
-                postgres::quoted_literal(order.payload),
-                postgres::quoted_literal(store::encode_context(context, attempt.operation)),
-                sql_key(order.key));
+            records.push_back(
+                for_branch("UPDATE concordat_branch SET payload = $3::text, context = $4::text, "
+                           "reserved = false",
+                           order.key,
+                           {readable(order.payload),
+                            readable(store::encode_context(context, attempt.operation))}));
         }
         if (vote == Vote::yes) {
-            statements += fmt::format("UPDATE concordat_branch SET reserved = true, "
-                                      "created_at = clock_timestamp() WHERE (xid, branch) = {}; ",
-                                      sql_key(order.key));
+            records.push_back(for_branch(
+                "UPDATE concordat_branch SET reserved = true, created_at = clock_timestamp()",
+                order.key));
         }
-        return statements;
+        return records;
     }
 
     std::expected<VoteCast, NotDone> reserve(Connection& connection, Attempt& attempt,
@@ -384,8 +385,7 @@ private:
             (branch.outcome || (store::is_same_payload(branch.payload, order.payload) &&
                                 has_same_phases(branch.context, attempt.operation)));
         if (!is_same_work && has_voted) {
-            return std::unexpected(
-                refused(postgres::other_work, branch.outcome, branch.first_use()));
+            return std::unexpected(refused(other_work, branch.outcome, branch.first_use()));
         }
         if (branch.reserved || branch.outcome == Outcome::committed) {
             return known(connection, order.key,
@@ -396,20 +396,18 @@ private:
         }
         if (!is_same_work || attempt.has_lost_transaction) {
             return refuse(connection, attempt, branch,
-                          is_same_work ? postgres::work_has_ended_transaction
-                                       : postgres::other_work);
+                          is_same_work ? work_has_ended_transaction : other_work);
         }
         if (branch.lacks_step) {
             return refuse(connection, attempt, branch, store::step_is_missing);
         }
-        postgres::Worked worked = run_reserve(connection, order);
+        Worked worked = run_reserve(connection, order);
         if (worked.later) {
             attempt.is_put_off = true;
             return std::unexpected(std::move(*worked.later));
         }
-        if (worked.vote.vote != Vote::read_only) {
-            attempt.hooks = std::move(worked.hooks);
-        }
+        attempt.hooks =
+            worked.vote.vote == Vote::read_only ? store::Hooks() : std::move(worked.hooks);
         return cast_vote(connection, attempt, branch, std::move(worked.vote));
     }
 
@@ -422,12 +420,12 @@ private:
             return refuse(connection, attempt, branch, "a statement of the work had failed");
         }
         // A reader has changed nothing, whatever it did: nobody would release it.
-        const std::string first = vote.vote == Vote::read_only ? postgres::sql_undo_work : "";
+        const Commands undo = vote.vote == Vote::read_only ? Commands{{sql_undo_work}} : Commands();
         if (vote.vote == Vote::read_only &&
             attempt.order.context.protocol == Protocol::three_phase) {
             vote.vote = Vote::yes; // needed as an acceptor
         }
-        const auto done = finish(connection, sql_vote(attempt, branch, vote.vote), first);
+        const auto done = finish(connection, store_vote(attempt, branch, vote.vote), undo);
         if (done) {
             vote.first_use = {branch.use, BranchState::prepared};
             return vote;
@@ -439,8 +437,8 @@ private:
     }
 
     // What is done at once is reserved first, and no table keeps its result until it is confirmed.
-    postgres::Worked run_reserve(Connection& connection, const PrepareOrder& order) const {
-        postgres::Worked worked = work_.reserve(connection, order);
+    Worked run_reserve(Connection& connection, const PrepareOrder& order) const {
+        Worked worked = work_.reserve(connection, order);
         const bool undoes = order.key.branch >= wire::first_undo_branch;
         if (order.is_step && !undoes && !worked.vote.result.empty()) {
             worked.vote =
@@ -455,14 +453,13 @@ private:
                                                    const LockedBranch& branch, std::string reason) {
         const BranchKey& key = attempt.order.key;
         VoteCast vote = vote_no(escaped_reason(std::move(reason)));
-        const auto done =
-            connection.finish(postgres::sql_undo_work + postgres::sql_after_work() +
-                              sql_outcome(key, Outcome::aborted, vote.reason) +
-                              (branch.needs_release ? std::string() : sql_settled(key)) + "COMMIT");
+        const Commands tombstone{store_outcome(key, Outcome::aborted, vote.reason)};
+        const SqlDone done =
+            connection.end({.undo = {{sql_undo_work}},
+                            .records = branch.needs_release ? tombstone : settled(key, tombstone)});
         if (!done) {
-            attempt.has_lost_transaction =
-                done.error().sqlstate == postgres::sqlstate::ended_by_work ||
-                done.error().sqlstate == postgres::sqlstate::unknown_savepoint;
+            attempt.has_lost_transaction = done.error().sqlstate == sqlstate::ended_by_work ||
+                                           done.error().sqlstate == sqlstate::unknown_savepoint;
             // Where nothing can be written for the moment, it is no refusal yet.
             NotDone unsaid = attempt.failure(done.error());
             unsaid.reason =
@@ -475,7 +472,7 @@ private:
     std::expected<void, NotDone> confirm(Connection& connection, const BranchKey& key,
                                          const LockedBranch& branch) {
         if (branch.outcome == Outcome::committed || branch.is_read_only) {
-            return finish(connection, postgres::sql_of({postgres::touch(key)}));
+            return finish(connection, {touch(key)});
         }
         if (branch.outcome == Outcome::aborted || !branch.reserved) {
             connection.reset();
@@ -486,10 +483,9 @@ private:
             return std::unexpected(refused(
                 aborted ? "the branch is aborted" : "the reservation is lost", branch.outcome));
         }
-        auto done = call_and_finish(work_.confirm, connection, key, branch,
-                                    sql_outcome(key, Outcome::committed, {}) +
-                                        postgres::sql_undone_by(key, branch.payload),
-                                    "committed, but confirm fails: ");
+        auto done =
+            call_and_finish(work_.confirm, connection, key, branch,
+                            store_commit(key, branch.payload), "committed, but confirm fails: ");
         if (done) {
             after_commit_(connection);
         }
@@ -499,7 +495,7 @@ private:
     std::expected<void, NotDone> release(Connection& connection, const BranchKey& key,
                                          const LockedBranch& branch) {
         if (branch.is_read_only || (branch.outcome == Outcome::aborted && !branch.needs_release)) {
-            return finish(connection, postgres::sql_of({postgres::touch(key)}));
+            return finish(connection, {touch(key)});
         }
         if (branch.outcome == Outcome::committed) {
             connection.reset();
@@ -508,24 +504,25 @@ private:
             return std::unexpected(
                 refused("the branch is committed", Outcome::committed, branch.first_use()));
         }
-        const std::string tombstone =
-            branch.outcome ? std::string()
-                           : sql_outcome(key, Outcome::aborted, "the transaction was aborted");
+        const Commands tombstone =
+            branch.outcome
+                ? Commands()
+                : Commands{store_outcome(key, Outcome::aborted, "the transaction was aborted")};
         if (!branch.needs_release) {
-            return finish(connection, tombstone + sql_settled(key));
+            return finish(connection, settled(key, tombstone));
         }
         return call_and_finish(work_.release, connection, key, branch, tombstone,
                                "aborted, but release fails: ");
     }
 
-    std::expected<void, NotDone> call_and_finish(const postgres::ReservedWork::SecondPhase& work,
+    std::expected<void, NotDone> call_and_finish(const ReservedWork::SecondPhase& work,
                                                  Connection& connection, const BranchKey& key,
                                                  const LockedBranch& branch,
-                                                 const std::string& outcome, const char* trouble) {
-        postgres::Worked worked = work(connection, key, branch.payload);
+                                                 const Commands& outcome, const char* trouble) {
+        Worked worked = work(connection, key, branch.payload);
         std::string failure = std::move(worked.vote.reason);
         if (worked.vote.vote == Vote::yes) {
-            auto done = finish(connection, outcome + sql_settled(key));
+            auto done = finish(connection, settled(key, outcome));
             if (done) {
                 hooks_.keep(key, std::move(worked.hooks));
             }
@@ -537,41 +534,18 @@ private:
         return std::unexpected(pauses_.failed(key, trouble + failure, work_.now()));
     }
 
-    const postgres::ReservedWork work_;
-    const postgres::AfterCommit after_commit_;
+    const ReservedWork work_;
+    const AfterCommit after_commit_;
     store::RetryPauses pauses_;
 };
 
 } // namespace
 
-std::shared_ptr<ReservationResource> postgres::reserved_branches(const PostgresOptions& options,
-                                                                 SessionFactory sessions,
-                                                                 ReservedWork work,
-                                                                 AfterCommit after_commit) {
+std::shared_ptr<ReservationResource> reserved_branches(const PostgresOptions& options,
+                                                       SessionFactory sessions, ReservedWork work,
+                                                       AfterCommit after_commit) {
     return std::make_shared<Reservations>(options, std::move(sessions), std::move(work),
                                           std::move(after_commit));
 }
 
-std::expected<std::shared_ptr<ReservationResource>, PostgresError>
-ReservationResource::open(PostgresOptions options, ReservationWork work) {
-    if (auto checked = postgres::fit_to_database(options); !checked) {
-        return std::unexpected(checked.error());
-    }
-    const auto reserve = postgres::on_libpq(std::move(work.reserve), work.undo, options.on_error,
-                                            postgres::PutOff::is_sent);
-    const auto second_phase = [&](const PostgresSecondPhase& function) {
-        const auto unless_undo = [function,
-                                  has_undo = work.undo != nullptr](PostgresBranch& branch) {
-            if (!has_undo || !store::undo_in(branch.key(), branch.payload())) {
-                function(branch);
-            }
-        };
-        return std::bind_front(postgres::run_second_phase, unless_undo, options.on_error);
-    };
-    return postgres::reserved_branches(
-        options, postgres::libpq_sessions(options),
-        {reserve, second_phase(work.confirm), second_phase(work.release), work.release_when_begun},
-        postgres::on_libpq(options.after_commit));
-}
-
-} // namespace concordat
+} // namespace concordat::postgres

@@ -6,7 +6,7 @@
 // Threading and errors: as Resource.
 
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/work.hpp"
 
 #include <concordat/postgres.hpp>
 

@@ -1,0 +1,42 @@
+#pragma once
+
+// The settings that the SDK needs in its sessions, whatever the defaults of server and role are.
+
+#include "participant-sdk/src/postgres/connection.hpp"
+
+#include <chrono>
+#include <expected>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+namespace concordat::postgres {
+
+/// What `url` says of them wins.
+struct ConnectionSettings {
+    std::string url;
+    std::string password_file{}; ///< read for this connection
+    std::chrono::milliseconds connect_timeout{5000};
+    std::chrono::milliseconds lock_timeout{5000};
+    /// Zero: none. Nothing: the one that the server has for this role and database.
+    std::optional<std::chrono::milliseconds> statement_timeout{30000};
+    /// Who waits for an answer when it is asked to stop gives the session up.
+    std::stop_token stop{};
+};
+
+/// Returns to the role of the login. Further columns may follow.
+inline constexpr const char* sql_reset_role =
+    "SELECT set_config('session_authorization', NULL, false), set_config('role', NULL, false)";
+
+struct SessionSettings {
+    /// Sets the role and the settings after a RESET ALL. Further columns may follow.
+    Command restore{sql_reset_role};
+    std::chrono::milliseconds lock_timeout{0};      ///< zero: none
+    std::chrono::milliseconds statement_timeout{0}; ///< zero: none
+};
+
+/// Compares a new session with what is wanted. It changes nothing.
+[[nodiscard]] std::expected<SessionSettings, SqlError>
+settings_for(Connection& connection, const ConnectionSettings& given);
+
+} // namespace concordat::postgres

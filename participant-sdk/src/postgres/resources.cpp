@@ -1,0 +1,49 @@
+// Opens the two resources: their protocol gets sessions of libpq and the service's callbacks.
+
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
+#include "participant-sdk/src/postgres/protocol/prepared_branches.hpp"
+#include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
+
+#include <concordat/postgres.hpp>
+
+#include <functional>
+#include <utility>
+
+namespace concordat {
+
+std::expected<std::shared_ptr<PostgresResource>, PostgresError>
+PostgresResource::open(PostgresOptions options, PostgresWork work, PostgresWork undo) {
+    if (auto checked = postgres::fit_to_database(options); !checked) {
+        return std::unexpected(checked.error());
+    }
+    return postgres::prepared_branches(
+        options, postgres::libpq_sessions(options),
+        postgres::on_libpq(std::move(work), std::move(undo), options.on_error),
+        postgres::on_libpq(options.after_commit));
+}
+
+std::expected<std::shared_ptr<ReservationResource>, PostgresError>
+ReservationResource::open(PostgresOptions options, ReservationWork work) {
+    if (auto checked = postgres::fit_to_database(options); !checked) {
+        return std::unexpected(checked.error());
+    }
+    const auto reserve = postgres::on_libpq(std::move(work.reserve), work.undo, options.on_error,
+                                            postgres::PutOff::is_sent);
+    const auto second_phase = [&](const PostgresSecondPhase& function) {
+        const auto unless_undo = [function,
+                                  has_undo = work.undo != nullptr](PostgresBranch& branch) {
+            if (!has_undo || !store::undo_in(branch.key(), branch.payload())) {
+                function(branch);
+            }
+        };
+        return std::bind_front(postgres::run_second_phase, unless_undo, options.on_error);
+    };
+    return postgres::reserved_branches(
+        options, postgres::libpq_sessions(options),
+        {reserve, second_phase(work.confirm), second_phase(work.release), work.release_when_begun},
+        postgres::on_libpq(options.after_commit));
+}
+
+} // namespace concordat

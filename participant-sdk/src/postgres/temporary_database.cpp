@@ -1,0 +1,128 @@
+#include "participant-sdk/base/wire/log_lines.hpp"
+#include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+
+#include <concordat/testing.hpp>
+
+#include <fmt/format.h>
+
+#include <stdexcept>
+#include <utility>
+
+namespace concordat::testing {
+namespace {
+
+std::runtime_error failure(const std::string& cause) {
+    return std::runtime_error("the temporary database cannot be used: " + cause);
+}
+
+std::unique_ptr<postgres::Connection> open_session(const PostgresOptions& options) {
+    auto session = postgres::libpq_sessions(options)();
+    if (!session) {
+        throw failure(session.error().message);
+    }
+    return std::move(*session);
+}
+
+void run_script(const PostgresOptions& options, const std::string& statements) {
+    if (const auto done = open_session(options)->run(statements); !done) {
+        throw failure(done.error().message);
+    }
+}
+
+VoteCast put_off(const NotDone& why) {
+    return vote_no((why.kind == NotDone::Kind::refused ? "" : "later: ") + why.reason);
+}
+
+} // namespace
+
+struct TemporaryDatabase::State {
+    explicit State(const PostgresOptions& given) : server(given), options(given) {
+        options.url = postgres::with_defaults(given.url, {}, {{"dbname", name}});
+        run_script(server, fmt::format(R"(CREATE DATABASE "{}")", name));
+    }
+    State(const State&) = delete;
+    State& operator=(const State&) = delete;
+    ~State() {
+        resource.reset();
+        try {
+            run_script(server, fmt::format(R"(DROP DATABASE "{}" WITH (FORCE))", name));
+        } catch (const std::exception& error) {
+            wire::log({LogLevel::warning, "test_database_left", name + ": " + error.what()});
+        }
+    }
+
+    VoteCast run_step(const PostgresWork& handler, std::uint16_t branch, std::string_view payload) {
+        work = &handler;
+        const auto done = resource->commit_one_phase(
+            {.key = {Xid::random(), branch}, .payload = std::string(payload), .is_step = true});
+        resource->wait_for_hooks();
+        if (!done) {
+            return put_off(done.error());
+        }
+        return done->outcome == Outcome::committed ? vote_yes(done->result) : vote_no(done->reason);
+    }
+
+    const std::string name = "concordat_test_" + Xid::random().value();
+    const PostgresOptions server;
+    PostgresOptions options;
+    const PostgresWork* work = nullptr; ///< of the present call
+    std::shared_ptr<Resource>
+        resource; ///< serves all calls, so they share sessions as in a service
+};
+
+TemporaryDatabase::TemporaryDatabase(const PostgresOptions& server, const std::string& tables)
+    : state_(std::make_unique<State>(server)) {
+    if (const auto made = complete_participant_schema(url(), server.password_file); !made) {
+        throw failure(made.error().detail);
+    }
+    run_script(state_->options, tables);
+    const auto work = [this](PostgresBranch& branch) { return (*state_->work)(branch); };
+    auto opened = PostgresResource::open(state_->options, work, work);
+    if (!opened) {
+        throw failure(opened.error().detail);
+    }
+    state_->resource = std::move(*opened);
+}
+
+TemporaryDatabase::~TemporaryDatabase() = default;
+
+VoteCast TemporaryDatabase::vote(const PostgresWork& work, std::string_view payload) {
+    state_->work = &work;
+    const PrepareOrder order{.key = {Xid::random(), 0}, .payload = std::string(payload)};
+    const auto voted = state_->resource->prepare(order);
+    if (voted && voted->vote == Vote::yes) {
+        if (const auto committed = state_->resource->commit(order.key); !committed) {
+            throw failure(committed.error().reason);
+        }
+    }
+    state_->resource->wait_for_hooks();
+    return voted ? *voted : put_off(voted.error());
+}
+
+VoteCast TemporaryDatabase::step(const PostgresWork& work, std::string_view payload) {
+    return state_->run_step(work, 0, payload);
+}
+
+VoteCast TemporaryDatabase::undo(const PostgresWork& work, std::string_view payload,
+                                 std::string_view result) {
+    const std::string order =
+        fmt::format(R"({{"compensates":"step","branch":0,"payload":{},"result":{}}})",
+                    payload.empty() ? "null" : payload, result.empty() ? "null" : result);
+    if (!wire::decode_undo(order)) {
+        throw std::invalid_argument("the payload and the result of an undo must be JSON text");
+    }
+    return state_->run_step(work, wire::first_undo_branch, order);
+}
+
+StatementResult TemporaryDatabase::query(const Statement& statement) {
+    return postgres::run_alone(*open_session(state_->options), statement);
+}
+
+const std::string& TemporaryDatabase::url() const noexcept {
+    return state_->options.url;
+}
+
+} // namespace concordat::testing

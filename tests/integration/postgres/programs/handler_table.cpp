@@ -1,0 +1,286 @@
+// Handlers as people write them, for test_handler_table.py, which has the expected results.
+//
+// With the flags of a Service it serves them, and the payload is a handler's name. POST /query
+// gives its body to Service::query(). `handler_table test URL TIMES` runs each in a
+// TemporaryDatabase instead, and prints what happened.
+
+#include <concordat/log.hpp>
+#include <concordat/outbox.hpp>
+#include <concordat/service.hpp>
+#include <concordat/testing.hpp>
+#include <concordat/typed.hpp>
+
+#include <iostream>
+#include <map>
+
+namespace {
+
+using Branch = concordat::PostgresBranch;
+using concordat::sql;
+using Json = nlohmann::json;
+using Handlers = std::map<std::string, std::function<void(Branch&)>>;
+
+constexpr const char* tables = R"(
+    CREATE TABLE note (text text);
+    CREATE TABLE stock (sku text PRIMARY KEY, quantity bigint CHECK (quantity >= 0));
+    CREATE TABLE line (sku text REFERENCES stock DEFERRABLE INITIALLY DEFERRED);
+    CREATE TABLE audited (sku text);
+    CREATE RULE audit AS ON INSERT TO audited DO ALSO INSERT INTO note VALUES ('a');
+    CREATE SEQUENCE numbers;
+    CREATE PROCEDURE take() LANGUAGE sql AS 'UPDATE stock SET quantity = quantity';
+    CREATE SCHEMA tenant;
+    CREATE VIEW tenant.memo AS TABLE note;
+    INSERT INTO stock VALUES ('lamp', 1000000), ('desk', 0))";
+constexpr const char* note = "INSERT INTO note VALUES ($1)";
+constexpr const char* duplicate = "INSERT INTO stock VALUES ('lamp', 1)";
+constexpr const char* take =
+    "UPDATE stock SET quantity = quantity - 1 WHERE sku = $1 AND quantity > 0";
+constexpr const char* no_text = nullptr;
+
+void run(const Branch& branch, const concordat::Statement& statement) {
+    static_cast<void>(branch.run(statement));
+}
+
+template <class Error>
+bool throws(const std::function<void()>& act) {
+    try {
+        act();
+        return false;
+    } catch (const Error&) {
+        return true;
+    }
+}
+
+// Each form takes a lamp, and under a second name a desk, which is sold out.
+Handlers with_require() {
+    const std::string update = take;
+    const std::map<std::string, std::string> forms{
+        {"plain", update},
+        {"semicolon", update + ";\n"},
+        {"comment", "/* stock */ " + update + " -- never below zero"},
+        {"returning", update + " RETURNING quantity"},
+        {"quoted words", update + " AND sku <> '; RETURNING'"},
+        {"read in with", "WITH least AS (SELECT 0) " + update + " + (TABLE least)"},
+        {"write in with", "WITH t AS (" + update + " RETURNING sku) INSERT INTO line TABLE t"},
+        {"query of a write", "WITH t AS (" + update + " RETURNING sku) SELECT FROM t"},
+        {"merge", "MERGE INTO stock USING (SELECT) one ON sku = $1 AND quantity > 0 "
+                  "WHEN MATCHED THEN UPDATE SET quantity = quantity - 1"},
+        {"upsert", "INSERT INTO stock VALUES ($1, 0) ON CONFLICT (sku) DO UPDATE "
+                   "SET quantity = stock.quantity - 1 WHERE stock.quantity > 0"}};
+    Handlers all;
+    for (const auto& form : forms) {
+        for (const std::string sku : {"lamp", "desk"}) {
+            all["require " + form.first + " " + sku] = [text = form.second, sku](Branch& b) {
+                b.require(sql(text, sku), "out of stock");
+                b.add(sql(note, "a"));
+            };
+        }
+        all["require " + form.first + " caught"] = [text = form.second](Branch& b) {
+            b.add(sql("SAVEPOINT s"));
+            b.require(sql(text, "desk"), "out of stock");
+            if (throws<std::exception>([&] { run(b, sql("SELECT 1")); })) {
+                b.add(sql("ROLLBACK TO s"));
+            }
+            b.add(sql(note, "a"));
+        };
+    }
+    all["require with a rule"] = [](Branch& b) {
+        b.require(sql("INSERT INTO audited VALUES ($1)", "lamp"), "none");
+    };
+    all["require a call"] = [](Branch& b) { b.require(sql("CALL take()"), "none"); };
+    all["require without a reason"] = [](Branch& b) { b.require(sql(take, "desk"), ""); };
+    all["require lacks a value"] = [](Branch& b) { b.require(sql(note), "out of stock"); };
+    all["require has a value too many"] = [](Branch& b) { b.require(sql(note, "a", "b"), "no"); };
+    return all;
+}
+
+Handlers with_statements() {
+    Handlers all;
+    all["nothing"] = [](Branch&) {};
+    all["add"] = [](Branch& b) { b.add(sql(note, "a")); };
+    all["read then write"] = [](Branch& b) {
+        const auto found = b.run(sql("SELECT sku FROM stock WHERE sku = $1 FOR UPDATE", "lamp"));
+        b.add(sql(note, found.rows.at(0).at(0)));
+    };
+    all["read then throw"] = [](Branch& b) {
+        run(b, sql("SELECT quantity FROM stock WHERE sku = $1", "desk"));
+        throw std::runtime_error("sold out");
+    };
+    all["run lacks a value"] = [](Branch& b) { run(b, sql(note)); };
+    all["null pointer"] = [](Branch& b) { b.add(sql(note, no_text)); };
+    all["only a comment"] = [](Branch& b) { b.add(sql("-- nothing to do")); };
+    all["violates a check"] = [](Branch& b) { b.add(sql("UPDATE stock SET quantity = -1")); };
+    all["violates a deferred key"] = [](Branch& b) {
+        b.add(sql("INSERT INTO line VALUES ($1)", "x"));
+    };
+    all["currval without nextval"] = [](Branch& b) { b.add(sql("SELECT currval('numbers')")); };
+    all["value names the guard"] = [](Branch& b) {
+        b.add(sql("SELECT $1::int", "concordat_guard"));
+    };
+    all["savepoint"] = [](Branch& b) {
+        b.add(sql("SAVEPOINT s"));
+        if (throws<pqxx::unique_violation>([&] { run(b, sql(duplicate)); })) {
+            b.add(sql("ROLLBACK TO s"));
+            b.add(sql(note, "a"));
+        }
+    };
+    all["catches a deadlock"] = [](Branch& b) {
+        if (throws<pqxx::sql_error>(
+                [&] { run(b, sql("DO 'BEGIN RAISE deadlock_detected; END'")); })) {
+            throw std::runtime_error("caught");
+        }
+    };
+    all["swallows an error"] = [](Branch& b) {
+        b.add(sql(note, "a"));
+        throws<pqxx::sql_error>([&] { run(b, sql(duplicate)); });
+    };
+    all["commits"] = [](Branch& b) {
+        b.add(sql(note, "a"));
+        b.add(sql("COMMIT"));
+    };
+    all["tenant"] = [](Branch& b) {
+        b.add(sql("SET LOCAL search_path = tenant"));
+        b.add(sql("INSERT INTO memo VALUES ($1)", "a"));
+    };
+    all["event"] = [](Branch& b) { b.add(concordat::outbox::statement({.topic = "t"}).value()); };
+    all["notify"] = [](Branch& b) { b.add(sql("NOTIFY orders")); };
+    all["temporary table"] = [](Branch& b) { b.add(sql("CREATE TEMP TABLE cart (sku text)")); };
+    return all;
+}
+
+void copy_in(pqxx::transaction_base& transaction, bool completes) {
+#if PQXX_VERSION_MAJOR < 7
+    pqxx::stream_to stream(transaction, "note");
+#else
+    auto stream = pqxx::stream_to::table(transaction, {"note"});
+#endif
+    stream << std::make_tuple(std::string("a"));
+    if (!completes) {
+        throw std::runtime_error("a bad line");
+    }
+    stream.complete();
+}
+
+Handlers with_libpqxx() {
+    using Transaction = pqxx::transaction_base;
+    Handlers all;
+    const auto add = [&all](const std::string& name, void (*handler)(Transaction&)) {
+        all["pqxx " + name] = [handler](Branch& b) { handler(b.transaction()); };
+    };
+    add("exec", [](Transaction& t) { t.exec_params(note, "a"); });
+    add("null pointer", [](Transaction& t) { t.exec_params(note, no_text); });
+    add("second work", [](Transaction& t) { pqxx::work(t.conn()).exec_params(note, "a"); });
+    add("subtransaction", [](Transaction& t) {
+        pqxx::subtransaction(dynamic_cast<pqxx::dbtransaction&>(t)).commit();
+    });
+    add("commits", [](Transaction& t) {
+        t.exec_params(note, "a");
+        t.commit();
+    });
+    add("aborts", [](Transaction& t) {
+        t.exec_params(note, "a");
+        t.abort();
+    });
+    add("savepoint", [](Transaction& t) {
+        t.exec("SAVEPOINT s");
+        if (throws<pqxx::unique_violation>([&] { t.exec(duplicate); })) {
+            t.exec("ROLLBACK TO s");
+            t.exec_params(note, "a");
+        }
+    });
+    add("swallows an error",
+        [](Transaction& t) { throws<pqxx::sql_error>([&] { t.exec(duplicate); }); });
+    add("prepares", [](Transaction& t) {
+        t.conn().prepare("memo", note);
+        t.exec_prepared("memo", "a");
+    });
+    add("prepares only earlier", [](Transaction& t) { t.exec_prepared("memo", "a"); });
+    add("copy", [](Transaction& t) { copy_in(t, true); });
+    add("copy throws", [](Transaction& t) { copy_in(t, false); });
+    add("pipeline", [](Transaction& t) {
+        pqxx::pipeline pipeline(t);
+        pipeline.insert("INSERT INTO note VALUES ('a')");
+        pipeline.insert("SELECT 1");
+        pipeline.complete();
+    });
+    add("cursor", [](Transaction& t) {
+        pqxx::icursorstream rows(t, "SELECT 'a'", "rows");
+        for (pqxx::result some; rows >> some;) {
+            t.exec_params(note, some[0][0].c_str());
+        }
+    });
+    all["pqxx copy then run"] = [](Branch& b) {
+        copy_in(b.transaction(), true);
+        run(b, sql("SELECT 1"));
+    };
+    return all;
+}
+
+const Handlers& handlers() {
+    static const Handlers all = [] {
+        Handlers joined = with_require();
+        joined.merge(with_statements());
+        joined.merge(with_libpqxx());
+        return joined;
+    }();
+    return all;
+}
+
+concordat::VoteCast handle(Branch& branch, const std::string& name) {
+    handlers().at(name)(branch);
+    return concordat::vote_yes();
+}
+
+Json first_column(const concordat::StatementResult& result) {
+    Json cells = Json::array();
+    for (const auto& row : result.rows) {
+        const auto& cell = row.at(0);
+        cells.push_back(cell ? Json(*cell) : Json());
+    }
+    return cells;
+}
+
+Json test_all(const std::string& url, int times) {
+    concordat::testing::TemporaryDatabase database({.url = url}, tables);
+    const concordat::PostgresWork work = concordat::typed(handle);
+    Json seen;
+    for (const auto& handler : handlers()) {
+        const std::string payload = Json(handler.first).dump();
+        const auto keep = [&](const char* path, const concordat::VoteCast& cast) {
+            seen[handler.first][path].push_back(
+                Json::array({cast.vote == concordat::Vote::yes ? Json() : Json(cast.reason),
+                             first_column(database.query({"DELETE FROM note RETURNING text"}))}));
+        };
+        for (int time = 0; time < times; ++time) {
+            keep("test of a vote", database.vote(work, payload));
+            keep("test of a step", database.step(work, payload));
+            keep("test of an undo", database.undo(work, payload));
+        }
+    }
+    return seen;
+}
+
+} // namespace
+
+int main(int argc, char** argv) {
+    if (argc == 4 && argv[1] == std::string("test")) {
+        std::cout << test_all(argv[2], std::stoi(argv[3]));
+        return 0;
+    }
+    concordat::log_to([](const concordat::LogLine& line) { std::cerr << line.detail << '\n'; });
+    std::optional<concordat::Service> service;
+    const auto route =
+        [&service](const concordat::HttpRequest& request) -> concordat::HttpResponse {
+        if (request.target != "/query" || !service) {
+            return {.status = 404};
+        }
+        const auto words = Json::parse(request.body).get<std::vector<std::string>>();
+        const auto result = service->query({words.at(0), {words.begin() + 1, words.end()}});
+        return {.status = 200, .body = Json{{"cells", first_column(result)}}.dump()};
+    };
+    return service
+        .emplace(concordat::ServiceOptions{
+            .name = "table", .tables = tables, .server = {.service = route}, .strict = true})
+        .work(concordat::typed(handle), concordat::typed(handle))
+        .run(argc, argv);
+}

@@ -1,0 +1,185 @@
+"""A C++ handler does the same in a test, in two-phase commit, as a single branch and as a step of a saga.
+
+The handlers are in programs/handler_table.cpp.
+"""
+
+import json
+import subprocess
+import uuid
+from contextlib import ExitStack
+
+import pytest
+from branch_process import Database
+from postgres import UNSYNCED, PostgresCluster
+from stack import Cluster, Program, call, free_ports, program, wait_until
+
+TIMES = 2  # The second run finds its statements prepared.
+ENDED = "it must neither commit nor roll back"
+FAILED = "a statement of the branch's work had failed"
+FORMS = ["plain", "semicolon", "comment", "returning", "quoted words", "read in with", "write in with"]
+FORMS += ["query of a write", "merge", "upsert"]
+# A list has the rows that a yes leaves in the table `note`. A text is part of the reason of a no.
+TABLE = {
+    **{f"require {form} lamp": ["a"] for form in FORMS},
+    **{f"require {form} {way}": "out of stock" for form in FORMS for way in ("desk", "caught")},
+    "require with a rule": ["a"],
+    "require a call": "require() cannot tell whether CALL has changed a row",
+    "require without a reason": "the branch's work failed",
+    "require lacks a value": "wrong number of values: the statement needs 1, and got 0",
+    "require has a value too many": "wrong number of values: the statement needs 1, and got 2",
+    "run lacks a value": "wrong number of values: the statement needs 1, and got 0",
+    "nothing": [],
+    "add": ["a"],
+    "read then write": ["lamp"],
+    "read then throw": "sold out",
+    "null pointer": [None],
+    "only a comment": [],
+    "violates a check": "SQLSTATE 23514",
+    "violates a deferred key": "SQLSTATE 23503",
+    "currval without nextval": "SQLSTATE 55000",
+    "value names the guard": "SQLSTATE 22P02",
+    "savepoint": ["a"],
+    "catches a deadlock": "caught",
+    "swallows an error": FAILED,
+    "commits": ENDED,
+    "tenant": ["a"],
+    "event": [],
+    "notify": [],
+    "temporary table": [],
+    "pqxx exec": ["a"],
+    "pqxx null pointer": [None],
+    "pqxx second work": "still active",
+    "pqxx subtransaction": "bad_cast",
+    "pqxx commits": ["a"],
+    "pqxx aborts": ENDED,
+    "pqxx savepoint": ["a"],
+    "pqxx swallows an error": FAILED,
+    "pqxx prepares": ["a"],
+    "pqxx prepares only earlier": "memo",
+    "pqxx copy": ["a"],
+    "pqxx copy throws": "a bad line",
+    "pqxx copy then run": ["a"],
+    "pqxx pipeline": ["a"],
+    "pqxx cursor": ["a"],
+}
+# Here PostgreSQL itself differs.
+NOT_PREPARABLE = ("notify", "temporary table")
+PREPARING_PATHS = ("2pc", "test of a vote")
+PATHS = ("2pc", "single branch", "saga step")
+
+
+class Served:
+    """The handlers in a Service, behind a real node."""
+
+    def __init__(self, stack, server, folder):
+        self.database = Database(server)
+        nodes = stack.enter_context(Cluster(1, folder, {"log.fsync": "false"}))
+        nodes.start()
+        self.node = nodes.nodes[0].url
+        [port] = free_ports(1)
+        self.url = f"http://127.0.0.1:{port}"
+        flags = ["--listen", f"127.0.0.1:{port}", "--database", self.database.url, "--coordinator", self.node]
+        self.process = Program("table", [program("handler_table"), *flags], folder / "table.log")
+        stack.callback(self.process.kill)
+        self.process.start()
+        wait_until(lambda: call("GET", f"{self.url}/readyz").status == 200, "readiness", explain=self.process.log_tail)
+
+    def submit(self, path, name):
+        """Returns the reason of a no."""
+        branch = {"participant": "table", "payload": name}
+        body = {
+            "2pc": {"branches": [branch, branch | {"payload": "nothing"}]},
+            "single branch": {"branches": [branch]},
+            "saga step": {"protocol": "saga", "steps": [branch | {"name": "table", "compensation": {}}]},
+        }[path]
+        answer = call("PUT", f"{self.node}/v1/transactions/{uuid.uuid4()}", body | {"wait_for": "completion"})
+        assert answer.member("outcome") in ("committed", "aborted"), answer
+        return answer.member("detail").removeprefix("table: ") if answer.member("outcome") == "aborted" else None
+
+    def query(self, *words):
+        answer = call("POST", f"{self.url}/query", list(words))
+        assert answer.status == 200, self.process.log_tail()
+        return answer.member("cells")
+
+    def take_notes(self):
+        return self.query("DELETE FROM note RETURNING text")
+
+
+@pytest.fixture(scope="module")
+def server():
+    statistics = {"shared_preload_libraries": "pg_stat_statements", "pg_stat_statements.track_planning": "on"}
+    with PostgresCluster(settings=UNSYNCED | statistics | {"autovacuum": "off"}) as server:
+        server.execute("postgres", "CREATE EXTENSION pg_stat_statements")
+        yield server
+
+
+@pytest.fixture(scope="module")
+def served(server, tmp_path_factory):
+    with ExitStack() as stack:
+        yield Served(stack, server, tmp_path_factory.mktemp("table"))
+
+
+@pytest.fixture(scope="module")
+def tested(server):
+    command = [program("handler_table"), "test", server.url(), str(TIMES)]
+    seen = json.loads(subprocess.check_output(command, timeout=300))
+    assert sorted(seen) == sorted(TABLE)
+    assert server.execute("postgres", "SELECT datname FROM pg_database WHERE datname ~ '^concordat_test'") == []
+    return seen
+
+
+@pytest.mark.parametrize("name", TABLE)
+def test_all_paths_agree(served, tested, name):
+    seen = tested[name] | {
+        path: [[served.submit(path, name), served.take_notes()] for _ in range(TIMES)] for path in PATHS
+    }
+    for path in PREPARING_PATHS if name in NOT_PREPARABLE else ():
+        assert all("cannot PREPARE" in reason for reason, _ in seen.pop(path))
+    reason, notes = seen["single branch"][0]
+    assert seen == {path: [[reason, notes]] * TIMES for path in seen}
+    if isinstance(TABLE[name], list):
+        assert (reason, notes) == (None, TABLE[name])
+    else:
+        assert (TABLE[name] in reason, notes) == (True, []), reason
+
+
+def test_mixed_paths_keep_their_plans(served, server):
+    """Statements such as BEGIN are never planned, so they do not count as calls."""
+    names = ("require plain lamp", "require plain desk", "require merge lamp", "read then write", "read then throw")
+
+    def play(rounds):
+        for _ in range(rounds):
+            for path in PATHS:
+                for name in (*names, "savepoint", "event"):
+                    served.submit(path, name)
+                    served.query("SELECT quantity FROM stock WHERE sku = $1", "lamp")
+        served.take_notes()
+
+    play(15)
+    server.execute("postgres", "SELECT pg_stat_statements_reset()")
+    play(10)
+    counted = server.execute(
+        "postgres",
+        "SELECT plans, calls, query FROM pg_stat_statements "
+        "WHERE query ~* '^(select|insert|update|delete|merge|with)' ORDER BY plans DESC",
+    )
+    plans, calls = (sum(row[column] for row in counted) for column in (0, 1))
+    print(f"{plans} plans in {calls} calls")
+    assert 100 * plans < 5 * calls, counted[:5]
+
+
+def test_a_query_stores_values_as_the_table_has_them_now(served):
+    served.query("CREATE TABLE visit (at date)")
+    for _ in range(TIMES):
+        served.query("INSERT INTO visit VALUES ($1)", "2026-01-05 14:30")
+        assert served.query("DELETE FROM visit RETURNING *") == ["2026-01-05"]
+    served.database.execute("ALTER TABLE visit ALTER at TYPE timestamp")
+    served.query("INSERT INTO visit VALUES ($1)", "2026-01-05 14:30")
+    served.query("VACUUM visit")
+    assert served.query("DELETE FROM visit RETURNING *") == ["2026-01-05 14:30:00"]
+
+
+def test_the_log_has_the_reason_of_a_refusal(served):
+    served.submit("single branch", "require plain desk")
+    wait_until(lambda: "out of stock" in served.process.log_tail(), "the reason", explain=served.process.log_tail)
+    assert "no row changed" not in served.process.log_tail()
