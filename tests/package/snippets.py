@@ -22,7 +22,7 @@ GIVEN = """namespace inbox = concordat::inbox; using concordat::PostgresBranch;
     void book(const PostgresBranch&, const std::string&, long); bool send_next(std::uint64_t);
     struct HttpReply { std::string header(std::string_view); };
     HttpReply http_post(std::string, decltype(concordat::HttpRequest::headers), std::string);
-    concordat::VoteCast take_goods(PostgresBranch&);"""
+    concordat::VoteCast take_goods(PostgresBranch&, const nlohmann::json&);"""
 
 # These pages quote the example shop, which the build compiles. The house tests compare them with it.
 QUOTING = ("guides/order-and-inventory.md", "guides/outbox.md", "zh/README.md")

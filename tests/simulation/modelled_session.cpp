@@ -3,6 +3,7 @@
 
 #include "tests/simulation/modelled_postgres.hpp"
 
+#include <charconv>
 #include <utility>
 
 namespace concordat::simulation {
@@ -15,6 +16,30 @@ using postgres::SqlResult;
 
 SqlError lost(std::string message) {
     return {{}, std::move(message), true};
+}
+
+// The commands as text, with literals in place of the values.
+std::string sql_of(const Commands& commands) {
+    std::string text;
+    for (const postgres::Command& command : commands) {
+        std::string_view rest = command.sql;
+        while (!command.values.empty()) {
+            const std::size_t sign = rest.find('$');
+            if (sign == std::string_view::npos) {
+                break;
+            }
+            text += rest.substr(0, sign);
+            rest.remove_prefix(sign + 1);
+            std::size_t number = 0;
+            const auto digits = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+            rest.remove_prefix(static_cast<std::size_t>(digits.ptr - rest.data()));
+            const auto& value = command.values.at(number - 1);
+            text += value ? postgres::quoted_literal(*value) : "NULL";
+        }
+        text += rest;
+        text += "; ";
+    }
+    return text;
 }
 
 class ModelledSession final : public postgres::Connection {
@@ -71,7 +96,12 @@ public:
         has_opened_ = false;
     }
 
-    SqlDone begin_and_read(Commands opening) override { return execute(std::move(opening)); }
+    SqlDone begin_and_read(Commands opening) override {
+        // The model has no planner.
+        std::erase_if(opening,
+                      [](const auto& one) { return one.sql.starts_with("SET LOCAL enable_"); });
+        return execute(std::move(opening));
+    }
 
     // The statements that renew the session change nothing here, but time passes between them.
     SqlDone end(postgres::Ending ending) override {

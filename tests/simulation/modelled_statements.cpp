@@ -28,6 +28,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::set_asynchronous, "SET synchronous_commit = off"},
     {Shape::set_local_lock_timeout, "SET LOCAL lock_timeout = ?"},
     {Shape::lock_branch, "SELECT pg_advisory_xact_lock(hashtextextended(?, 0))"},
+    {Shape::lock_branch, "SELECT pg_advisory_xact_lock(hashtextextended(?, 0)), "
+                         "set_config('enable_seqscan', 'off', true)"},
     {Shape::try_lock_branch, "SELECT pg_try_advisory_xact_lock(hashtextextended(?, 0))"},
     {Shape::upsert_branch,
      "INSERT INTO concordat_branch AS b (xid, branch, epoch, context, payload) "

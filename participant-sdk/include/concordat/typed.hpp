@@ -296,6 +296,11 @@ template <class Result>
 [[nodiscard]] VoteCast vote_yes(const Result& result) {
     return vote_yes(nlohmann::json(result).dump());
 }
+/// A literal is JSON text, as a std::string is.
+template <std::same_as<char> Char>
+[[nodiscard]] VoteCast vote_yes(const Char* result) {
+    return vote_yes(std::string(result));
+}
 [[nodiscard]] inline VoteCast vote_yes(const nlohmann::json& result) {
     return vote_yes(result.dump());
 }

@@ -45,29 +45,6 @@ std::uint64_t Rows::affected() const {
     return parse_number(std::string_view(tag_).substr(tag_.rfind(' ') + 1));
 }
 
-std::string sql_of(const Commands& commands) {
-    std::string text;
-    for (const Command& command : commands) {
-        std::string_view rest = command.sql;
-        while (!command.values.empty()) {
-            const std::size_t sign = rest.find('$');
-            if (sign == std::string_view::npos) {
-                break;
-            }
-            text += rest.substr(0, sign);
-            rest.remove_prefix(sign + 1);
-            std::size_t number = 0;
-            const auto digits = std::from_chars(rest.data(), rest.data() + rest.size(), number);
-            rest.remove_prefix(static_cast<std::size_t>(digits.ptr - rest.data()));
-            const auto& value = command.values.at(number - 1);
-            text += value ? quoted_literal(*value) : "NULL";
-        }
-        text += rest;
-        text += "; ";
-    }
-    return text;
-}
-
 void append(Commands& commands, Commands more) {
     std::ranges::move(more, std::back_inserter(commands));
 }

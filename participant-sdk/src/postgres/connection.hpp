@@ -129,8 +129,6 @@ using Commands = std::vector<Command>;
     return command;
 }
 void append(Commands& commands, Commands more);
-/// The commands as text, each ended by a semicolon, with literals in place of the values.
-[[nodiscard]] std::string sql_of(const Commands& commands);
 
 /// How a transaction of the service's work ends, in this order.
 struct Ending {

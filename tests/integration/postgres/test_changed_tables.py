@@ -127,6 +127,24 @@ def test_a_confirmation_notices_too(visits: Database) -> None:
     assert stored(visits, "y") == "2026-01-05 14:30:00"
 
 
+def test_a_statement_that_lacked_its_value_is_checked_too(visits: Database) -> None:
+    visits.execute("CREATE TABLE visit (id text, at integer)")
+    service = visits.service(connections=1)
+    visit = {"add": "INSERT INTO visit VALUES ('y', $1)"}
+    assert service.prepare("x", visit).vote == "no"
+    visits.execute("ALTER TABLE visit ALTER at TYPE text")
+    branch(service, "y", visit | {"values": ["007"]})
+    assert stored(visits, "y") == "007"
+
+
+def test_a_role_that_cannot_see_the_tables_repeats_nothing(visits: Database) -> None:
+    visits.execute("CREATE SCHEMA private; CREATE TABLE private.visit (number serial, id text)")
+    service = visits.service(connections=1)
+    visit = {"add": "INSERT INTO private.visit (id) VALUES ($1)", "values": ["x"]}
+    warm_up(service, visit, {"add": "SET LOCAL ROLE pg_monitor"}, ending="one phase")
+    assert visits.execute("SELECT max(number) FROM private.visit") == [(WARM,)]
+
+
 def test_views_and_functions_that_are_replaced(visits: Database) -> None:
     visits.execute("CREATE TABLE visit (id text, at timestamp); CREATE VIEW by_day AS SELECT id, at::date AS day FROM visit; "
                    "CREATE FUNCTION book(id text, at date) RETURNS boolean LANGUAGE sql AS 'INSERT INTO visit VALUES (id, at) RETURNING true'")

@@ -35,6 +35,8 @@ TEST(StatementText, changes_of_meaning_are_found_by_the_words) {
 TEST(StatementText, a_clock_in_a_literal_is_found) {
     EXPECT_TRUE(reads_clock_early("INSERT INTO a VALUES ($1, 'now')"));
     EXPECT_TRUE(reads_clock_early("SELECT date ' Today 12:00'"));
+    EXPECT_TRUE(reads_clock_early("INSERT INTO a VALUES ('[now,)')"));
+    EXPECT_TRUE(reads_clock_early("SELECT $$10:00 today$$::timestamp"));
     EXPECT_FALSE(reads_clock_early("INSERT INTO a VALUES (now(), 'nowhere', 'it''s')"));
 }
 

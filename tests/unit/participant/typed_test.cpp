@@ -55,6 +55,7 @@ TEST_F(Handlers, get_structs_and_give_them) {
     const VoteCast vote = this->vote(typed(charge), R"({"account": "ada", "amount": 20})");
     EXPECT_EQ(vote.vote, Vote::yes);
     EXPECT_EQ(vote.result, R"({"account":"ada","amount":20})");
+    EXPECT_EQ(vote_yes("[1]").result, "[1]");
     ASSERT_EQ(statements_.size(), 1U);
     EXPECT_EQ(statements_[0].values, (std::vector<std::optional<std::string>>{"ada", "20"}));
     EXPECT_EQ(this->vote(typed(refund), R"({"account": "ada", "amount": 20})", vote.result).vote,

@@ -27,16 +27,18 @@ constexpr const char* sql_guard_cursor =
     "pg_catalog.current_setting('concordat_guard: the work of a branch must not commit')";
 constexpr const char* sql_guard_setting = "SET default_transaction_read_only = on";
 
-// Further columns for sql_reset_role: what the SDK's records and a durable COMMIT need.
+// Further columns for sql_reset_role: what the SDK's records and a durable COMMIT need. The plan of
+// a record may be made while its table is small.
 constexpr const char* sql_settings_for_commit =
-    ", set_config('client_encoding', 'UTF8', false), "
+    ", set_config('client_encoding', 'UTF8', false), set_config('enable_seqscan', 'off', true), "
     "set_config('client_min_messages', 'warning', false), "
     "CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') "
     "THEN set_config('synchronous_commit', 'on', false) END";
 
+// The cache's names have 16 digits after their prefix.
 constexpr const char* sql_statements_of_work =
     "SELECT string_agg(format('DEALLOCATE %I', name), '; ') FROM pg_prepared_statements "
-    "WHERE NOT starts_with(name, 'concordat_')";
+    "WHERE NOT (starts_with(name, 'concordat_') AND length(name) = 26)";
 
 void add(Requests& requests, Commands commands) {
     for (Command& command : commands) {
@@ -221,6 +223,9 @@ SqlDone LibpqConnection::end(Ending ending) {
     } else {
         add(requests,
             {{"RESET search_path"}, {std::string(sql_reset_role) + sql_settings_for_commit}});
+    }
+    if (work_.is_opaque && work_.uses_cache) { // the check must not be read under the work's role
+        add(requests, {{"SELECT true"}});
     }
     requests.back() = with_type_check(std::move(requests.back().command));
     add(requests, std::move(ending.records));

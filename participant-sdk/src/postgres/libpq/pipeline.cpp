@@ -138,7 +138,7 @@ bool Pipeline::send(const Request& request, std::vector<Sent>& sent) {
         if (PQsendPrepare(handle(), name->c_str(), command.sql.c_str(), 0, nullptr) == 0) {
             return false;
         }
-        if (is_of_service && !command.values.empty()) {
+        if (is_of_service && placeholders_in(command.sql) > 0) {
             if (!send({StatementCache::types_query(command.sql), Request::Kind::type_check},
                       sent)) {
                 return false;

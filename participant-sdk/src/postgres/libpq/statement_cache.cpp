@@ -74,7 +74,7 @@ const std::string* StatementCache::add(const std::string& sql, bool is_of_servic
          !is_about_rows(sql) || reads_clock_early(sql))) {
         return nullptr;
     }
-    return &(names_[sql] = fmt::format("concordat_{:x}", std::hash<std::string>()(sql)));
+    return &(names_[sql] = fmt::format("concordat_{:016x}", std::hash<std::string>()(sql)));
 }
 
 Command StatementCache::types_query(const std::string& sql) {

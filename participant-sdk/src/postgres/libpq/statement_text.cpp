@@ -161,9 +161,14 @@ bool may_end_transaction(std::string_view sql) {
 bool reads_clock_early(std::string_view sql) {
     Tokens tokens(sql);
     for (std::string_view token = tokens.next(); !token.empty(); token = tokens.next()) {
-        if (token.ends_with('\'') && is_any(first_word(token.substr(token.find('\'') + 1)),
-                                            {"now", "today", "tomorrow", "yesterday"})) {
-            return true;
+        // The word can stand anywhere in the literal, as in '[now,)' or '10:00 today'.
+        const bool is_literal = token.ends_with('\'') || token.ends_with('$');
+        for (auto at = token.begin(); is_literal && at != token.end();) {
+            const auto word = std::find_if(at, token.end(), is_letter);
+            at = std::find_if_not(word, token.end(), is_letter);
+            if (is_any({word, at}, {"now", "today", "tomorrow", "yesterday"})) {
+                return true;
+            }
         }
     }
     return false;

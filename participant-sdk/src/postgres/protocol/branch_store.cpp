@@ -216,7 +216,9 @@ Command BranchStore::begin() const {
 }
 
 Command BranchStore::lock(const BranchKey& key) const {
-    return {"SELECT pg_advisory_xact_lock(hashtextextended($1::text, 0))", {gid(key)}};
+    return {"SELECT pg_advisory_xact_lock(hashtextextended($1::text, 0)), "
+            "set_config('enable_seqscan', 'off', true)",
+            {gid(key)}};
 }
 
 SqlResult BranchStore::end_prepared(Connection& connection, const BranchKey& key,

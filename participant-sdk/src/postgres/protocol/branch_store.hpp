@@ -110,7 +110,8 @@ public:
            vocabulary::Operation operation = vocabulary::Operation::prepare);
     /// BEGIN, with the isolation level of the service's work.
     [[nodiscard]] Command begin() const;
-    /// Waits for the branch's lock.
+    /// Waits for the branch's lock. It also turns enable_seqscan off for the transaction, because a
+    /// plan that is made for a small table may be kept.
     [[nodiscard]] Command lock(const BranchKey& key) const;
 
     /// Ends the prepared transaction with `command`, "COMMIT" or "ROLLBACK". Only its owner and

@@ -9,10 +9,12 @@
 //     SET CONSTRAINTS ALL IMMEDIATE    -- Connection::end() adds these four to renew the session
 //     RESET ALL
 //     DISCARD SEQUENCES
-//     SELECT set_config(…
-//     PREPARE TRANSACTION …
+//     SELECT set_config(…              -- role and time limits; it also frees session locks
+//     PREPARE TRANSACTION …            -- under the gid PREFIX:XID:BRANCH
 //
-// If the work reads results, the connection also adds a guard that keeps it from committing.
+// That is one round trip unless the work reads results. Then the connection also adds the guard of
+// libpq_connection.cpp, which keeps the work from committing. Serializable work follows a
+// savepoint, and a batch of orders shares the first commit.
 //
 // The claim becomes visible only if the branch commits. So the database shows each state:
 //
@@ -414,8 +416,7 @@ std::expected<BranchFacts, NotDone> FirstPhase::stored_facts(const Call& call) {
     return *std::move(facts);
 }
 
-// --------------------------------------------- one phase: a single branch, a saga's step or an
-// undo
+// ------------------------------------------------------------ one phase: single branches and steps
 
 FirstPhase::Finished FirstPhase::commit_one_phase(const PrepareOrder& order) {
     return serve(order, Phases::one, &FirstPhase::commit_new);

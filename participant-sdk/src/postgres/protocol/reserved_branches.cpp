@@ -236,7 +236,9 @@ private:
         opening.push_back(into(
             row, for_branch("SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch",
                             key)));
-        append(opening, {into(outcome, read_outcome(key)), {sql_begin_work}});
+        append(opening, {into(outcome, read_outcome(key)),
+                         {"SET LOCAL enable_seqscan TO DEFAULT"},
+                         {sql_begin_work}});
         if (SqlDone opened = connection.begin_and_read(std::move(opening)); !opened) {
             return std::unexpected(std::move(opened.error()));
         }
