@@ -7,12 +7,11 @@
 
 #include <concordat/log.hpp>
 #include <concordat/service.hpp>
-#include <concordat/typed.hpp>
+#include <concordat/typed_rows.hpp>
 
 #include <nlohmann/json.hpp>
 
 #include <cstdint>
-#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -42,14 +41,15 @@ using Json = nlohmann::json;
 }
 
 /// Bodies that are no JSON, lack a member or have a wrong number are answered with 400.
-[[nodiscard]] inline concordat::HttpHandler routes(concordat::HttpHandler handler) {
-    return [handler = std::move(handler)](const concordat::HttpRequest& request) {
+[[nodiscard]] inline concordat::AsyncHttpHandler routes(concordat::AsyncHttpHandler handler) {
+    return [handler = std::move(handler)](const concordat::HttpRequest& request,
+                                          const concordat::Respond& respond) {
         try {
-            return handler(request);
+            handler(request, respond);
         } catch (const Json::exception&) {
-            return answer(400, {{"error", "the body is not what this resource takes"}});
+            respond(answer(400, {{"error", "the body is not what this resource takes"}}));
         } catch (const std::invalid_argument& error) {
-            return answer(400, {{"error", error.what()}});
+            respond(answer(400, {{"error", error.what()}}));
         }
     };
 }
@@ -58,13 +58,6 @@ using Json = nlohmann::json;
 [[nodiscard]] inline std::string after(std::string_view target, std::string_view prefix) {
     target = target.substr(0, target.find('?'));
     return target.starts_with(prefix) ? std::string(target.substr(prefix.size())) : std::string{};
-}
-
-/// Returns the one number that a query selects, or nothing if it finds no row.
-[[nodiscard]] inline std::optional<std::int64_t>
-number_in(const concordat::StatementResult& result) {
-    return result.rows.empty() ? std::nullopt
-                               : std::optional(std::stoll(result.rows[0][0].value_or("0")));
 }
 
 /// Service::run(), with all lines of the SDK on stdout, and spans for OpenTelemetry.

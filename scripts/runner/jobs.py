@@ -191,7 +191,7 @@ JOBS = (
     Job(
         "package",
         Pytest(("package",)),
-        ("pytest", "packaging", "archive", "demo", "systemd", "mysql", "spans", "networks", "http"),
+        ("pytest", "packaging", "archive", "demo", "systemd", "mysql", "spans", "networks", "http", "httplib"),
         programs(BUILD_PROGRAMS, *_EXAMPLES, "concordat_launcher", also=_LIBRARIES),
         after=("fetch-broker",),
         wants=(needs.systemd, needs.mysql),

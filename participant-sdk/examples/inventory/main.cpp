@@ -11,7 +11,7 @@
 using concordat::HttpRequest;
 using concordat::HttpResponse;
 using concordat::sql;
-using example::Goods;
+using example::Cart;
 
 namespace {
 
@@ -26,24 +26,27 @@ CREATE TABLE IF NOT EXISTS stock (
 // A negative quantity is a delivery, with which one transaction moves goods between two
 // inventories. So a client must check the quantities that its users send, as the order service
 // does.
-concordat::VoteCast take_goods(concordat::PostgresBranch& branch, const Goods& goods) {
-    branch.require(
-        sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2",
-            goods.sku, goods.quantity),
-        "out of stock");
+concordat::VoteCast take_goods(concordat::PostgresBranch& branch, const Cart& cart) {
+    for (const auto& [sku, quantity] : cart.sorted()) {
+        branch.require(
+            sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2", sku,
+                quantity),
+            "out of stock");
+    }
     return concordat::vote_yes();
 }
 
 // Only sagas need this function. Two-phase and three-phase commit roll the transaction back.
-concordat::VoteCast put_goods_back(concordat::PostgresBranch& branch, const Goods& goods) {
-    branch.add(
-        sql("UPDATE stock SET quantity = quantity + $2 WHERE sku = $1", goods.sku, goods.quantity));
+concordat::VoteCast put_goods_back(concordat::PostgresBranch& branch, const Cart& cart) {
+    for (const auto& [sku, quantity] : cart.sorted()) {
+        branch.add(sql("UPDATE stock SET quantity = quantity + $2 WHERE sku = $1", sku, quantity));
+    }
     return concordat::vote_yes();
 }
 
 example::Shelves shelves_on_postgres(concordat::Service& service) {
     const auto count = [&service](const std::string& sku) {
-        return example::number_in(
+        return concordat::row_as<std::int64_t>(
             service.query(sql("SELECT quantity FROM stock WHERE sku = $1", sku)));
     };
     const auto fill = [&service](const std::string& sku, std::int64_t quantity) {
@@ -71,19 +74,21 @@ HttpResponse put_stock(const example::Shelves& shelves, const std::string& sku,
 
 int main(int argc, char** argv) {
     example::Shelves shelves;
-    const auto route = [&shelves](const HttpRequest& request) {
+    const auto route = [&shelves](const HttpRequest& request, const concordat::Respond& respond) {
         const auto sku = example::after(request.target, "/stock/");
         if (sku.empty()) {
-            return example::answer(404, {{"error", "no such resource"}});
+            respond(example::answer(404, {{"error", "no such resource"}}));
+        } else {
+            respond(request.method == "PUT" ? put_stock(shelves, sku, request)
+                                            : get_stock(shelves, sku));
         }
-        return request.method == "PUT" ? put_stock(shelves, sku, request) : get_stock(shelves, sku);
     };
     // After a conflict, the coordinator prepares this service before the order service. The shorter
     // lock timeout here ends a deadlock by aborting the transaction that locked in the other order.
     concordat::Service service({.name = "inventory",
                                 .tables = schema,
                                 .postgres = {.lock_timeout = std::chrono::seconds(2)},
-                                .server = {.service = example::routes(route)},
+                                .server = {.async_service = example::routes(route)},
                                 .strict = true});
     service.work(concordat::typed(take_goods), concordat::typed(put_goods_back));
     shelves = shelves_on_postgres(service);

@@ -30,25 +30,27 @@ CREATE TABLE IF NOT EXISTS stock (
     quantity bigint NOT NULL CHECK (quantity >= 0)
 ) ENGINE = InnoDB)";
 
-Goods goods_of(const concordat::MysqlBranch& branch) {
-    auto goods = concordat::parse_as<Goods>(branch.payload());
-    if (goods.quantity < 0) {
+std::vector<Goods> goods_of(const concordat::MysqlBranch& branch) {
+    auto goods = concordat::parse_as<Cart>(branch.payload()).sorted();
+    if (std::ranges::any_of(goods, [](const Goods& line) { return line.quantity < 0; })) {
         throw std::invalid_argument("the quantity must not be negative");
     }
     return goods;
 }
 
 concordat::VoteCast take_from_shelf(const concordat::MysqlBranch& branch) {
-    const auto [sku, quantity] = goods_of(branch);
-    branch.require({"UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?",
-                    {quantity, sku, quantity}},
-                   "out of stock");
+    for (const auto& [sku, quantity] : goods_of(branch)) {
+        branch.require({"UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?",
+                        {quantity, sku, quantity}},
+                       "out of stock");
+    }
     return concordat::vote_yes();
 }
 
 concordat::VoteCast put_on_shelf(const concordat::MysqlBranch& branch) {
-    const auto [sku, quantity] = goods_of(branch);
-    branch.add({"UPDATE stock SET quantity = quantity + ? WHERE sku = ?", {quantity, sku}});
+    for (const auto& [sku, quantity] : goods_of(branch)) {
+        branch.add({"UPDATE stock SET quantity = quantity + ? WHERE sku = ?", {quantity, sku}});
+    }
     return concordat::vote_yes();
 }
 
@@ -69,13 +71,17 @@ concordat::MysqlWork announced(concordat::MysqlWork work, std::string topic, con
     return
         [work = std::move(work), topic = std::move(topic), type](concordat::MysqlBranch& branch) {
             concordat::VoteCast vote = work(branch);
-            announce(branch, topic, type, goods_of(branch));
+            for (const Goods& goods : goods_of(branch)) {
+                announce(branch, topic, type, goods);
+            }
             return vote;
         };
 }
 
 concordat::VoteCast lock_shelf(const concordat::MysqlBranch& branch) {
-    branch.add({"SELECT 1 FROM stock WHERE sku = ? FOR UPDATE", {goods_of(branch).sku}});
+    for (const Goods& goods : goods_of(branch)) {
+        branch.add({"SELECT 1 FROM stock WHERE sku = ? FOR UPDATE", {goods.sku}});
+    }
     return concordat::vote_yes();
 }
 

@@ -4,21 +4,24 @@
 // only if the transaction commits. The shipping service beside this one consumes it.
 //
 //   POST /orders {"customer", "sku", "quantity", "amount", "protocol"?: "2pc"|"3pc"}
+//        For a cart, "lines": [{"sku", "quantity"}, …] replaces "sku" and "quantity".
 //        With the header Idempotency-Key, a caller can retry without ordering twice.
 //   GET  /orders/{id}
 //   GET  /balances/{customer}      PUT /balances/{customer} {"balance"}
 
 #include "participant-sdk/examples/example.hpp"
-#include "participant-sdk/examples/inventory/goods.hpp"
+#include "participant-sdk/examples/order/order.hpp"
 
 #include <concordat/outbox.hpp>
 
 using concordat::HttpRequest;
 using concordat::HttpResponse;
+using concordat::Respond;
 using concordat::Service;
 using concordat::sql;
 using example::answer;
 using example::Json;
+using example::Order;
 
 namespace {
 
@@ -35,60 +38,61 @@ CREATE TABLE IF NOT EXISTS customer_order (
     amount   bigint NOT NULL CHECK (amount >= 0)
 ))";
 
-struct Order {
-    std::string customer;
-    std::string sku;
-    std::int64_t quantity = 0;
-    std::int64_t amount = 0;
-
-    bool operator==(const Order&) const = default;
+// The two services, as the coordinator knows them.
+struct Names {
+    std::string orders;
+    std::string inventory;
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Order, customer, sku, quantity, amount)
-
-Json with_id(const Order& order, const std::string& id, const char* field = "order") {
-    Json json = order;
-    json[field] = id;
-    return json;
-}
 
 // ------------------------------------------------------------------------------ as a participant
 
 // The SDK begins this branch's transaction, and commits it only if all services agree. After a no
 // or an exception, nothing of it remains.
-concordat::VoteCast place_order(concordat::PostgresBranch& branch, const Order& order) {
-    // The id is in the payload, because each attempt after a conflict has an xid of its own.
-    // Clients that submit the transaction themselves may leave it out.
-    const auto id = Json::parse(branch.payload()).value("order_id", branch.key().xid.value());
+concordat::VoteCast place_order(concordat::PostgresBranch& branch, Order order) {
+    if (order.id.empty()) {
+        order.id = branch.key().xid.value();
+    }
     branch.require(sql("UPDATE customer_balance SET balance = balance - $2"
                        " WHERE customer = $1 AND balance >= $2",
                        order.customer, order.amount),
                    "out of money");
-    branch.add(sql("INSERT INTO customer_order (id, customer, sku, quantity, amount) "
-                   "VALUES ($1, $2, $3, $4, $5)",
-                   id, order.customer, order.sku, order.quantity, order.amount));
+    for (const Order& entry : entries_of(order)) {
+        const auto& [sku, quantity] = entry.cart.lines.front();
+        branch.add(sql("INSERT INTO customer_order (id, customer, sku, quantity, amount) "
+                       "VALUES ($1, $2, $3, $4, $5)",
+                       entry.id, entry.customer, sku, quantity, entry.amount));
 
-    // The relay sees the event only after the commit. A customer's events stay in order, because
-    // this transaction holds the lock on the customer's balance.
-    const auto event = concordat::outbox::statement({.topic = "order",
-                                                     .key = order.customer,
-                                                     .payload = with_id(order, id).dump(),
-                                                     .type = "order.placed"});
-    if (!event) {
-        return concordat::vote_no(event.error().detail);
+        // The relay sees the event only after the commit. A customer's events stay in order,
+        // because this transaction holds the lock on the customer's balance.
+        const auto event = concordat::outbox::statement({.topic = "order",
+                                                         .key = order.customer,
+                                                         .payload = describe(entry).dump(),
+                                                         .type = "order.placed"});
+        if (!event) {
+            return concordat::vote_no(event.error().detail);
+        }
+        branch.add(*event);
     }
-    branch.add(*event);
     return concordat::vote_yes();
 }
 
 // ------------------------------------------------------------------------------------ as a client
 
 std::optional<Order> find_order(Service& service, const std::string& id) {
-    const auto found =
-        service.query(sql("SELECT to_json(o) FROM customer_order o WHERE id = $1", id));
-    if (found.rows.empty()) {
-        return std::nullopt;
+    const auto entries =
+        concordat::rows_as<std::string, std::string, std::int64_t, std::int64_t>(service.query(
+            sql("WITH RECURSIVE entry AS (SELECT 1 AS line, * FROM customer_order WHERE id = $1 "
+                "UNION ALL SELECT line + 1, o.* FROM entry, LATERAL (SELECT * FROM customer_order "
+                "WHERE id = $1 || ':' || line + 1 LIMIT 1) o) "
+                "SELECT customer, sku, quantity, amount FROM entry ORDER BY line",
+                id)));
+    Order order{.id = id, .customer = {}, .cart = {}};
+    for (const auto& [customer, sku, quantity, amount] : entries) {
+        order.customer = customer;
+        order.cart.lines.push_back({sku, quantity});
+        order.amount += amount;
     }
-    return concordat::parse_as<Order>(found.rows[0][0].value_or(""));
+    return entries.empty() ? std::nullopt : std::optional(order);
 }
 
 // The same key gives the same xid, which the coordinator runs only once. The prefix keeps callers
@@ -104,38 +108,26 @@ concordat::Xid xid_for(std::string key) {
     return *xid;
 }
 
-HttpResponse post_order(Service& service, const std::string& inventory,
-                        const HttpRequest& request) {
-    const auto order = concordat::parse_as<Order>(request.body);
-    if (order.quantity < 1 || order.amount < 0) {
-        return answer(400, {{"error", "quantity or amount is too small"}});
+concordat::Protocol protocol_of(const Json& body) {
+    const std::string name = body.value("protocol", "2pc");
+    if (name != "2pc" && name != "2PC" && name != "3pc" && name != "3PC") {
+        throw std::invalid_argument("the protocol must be 2pc or 3pc");
     }
-    const std::string protocol = Json::parse(request.body).value("protocol", "2pc");
-    if (protocol != "2pc" && protocol != "2PC" && protocol != "3pc" && protocol != "3PC") {
-        return answer(400, {{"error", "the protocol must be 2pc or 3pc"}});
-    }
-    const auto key = request.header("Idempotency-Key");
-    const auto xid = key ? xid_for(*key) : concordat::Xid::random();
-    const std::string& id = xid.value();
-    const auto committed = [&] { return answer(201, {{"order", id}, {"outcome", "committed"}}); };
-    const auto key_reused = [] {
-        return answer(422, {{"error", "this Idempotency-Key belongs to another order"}});
-    };
-    // The table remembers an order for ever, and the coordinator only for a while.
-    if (const auto earlier = key ? find_order(service, id) : std::nullopt) {
-        return *earlier == order ? committed() : key_reused();
-    }
+    return name[0] == '3' ? concordat::Protocol::three_phase : concordat::Protocol::two_phase;
+}
 
-    const auto done = service.client().submit({
-        .xid = xid,
-        .protocol =
-            protocol[0] == '3' ? concordat::Protocol::three_phase : concordat::Protocol::two_phase,
-        .branches = {concordat::branch(service.options().name, with_id(order, id, "order_id")),
-                     concordat::branch(inventory, example::Goods{order.sku, order.quantity})},
-        .conflict_retries = 3, // two orders may want the same customer and the same goods
-    });
+HttpResponse committed(const std::string& id) {
+    return answer(201, {{"order", id}, {"outcome", "committed"}});
+}
+
+HttpResponse key_reused() {
+    return answer(422, {{"error", "this Idempotency-Key belongs to another order"}});
+}
+
+HttpResponse answer_to(const concordat::ClientResult<concordat::TransactionStatus>& done,
+                       const std::string& id, bool has_key) {
     if (done && done->outcome == concordat::Outcome::committed) {
-        return committed();
+        return committed(id);
     }
     if (done) {
         return answer(409, {{"order", id}, {"outcome", "aborted"}, {"reason", done->detail}});
@@ -148,19 +140,49 @@ HttpResponse post_order(Service& service, const std::string& inventory,
     const bool had_no_effect = done.error().effect == concordat::Effect::none;
     return answer(had_no_effect ? 503 : 202,
                   {{"order", id},
-                   {"outcome", had_no_effect && !key ? "none" : "unknown"},
+                   {"outcome", had_no_effect && !has_key ? "none" : "unknown"},
                    {"error", done.error().detail}});
+}
+
+// It returns when the order is on its way, so a waiting order holds no thread.
+void post_order(Service& service, const Names& names, const HttpRequest& request,
+                const Respond& respond) {
+    auto order = concordat::parse_as<Order>(request.body);
+    const auto key = request.header("Idempotency-Key");
+    order.id = (key ? xid_for(*key) : concordat::Xid::random()).value();
+    const auto is_too_small = [](const example::Goods& line) { return line.quantity < 1; };
+    if (std::ranges::any_of(order.cart.lines, is_too_small) || order.amount < 0) {
+        throw std::invalid_argument("quantity or amount is too small");
+    }
+    const concordat::Protocol protocol = protocol_of(Json::parse(request.body));
+    // The table remembers an order for ever, and the coordinator only for a while.
+    if (const auto earlier = key ? find_order(service, order.id) : std::nullopt) {
+        respond(*earlier == order ? committed(order.id) : key_reused());
+        return;
+    }
+
+    const auto answer_caller = [respond, id = order.id, has_key = key.has_value()](
+                                   const auto& done) { respond(answer_to(done, id, has_key)); };
+    service.client().submit_async(
+        {
+            .xid = concordat::Xid::of(order.id),
+            .protocol = protocol, // two-phase or three-phase commit
+            .branches = {concordat::branch(names.orders, order),
+                         concordat::branch(names.inventory, order.cart)},
+            .conflict_retries = 3, // another order may hold the same rows
+        },
+        answer_caller);
 }
 
 // ----------------------------------------------------------------------------------- other routes
 
 HttpResponse get_order(Service& service, const std::string& id) {
     const auto order = find_order(service, id);
-    return order ? answer(200, with_id(*order, id)) : answer(404, {{"error", "no such order"}});
+    return order ? answer(200, describe(*order)) : answer(404, {{"error", "no such order"}});
 }
 
 HttpResponse get_balance(Service& service, const std::string& customer) {
-    const auto balance = example::number_in(
+    const auto balance = concordat::row_as<std::int64_t>(
         service.query(sql("SELECT balance FROM customer_balance WHERE customer = $1", customer)));
     return balance ? answer(200, {{"customer", customer}, {"balance", *balance}})
                    : answer(404, {{"error", "no such customer"}});
@@ -175,18 +197,19 @@ HttpResponse put_balance(Service& service, const std::string& customer,
     return answer(200, {{"customer", customer}, {"balance", balance}});
 }
 
-HttpResponse route(Service& service, const std::string& inventory, const HttpRequest& request) {
+void route(Service& service, const Names& names, const HttpRequest& request,
+           const Respond& respond) {
     if (request.method == "POST" && request.target == "/orders") {
-        return post_order(service, inventory, request);
+        post_order(service, names, request, respond);
+    } else if (const auto id = example::after(request.target, "/orders/"); !id.empty()) {
+        respond(get_order(service, id));
+    } else if (const auto customer = example::after(request.target, "/balances/");
+               !customer.empty()) {
+        respond(request.method == "PUT" ? put_balance(service, customer, request)
+                                        : get_balance(service, customer));
+    } else {
+        respond(answer(404, {{"error", "no such resource"}}));
     }
-    if (const auto id = example::after(request.target, "/orders/"); !id.empty()) {
-        return get_order(service, id);
-    }
-    if (const auto customer = example::after(request.target, "/balances/"); !customer.empty()) {
-        return request.method == "PUT" ? put_balance(service, customer, request)
-                                       : get_balance(service, customer);
-    }
-    return answer(404, {{"error", "no such resource"}});
 }
 
 } // namespace
@@ -197,10 +220,11 @@ int main(int argc, char** argv) {
         .name = "order",
         .tables = schema,
         .postgres = {.after_commit = concordat::outbox::wake},
-        .server = {.service = example::routes([&](const HttpRequest& request) {
-                       return route(service, inventory, request);
-                   }),
-                   .max_queue_time = std::chrono::seconds(20)},
+        .server = {.max_queue_time = std::chrono::seconds(20),
+                   .async_service =
+                       example::routes([&](const HttpRequest& request, const Respond& respond) {
+                           route(service, {service.options().name, inventory}, request, respond);
+                       })},
         .strict = true,
     });
     service.work(concordat::typed(place_order));

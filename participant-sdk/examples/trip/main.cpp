@@ -131,7 +131,7 @@ HttpResponse look_or_put(concordat::Service& service, const Stock& stock, const 
             name, wanted));
         return example::answer(200, {{stock.number, wanted}});
     }
-    const auto found = example::number_in(service.query(concordat::sql(
+    const auto found = concordat::row_as<std::int64_t>(service.query(concordat::sql(
         "SELECT " + stock.number + " FROM " + stock.table + " WHERE " + stock.key + " = $1",
         name)));
     return found ? example::answer(200, {{stock.number, *found}})
@@ -153,11 +153,12 @@ int main(int argc, char** argv) {
         return name.empty() ? example::answer(404, {{"error", "no such resource"}})
                             : look_or_put(*service, stock, name, request);
     };
-    service.emplace(
-        concordat::ServiceOptions{.name = "hotels",
-                                  .tables = std::string(places_schema) + ";" + accounts_schema,
-                                  .server = {.service = example::routes(route)},
-                                  .strict = true});
+    service.emplace(concordat::ServiceOptions{
+        .name = "hotels",
+        .tables = std::string(places_schema) + ";" + accounts_schema,
+        .server = {.async_service = example::routes(
+                       [&](const auto& request, const auto& respond) { respond(route(request)); })},
+        .strict = true});
     service->work(
         [&service](concordat::PostgresBranch& branch) {
             return service->options().name == "payments" ? pay(branch) : book(branch);

@@ -49,8 +49,8 @@ struct ClientOptions {
     std::chrono::milliseconds attempt_timeout{5000};
     /// Of a call with all its attempts. It ends in an error whose effect is unknown if an attempt
     /// may have had one. submit() waits for the outcome of a saga as long as the saga's timeout in
-    /// addition.
-    std::chrono::milliseconds deadline{30000};
+    /// addition. The default outlasts a transaction's usual 30 s, so that its abort still arrives.
+    std::chrono::milliseconds deadline{35000};
     std::chrono::milliseconds backoff_initial{50}; ///< full jitter, doubled per round of nodes
     std::chrono::milliseconds backoff_cap{2000};
     std::size_t max_connections = 64; ///< per coordinator

@@ -31,4 +31,10 @@ struct HttpResponse {
 /// threads.
 using HttpHandler = std::function<HttpResponse(const HttpRequest&)>;
 
+/// Answers one request, from any thread and at any time. Only the first call counts. If the last
+/// copy is destroyed without a call, the answer is a 500.
+using Respond = std::function<void(HttpResponse)>;
+/// An HttpHandler that may return before it answers. The request lives only during the call.
+using AsyncHttpHandler = std::function<void(const HttpRequest&, Respond)>;
+
 } // namespace concordat

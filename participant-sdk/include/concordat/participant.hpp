@@ -203,6 +203,9 @@ struct ParticipantServerOptions {
     /// A request that has waited longer for a thread of `service` gets 503 without being run, so
     /// that no backlog grows while the coordinators are down. Zero means no limit.
     std::chrono::milliseconds max_queue_time{0};
+    /// Takes the place of `service` for routes that answer later, and hold no thread meanwhile.
+    /// At the end of its grace, stop() answers those that still wait with 503.
+    AsyncHttpHandler async_service{};
 };
 
 /// Serves a Participant (and the service's own routes) over HTTP/1.1. Starts its recovery.

@@ -73,6 +73,9 @@ struct PostgresOptions {
     /// it has one line of it, and of an error of the database SQLSTATE and message without the rows
     /// that failed. From the SDK's threads; what it throws is dropped.
     std::function<void(const BranchKey&, const std::string& error)> on_error{};
+    /// False for a service that takes only steps of sagas, and none on hold. It is then ready
+    /// whatever the server's max_prepared_transactions is.
+    bool needs_prepared_transactions = true;
 };
 
 struct PostgresError {
@@ -150,6 +153,7 @@ public:
     void after_abort(const std::function<void()>& hook) const;
 
 private:
+    friend struct NamedOperations;
     friend void fence(const PostgresBranch& branch, const std::string& lock, std::uint64_t token);
     void run_apart(const Statement& statement) const;
 

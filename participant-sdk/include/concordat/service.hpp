@@ -10,8 +10,9 @@
 // them. They win over the options of the program. A database or a coordinator that is not there yet
 // is waited for, and the log says so (<concordat/log.hpp>).
 //
-// Threading: run() and start() from main(), before other threads are started; the other functions
-// before them, but for client(), joining(), query(), options() and stop().
+// Threading: run() from main(), before other threads are started; the other functions
+// before run() or start(), but for client(), joining(), query(), local_transaction(), options() and
+// stop().
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>
@@ -63,6 +64,10 @@ public:
 
     /// The service's share of a transaction, and what undoes it where it was a step of a saga.
     Service& work(PostgresWork work, PostgresWork undo = {});
+    /// Adds handlers for payloads that name this operation, as concordat::operation() makes them.
+    /// Other payloads go to work() if there is one. Throws std::invalid_argument for a second
+    /// operation of the same name.
+    Service& operation(const std::string& name, PostgresWork work, PostgresWork undo = {});
     /// Instead of work(), for databases without prepared transactions.
     Service& reserve(ReservationWork work);
     /// Adds an endpoint that joins its caller's transaction, and calls enable_joining().
@@ -95,7 +100,8 @@ public:
 
     /// configure(), start(), until SIGTERM or SIGINT, stop(). Returns main()'s exit status.
     [[nodiscard]] int run(int argc = 0, const char* const* argv = nullptr);
-    /// For tests: returns the port, or 0 if it is no participant. Error: a sentence.
+    /// For tests, and for a program with its own server: serves on threads of the SDK until stop(),
+    /// and leaves signals alone. Returns the port, or 0 if it is no participant. Error: a sentence.
     [[nodiscard]] std::expected<std::uint16_t, std::string> start();
     /// For the service's routes and tasks, once it has started.
     [[nodiscard]] Client& client() noexcept;
@@ -105,6 +111,11 @@ public:
     /// it at once. It is never part of a distributed transaction, so a handler must use its branch
     /// instead. Throws pqxx::sql_error, or pqxx::broken_connection if the outcome is unknown.
     StatementResult query(const Statement& statement);
+    /// For routes and tasks: runs `work` in one transaction of that database, and commits it after
+    /// a yes, without a coordinator. `work` may run twice, as a handler may. Its hooks run before
+    /// this returns. Errors: `refused` after a no or an exception, `aborted` or `not_begun` if
+    /// another try may succeed, and `unknown` if the connection broke at the commit.
+    [[nodiscard]] TransactionResult<void> local_transaction(const PostgresWork& work);
     /// What is under way ends in order; transactions that wait for an outcome are left.
     void stop();
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 namespace concordat {
@@ -18,6 +19,31 @@ struct Statement {
 struct StatementResult {
     std::uint64_t affected_rows = 0; ///< written; of a SELECT those that it returned
     std::vector<std::vector<std::optional<std::string>>> rows{}; ///< nothing: NULL
+    std::vector<std::string> columns{};                          ///< their names
+
+    /// @cond
+    // `auto [affected_rows, rows] = run(…)` binds these two members.
+    template <std::size_t Index>
+    [[nodiscard]] auto& get() & {
+        return std::get<Index>(std::tie(affected_rows, rows));
+    }
+    template <std::size_t Index>
+    [[nodiscard]] const auto& get() const& {
+        return std::get<Index>(std::tie(affected_rows, rows));
+    }
+    template <std::size_t Index>
+    [[nodiscard]] auto&& get() && {
+        return std::move(get<Index>());
+    }
+    /// @endcond
 };
 
 } // namespace concordat
+
+/// @cond
+template <>
+struct std::tuple_size<concordat::StatementResult> : std::integral_constant<std::size_t, 2> {};
+template <std::size_t Index>
+struct std::tuple_element<Index, concordat::StatementResult>
+    : std::conditional<Index == 0, std::uint64_t, decltype(concordat::StatementResult::rows)> {};
+/// @endcond

@@ -312,9 +312,21 @@ template <class... Values>
     return {std::move(text), {typing::text_of(values)...}};
 }
 
+/// The JSON text of a value, for a step of a saga or a test.
+template <class Payload>
+[[nodiscard]] std::string payload_of(const Payload& payload) {
+    return nlohmann::json(payload).dump();
+}
+
 template <class Payload>
 [[nodiscard]] BranchOrder branch(std::string participant, const Payload& payload) {
     return {.participant = std::move(participant), .payload = nlohmann::json(payload).dump()};
+}
+
+/// The payload for a handler of Service::operation(): branch("wallet", operation("charge", order)).
+template <class Payload>
+[[nodiscard]] nlohmann::json operation(const std::string& name, const Payload& payload) {
+    return {{"operation", name}, {"payload", payload}};
 }
 
 /// Saga::step() with structs. A result that does not fit throws std::invalid_argument.

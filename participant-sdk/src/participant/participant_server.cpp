@@ -5,6 +5,7 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
+#include "participant-sdk/src/participant/open_requests.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
 #include <concordat/participant.hpp>
@@ -64,6 +65,47 @@ HttpResponse overloaded() {
     return busy;
 }
 
+transport::Response stopped_before_answer() {
+    return to_transport(
+        problem(503, "outcome-unknown", "the service stops before the request has ended"));
+}
+
+/// One request to the service's routes. All copies of its Respond share it.
+class RouteCall {
+public:
+    // Of the route only the service knows where it ends and a parameter begins.
+    RouteCall(std::shared_ptr<participant::OpenRequests> open, const HttpRequest& request,
+              transport::Responder responder)
+        : open_(std::move(open)),
+          number_(open_->add(std::move(responder))),
+          span_(request.method, tracing::Kind::server, tracing::read_headers(request.headers)) {}
+    RouteCall(const RouteCall&) = delete;
+    RouteCall& operator=(const RouteCall&) = delete;
+    ~RouteCall() { fail(); }
+
+    void answer(HttpResponse response) {
+        if (!is_answered_.exchange(true)) {
+            span_.set("http.response.status_code", response.status);
+            if (response.status >= 500) {
+                span_.fail("");
+            }
+            open_->answer(number_, to_transport(std::move(response)));
+        }
+    }
+    void fail() {
+        if (!is_answered_) {
+            answer(problem(500, "internal-error", "the service failed"));
+        }
+    }
+    [[nodiscard]] const tracing::Span& span() const noexcept { return span_; }
+
+private:
+    const std::shared_ptr<participant::OpenRequests> open_;
+    const std::uint64_t number_;
+    tracing::Span span_;
+    std::atomic<bool> is_answered_{false};
+};
+
 using Tls = std::expected<std::shared_ptr<transport::TlsContext>, std::string>;
 
 Tls load(const TlsFiles& files) {
@@ -96,8 +138,7 @@ public:
           options_(std::move(options)),
           tls_(load(options_.tls)),
           threads_(std::max<std::size_t>(1, options_.io_threads), "concordat-srv"),
-          service_("service",
-                   options_.service ? std::max<std::size_t>(2, options_.service_threads) : 1,
+          service_("service", has_routes() ? std::max<std::size_t>(2, options_.service_threads) : 1,
                    options_.max_queued_service_requests),
           readiness_("readiness", 2, options_.max_connections),
           server_(
@@ -120,6 +161,9 @@ public:
             (options_.tls.certificate_file.empty() || options_.tls.ca_file.empty())) {
             return std::unexpected("coordinator_names need tls.certificate_file and tls.ca_file");
         }
+        if (options_.service && options_.async_service) {
+            return std::unexpected("set either server.service or server.async_service");
+        }
         threads_.start();
         if (auto started = server_.start(); !started) {
             return started;
@@ -140,20 +184,23 @@ public:
             // Who is interrupted has the rest of the grace to answer.
             std::mutex mutex;
             std::condition_variable_any ended;
-            std::jthread interrupter;
-            if (options_.interrupt_service) {
-                interrupter = std::jthread([&](const std::stop_token& stop) {
-                    std::unique_lock lock(mutex);
-                    ended.wait_for(lock, stop, grace * 3 / 4, [] { return false; });
+            const std::jthread interrupter([&](const std::stop_token& stop) {
+                std::unique_lock lock(mutex);
+                ended.wait_for(lock, stop, grace * 3 / 4, [] { return false; });
+                if (options_.interrupt_service) {
                     options_.interrupt_service();
-                });
-            }
+                }
+                ended.wait_for(lock, stop, left(), [] { return false; });
+                open_->answer_all(stopped_before_answer());
+            });
             participant_.finish_prepares(grace);
-            server_.stop(left());
+            // The answers at the end of the grace still have to be written.
+            server_.stop(left() + std::chrono::seconds(open_->is_empty() ? 0 : 2));
         }
         server_.stop(grace);
         service_.stop();
         readiness_.stop();
+        open_->answer_all(stopped_before_answer());
         threads_.stop();
     }
 
@@ -162,6 +209,8 @@ public:
 private:
     // std::function must be copyable and a Responder is not.
     using SharedResponder = std::shared_ptr<transport::Responder>;
+
+    [[nodiscard]] bool has_routes() const { return options_.service || options_.async_service; }
 
     [[nodiscard]] static HttpResponse no_coordinator(const std::string& name) {
         return problem(401, "unauthenticated",
@@ -199,7 +248,7 @@ private:
             (*answer)(to_transport({.status = 200, .headers = {}, .body = "{\"status\":\"ok\"}"}));
             return;
         }
-        if (path != "/readyz" && !options_.service) {
+        if (path != "/readyz" && !has_routes()) {
             (*answer)(to_transport(problem(404, "route-not-found", "no such resource")));
             return;
         }
@@ -208,10 +257,14 @@ private:
         const auto limit = is_probe ? std::chrono::milliseconds{0} : options_.max_queue_time;
         participant::WorkerPool& workers = is_probe ? readiness_ : service_;
         const bool queued = workers.submit(
-            [this, answer, arrival, limit, plain = from_transport(std::move(request))] {
+            [this, answer, arrival, limit, is_probe, plain = from_transport(std::move(request))] {
                 const bool is_late =
                     limit.count() > 0 && std::chrono::steady_clock::now() - arrival > limit;
-                (*answer)(to_transport(is_late ? overloaded() : run_service(plain)));
+                if (is_late || is_probe) {
+                    (*answer)(to_transport(is_late ? overloaded() : readiness()));
+                } else {
+                    run_route(plain, std::move(*answer));
+                }
             });
         if (!queued) {
             (*answer)(to_transport(overloaded()));
@@ -224,37 +277,32 @@ private:
         return !route || !route->is_order() || std::ranges::find(names, name) != names.end();
     }
 
-    HttpResponse run_service(const HttpRequest& request) {
-        if (std::string_view(request.target).substr(0, request.target.find('?')) == "/readyz") {
-            std::string wrong = participant_.problem();
-            if (wrong.empty() && options_.not_ready) {
-                wrong = options_.not_ready();
-            }
-            return wrong.empty()
-                       ? HttpResponse{.status = 200, .headers = {}, .body = "{\"status\":\"ok\"}"}
-                       : problem(503, "not-ready", wrong);
+    HttpResponse readiness() {
+        std::string wrong = participant_.problem();
+        if (wrong.empty() && options_.not_ready) {
+            wrong = options_.not_ready();
         }
-        // Of the route only the service knows where it ends and a parameter begins.
-        tracing::Span span(request.method, tracing::Kind::server,
-                           tracing::read_headers(request.headers));
-        const tracing::Scope scope(span);
-        HttpResponse response = ask_service(request);
-        span.set("http.response.status_code", response.status);
-        if (response.status >= 500) {
-            span.fail("");
-        }
-        return response;
+        return wrong.empty()
+                   ? HttpResponse{.status = 200, .headers = {}, .body = "{\"status\":\"ok\"}"}
+                   : problem(503, "not-ready", wrong);
     }
 
-    HttpResponse ask_service(const HttpRequest& request) {
+    void run_route(const HttpRequest& request, transport::Responder responder) {
+        const auto call = std::make_shared<RouteCall>(open_, request, std::move(responder));
+        const tracing::Scope scope(call->span());
         try {
-            return options_.service(request);
+            if (options_.service) {
+                call->answer(options_.service(request));
+            } else {
+                options_.async_service(request, std::bind_front(&RouteCall::answer, call));
+            }
+            return;
         } catch (const std::exception& error) {
             tell(request, error.what());
         } catch (...) {
             tell(request, "something that is not a std::exception");
         }
-        return problem(500, "internal-error", "the service failed");
+        call->fail();
     }
 
     void tell(const HttpRequest& request, const std::string& error) {
@@ -274,6 +322,8 @@ private:
     const ParticipantServerOptions options_;
     const Tls tls_;
     std::atomic<bool> is_started_{false};
+    const std::shared_ptr<participant::OpenRequests> open_ =
+        std::make_shared<participant::OpenRequests>();
     transport::IoThreads threads_;
     participant::WorkerPool service_;
     participant::WorkerPool readiness_; ///< so that /readyz never waits for the service's routes

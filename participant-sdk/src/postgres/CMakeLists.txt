@@ -26,6 +26,7 @@ concordat_add_library(
         libpq/session_settings.cpp
         libpq/statement_cache.cpp
         libpq/statement_text.cpp
+        local_database.cpp
         protocol/acceptor_store.cpp
         protocol/branch_store.cpp
         protocol/first_phase.cpp

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/postgres/connection.hpp"
 
 #include "participant-sdk/base/wire/json_text.hpp"
+#include "participant-sdk/src/store/service_work.hpp"
 
 #include <concordat/vocabulary.hpp>
 
@@ -70,6 +71,11 @@ std::string reason_of(std::string_view state, std::string_view text) {
         state == sqlstate::lock_not_available || state == sqlstate::query_canceled;
     return fmt::format("{}SQLSTATE {}: {}", is_conflict ? vocabulary::conflict_mark : "", state,
                        text);
+}
+
+std::string reason_of(const SqlError& error) {
+    return error.source == SqlError::Source::refusal ? store::text_of(store::Refusal(error.message))
+                                                     : reason_of(error.sqlstate, error.message);
 }
 
 std::string readable(std::string_view text) {

@@ -91,6 +91,9 @@ public:
         return result_ ? PQgetvalue(result_.get(), static_cast<int>(row), column)
                        : std::string_view(modelled_text(row, column));
     }
+    [[nodiscard]] const char* name(int column) const {
+        return result_ ? PQfname(result_.get(), column) : "";
+    }
     [[nodiscard]] bool is_null(std::size_t row, int column) const;
     [[nodiscard]] bool is_true(std::size_t row, int column) const {
         return text(row, column) == "t";
@@ -198,6 +201,7 @@ using SessionFactory = std::function<std::expected<std::unique_ptr<Connection>, 
 /// The reason of a no that an error of the server caused, without the rows that the server quotes.
 /// It begins with "retryable: " when the same work may succeed in a new transaction.
 [[nodiscard]] std::string reason_of(std::string_view state, std::string_view text);
+[[nodiscard]] std::string reason_of(const SqlError& error);
 
 /// `text` as PostgreSQL can hold it in UTF-8 sessions: other bytes become question marks. A reason
 /// may be any bytes, and its row must be written all the same.

@@ -1,8 +1,8 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/local_database.hpp"
 
 #include <concordat/testing.hpp>
 
@@ -18,16 +18,12 @@ std::runtime_error failure(const std::string& cause) {
     return std::runtime_error("the temporary database cannot be used: " + cause);
 }
 
-std::unique_ptr<postgres::Connection> open_session(const PostgresOptions& options) {
-    auto session = postgres::libpq_sessions(options)();
+void run_script(const PostgresOptions& options, const std::string& statements) {
+    const auto session = postgres::libpq_sessions(options)();
     if (!session) {
         throw failure(session.error().message);
     }
-    return std::move(*session);
-}
-
-void run_script(const PostgresOptions& options, const std::string& statements) {
-    if (const auto done = open_session(options)->run(statements); !done) {
+    if (const auto done = (*session)->run(statements); !done) {
         throw failure(done.error().message);
     }
 }
@@ -41,12 +37,14 @@ VoteCast put_off(const NotDone& why) {
 struct TemporaryDatabase::State {
     explicit State(const PostgresOptions& given) : server(given), options(given) {
         options.url = postgres::with_defaults(given.url, {}, {{"dbname", name}});
+        local = std::make_unique<postgres::LocalDatabase>(options, 2);
         run_script(server, fmt::format(R"(CREATE DATABASE "{}")", name));
     }
     State(const State&) = delete;
     State& operator=(const State&) = delete;
     ~State() {
         resource.reset();
+        local.reset();
         try {
             run_script(server, fmt::format(R"(DROP DATABASE "{}" WITH (FORCE))", name));
         } catch (const std::exception& error) {
@@ -68,6 +66,7 @@ struct TemporaryDatabase::State {
     const std::string name = "concordat_test_" + Xid::random().value();
     const PostgresOptions server;
     PostgresOptions options;
+    std::unique_ptr<postgres::LocalDatabase> local;
     const PostgresWork* work = nullptr; ///< of the present call
     std::shared_ptr<Resource>
         resource; ///< serves all calls, so they share sessions as in a service
@@ -118,7 +117,7 @@ VoteCast TemporaryDatabase::undo(const PostgresWork& work, std::string_view payl
 }
 
 StatementResult TemporaryDatabase::query(const Statement& statement) {
-    return postgres::run_alone(*open_session(state_->options), statement);
+    return state_->local->query(statement);
 }
 
 const std::string& TemporaryDatabase::url() const noexcept {

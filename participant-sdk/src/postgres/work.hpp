@@ -12,6 +12,8 @@
 
 namespace concordat::postgres {
 
+inline constexpr const char* work_had_failed = "a statement of the branch's work had failed";
+
 /// How one run of the service's work has ended.
 struct Worked {
     Worked(VoteCast cast) : vote(std::move(cast)) {}

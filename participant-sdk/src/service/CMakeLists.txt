@@ -9,6 +9,7 @@ concordat_add_library(
         ../joining/part.cpp
         ../joining/part_runner.cpp
         ../joining/tickets.cpp
+        named_operations.cpp
         own_tables.cpp
         registration.cpp
         service.cpp

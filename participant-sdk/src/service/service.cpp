@@ -1,9 +1,8 @@
+#include "participant-sdk/base/transport/descriptors.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
-#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
-#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
 
@@ -118,15 +117,24 @@ std::expected<std::uint16_t, std::string> Service::Impl::start() {
         return std::unexpected(
             "the service has no work: call work(), reserve(), join() or beside()");
     }
-    if (!open && options.server.service) {
+    if (options.server.service && options.server.async_service) {
+        return std::unexpected("set either server.service or server.async_service");
+    }
+    if (reserves && !operations.named.empty()) {
+        return std::unexpected("a service cannot have both operation() and reserve()");
+    }
+    if (!open && (options.server.service || options.server.async_service)) {
         return std::unexpected(
             "only a participant serves routes: call work(), reserve() or enable_joining()");
     }
+    if (options.server.async_service &&
+        options.client.max_connections == ClientOptions().max_connections) {
+        // Each waiting submission holds a connection, and threads no longer limit their number.
+        options.client.max_connections += options.client.max_in_progress;
+    }
     client.emplace(options.client);
     if (other_database() == nullptr && !options.postgres.url.empty()) {
-        query_pool.emplace(postgres::libpq_sessions(options.postgres),
-                           std::max<std::size_t>(2, options.server.service_threads),
-                           options.postgres.acquire_timeout);
+        local.emplace(options.postgres, std::max<std::size_t>(2, options.server.service_threads));
     }
     options.joining.groups = options.groups;
     options.joining.secret_file = options.participant.secret_file;
@@ -261,32 +269,14 @@ void Service::Impl::set_up_routes() {
     if (!options.client.tls.certificate_file.empty() && server.tls.certificate_file.empty()) {
         server.tls = options.client.tls;
     }
-    server.service = [this, own = std::move(server.service)](const HttpRequest& request) {
-        if (auto joined = joins ? joining_->handle(request) : std::nullopt) {
-            return std::move(*joined);
-        }
-        const bool is_ordinary =
-            !service::header_value(request.headers, service::transaction_header);
-        const TransactionScope scope(is_ordinary ? TransactionContext::outside()
-                                                 : TransactionContext());
-        HttpResponse answer = own ? own(request) : HttpResponse{.status = 404};
-        if (answer.status == 404 && request.method == "GET" && request.target == "/metrics") {
-            answer = {.status = 200,
-                      .headers = {{"Content-Type", "text/plain; version=0.0.4"}},
-                      .body = participant_->metrics()};
-        }
-        return answer;
-    };
-    // A Kubernetes Service moves no open connection, so a client would keep sending requests to a
-    // stopping replica until they are interrupted. Calls in a transaction keep their connection,
-    // because their branch may still be open here.
-    server.service = [this, routes = std::move(server.service)](const HttpRequest& request) {
-        HttpResponse answer = routes(request);
-        if ((is_draining_ || is_stopping_) && !request.header(service::transaction_header)) {
-            answer.headers.emplace_back("Connection", "close");
-        }
-        return answer;
-    };
+    AsyncHttpHandler routes = server.async_service;
+    if (!routes) {
+        routes = [blocking = std::exchange(server.service, {})](const HttpRequest& request,
+                                                                const Respond& respond) {
+            respond(blocking ? blocking(request) : HttpResponse{.status = 404});
+        };
+    }
+    server.async_service = std::bind_front(&Impl::serve_route, this, std::move(routes));
     server.not_ready = [this, own = std::move(server.not_ready)] {
         std::string why = why_not_ready();
         if (why.empty() && own) {
@@ -300,6 +290,56 @@ void Service::Impl::set_up_routes() {
             own();
         }
     };
+}
+
+void Service::Impl::serve_route(const AsyncHttpHandler& routes, const HttpRequest& request,
+                                Respond respond) {
+    const bool is_ordinary = !service::header_value(request.headers, service::transaction_header);
+    const bool asks_metrics =
+        participant_ && request.method == "GET" && request.target == "/metrics";
+    Respond finish = [respond = std::move(respond), is_ordinary, is_leaving = is_leaving_,
+                      metrics = asks_metrics ? participant_->metrics() : ""](HttpResponse answer) {
+        if (answer.status == 404 && !metrics.empty()) {
+            answer = {.status = 200,
+                      .headers = {{"Content-Type", "text/plain; version=0.0.4"}},
+                      .body = metrics};
+        }
+        // A Kubernetes Service moves no open connection, so a client would keep sending requests to
+        // a stopping replica until they are interrupted. Calls in a transaction keep their
+        // connection, because their branch may still be open here.
+        if (*is_leaving && is_ordinary) {
+            answer.headers.emplace_back("Connection", "close");
+        }
+        respond(std::move(answer));
+    };
+    if (auto joined = joins ? joining_->handle(request) : std::nullopt) {
+        finish(std::move(*joined));
+        return;
+    }
+    const TransactionScope scope(is_ordinary ? TransactionContext::outside()
+                                             : TransactionContext());
+    routes(request, std::move(finish));
+}
+
+void Service::Impl::open_with_operations() {
+    using Handlers = NamedOperations::Handlers;
+    open = [this] {
+        const auto chosen = [this](PostgresWork Handlers::* which) -> PostgresWork {
+            return operations.named.empty()
+                       ? operations.unnamed.*which
+                       : std::bind_front(&NamedOperations::run, &operations, which);
+        };
+        return PostgresResource::open(options.postgres, chosen(&Handlers::work),
+                                      chosen(&Handlers::undo));
+    };
+}
+
+postgres::LocalDatabase& Service::Impl::local_database() {
+    if (!local) {
+        throw std::logic_error("query() needs a service that has started on PostgreSQL, and so "
+                               "does local_transaction()");
+    }
+    return *local;
 }
 
 Joining& Service::Impl::joining() {
@@ -343,7 +383,7 @@ void Service::Impl::give_notice() {
     const milliseconds notice =
         options.drain_notice.value_or(is_loopback ? milliseconds{0} : usual_drain_notice);
     if (server_ && notice.count() > 0) {
-        is_draining_ = true;
+        *is_leaving_ = is_draining_ = true;
         log(LogLevel::info, "service_draining",
             "it is not ready, and serves for " + std::to_string(notice.count()) + " ms more");
         wait(notice);
@@ -363,7 +403,7 @@ void Service::Impl::interrupt_calls() {
 void Service::Impl::stop() {
     {
         const std::lock_guard lock(mutex_);
-        is_stopping_ = true;
+        *is_leaving_ = is_stopping_ = true;
     }
     changed_.notify_all();
     for (std::jthread& thread : threads_) {
@@ -403,13 +443,21 @@ Service::~Service() {
 }
 
 Service& Service::work(PostgresWork work, PostgresWork undo) {
-    impl_->open = [this, work = std::move(work), undo = std::move(undo)] {
-        return PostgresResource::open(impl_->options.postgres, work, undo);
-    };
+    impl_->operations.unnamed = {std::move(work), std::move(undo)};
+    impl_->open_with_operations();
+    return *this;
+}
+
+Service& Service::operation(const std::string& name, PostgresWork work, PostgresWork undo) {
+    if (!impl_->operations.named.insert({name, {std::move(work), std::move(undo)}}).second) {
+        throw std::invalid_argument("the service already has the operation " + name);
+    }
+    impl_->open_with_operations();
     return *this;
 }
 
 Service& Service::reserve(ReservationWork work) {
+    impl_->reserves = true;
     impl_->open = [this, work = std::move(work)] {
         return ReservationResource::open(impl_->options.postgres, work);
     };
@@ -482,6 +530,9 @@ int Service::run(int argc, const char* const* argv) {
         signal = came == SIGTERM || came == SIGINT ? came : 0;
         return signal != 0;
     };
+    if (options().server.async_service) { // each waiting request holds two sockets
+        transport::raise_descriptor_limit();
+    }
     impl_->runner = pthread_self();
     const auto started = start();
     if (!started && signal == 0) {
@@ -524,21 +575,11 @@ Client& Service::client() noexcept {
 }
 
 StatementResult Service::query(const Statement& statement) {
-    auto& pool = impl_->query_pool;
-    if (!pool) {
-        throw std::logic_error("query() needs a service that has started on PostgreSQL");
-    }
-    for (bool is_first = true;; is_first = false) {
-        const auto connection = pool->acquire();
-        if (!connection) {
-            throw pqxx::broken_connection(connection.error().message);
-        }
-        // The server may have closed an idle connection, and the statement must not be sent twice.
-        // If this empty round trip fails, the pool drops all its idle connections.
-        if (!is_first || (*connection)->execute({})) {
-            return postgres::run_alone(**connection, statement);
-        }
-    }
+    return impl_->local_database().query(statement);
+}
+
+TransactionResult<void> Service::local_transaction(const PostgresWork& work) {
+    return impl_->local_database().transaction(work);
 }
 
 Joining& Service::joining() {

@@ -3,7 +3,8 @@
 // The state of a Service. service_settings.cpp declares and checks its settings, and service.cpp
 // starts and stops it. Threading: as Service.
 
-#include "participant-sdk/src/postgres/connection_pool.hpp"
+#include "participant-sdk/src/postgres/local_database.hpp"
+#include "participant-sdk/src/service/named_operations.hpp"
 #include "participant-sdk/src/service/registration.hpp"
 #include "participant-sdk/src/service/settings.hpp"
 
@@ -42,9 +43,9 @@ public:
     std::function<std::expected<std::shared_ptr<Resource>, PostgresError>()> open;
     std::vector<std::function<void(std::stop_token)>> tasks;
     std::optional<Client> client;
-    /// For query(). Branches have another pool, so queries that wait for a prepared row cannot take
-    /// the connection of the decision that frees it.
-    std::optional<postgres::ConnectionPool> query_pool;
+    NamedOperations operations;
+    std::optional<postgres::LocalDatabase> local;
+    bool reserves = false;
     bool joins = false;
     /// Waits, or returns true at once when the service is to stop.
     std::function<bool(std::chrono::milliseconds)> pause = [this](std::chrono::milliseconds time) {
@@ -64,6 +65,8 @@ public:
     void declare_strict();
     std::string check() const;
     std::expected<std::uint16_t, std::string> start();
+    void open_with_operations();
+    postgres::LocalDatabase& local_database();
     Joining& joining();
     void give_notice();
     void stop();
@@ -79,6 +82,7 @@ private:
     /// Does nothing if recovery runs already.
     std::expected<void, PostgresError> start_recovery();
     void set_up_routes();
+    void serve_route(const AsyncHttpHandler& routes, const HttpRequest& request, Respond respond);
     /// The options of a client for each group in which the service takes part.
     [[nodiscard]] std::vector<ClientOptions> options_by_group() const;
     void start_registrations();
@@ -95,6 +99,8 @@ private:
     std::condition_variable changed_;
     std::atomic<bool> is_stopping_{false}; ///< Set under the mutex.
     std::atomic<bool> is_draining_{false};
+    /// Set with either of those. A route's Respond shares it, because that may outlive the service.
+    const std::shared_ptr<std::atomic<bool>> is_leaving_ = std::make_shared<std::atomic<bool>>();
     /// One for each group. Set under the mutex.
     std::vector<std::unique_ptr<service::Registration>> registrations_;
     std::shared_ptr<Resource> resource_;

@@ -66,11 +66,11 @@ void BranchHooks::serve(const std::stop_token& stop) {
         is_running_ = false;
         changed_.notify_all();
         if (changed_.wait_until(lock, stop, next_poll, [this] { return !due_.empty(); })) {
-            Due due = std::move(due_.front());
+            const Due due = std::move(due_.front());
             due_.pop_front();
             is_running_ = true;
             lock.unlock();
-            run(std::move(due));
+            run_hooks(due.key, due.outcome, due.hooks);
         } else if (stop.stop_requested()) {
             return;
         } else {
@@ -101,17 +101,16 @@ void BranchHooks::poll() {
     }
 }
 
-void BranchHooks::run(Due due) {
-    const Hooks hooks = std::move(due.hooks);
+void run_hooks(const BranchKey& key, Outcome outcome, const Hooks& hooks) {
     for (const Hook& hook : hooks) {
         try {
-            if (hook.after == due.outcome) {
+            if (hook.after == outcome) {
                 hook.run();
             }
         } catch (const std::exception& error) {
-            log_hook_failure(due.key, error.what());
+            log_hook_failure(key, error.what());
         } catch (...) {
-            log_hook_failure(due.key, "a hook threw something that is not a std::exception");
+            log_hook_failure(key, "a hook threw something that is not a std::exception");
         }
     }
 }

@@ -32,6 +32,9 @@ struct Hook {
 };
 using Hooks = std::vector<Hook>;
 
+/// Runs those for this outcome, and logs what they throw.
+void run_hooks(const BranchKey& key, Outcome outcome, const Hooks& hooks);
+
 class BranchHooks {
 public:
     /// Returns the outcomes of those branches that have ended.
@@ -58,7 +61,6 @@ private:
     };
     void serve(const std::stop_token& stop);
     void poll();
-    static void run(Due due);
 
     const Poll poll_;
     std::mutex mutex_;

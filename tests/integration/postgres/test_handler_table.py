@@ -1,4 +1,4 @@
-"""A C++ handler does the same in a test, in two-phase commit, as a single branch and as a step of a saga.
+"""A C++ handler does the same in a test, in two-phase commit, as a single branch, as a saga's step and locally.
 
 The handlers are in programs/handler_table.cpp.
 """
@@ -28,6 +28,7 @@ TABLE = {
     "require lacks a value": "wrong number of values: the statement needs 1, and got 0",
     "require has a value too many": "wrong number of values: the statement needs 1, and got 2",
     "run lacks a value": "wrong number of values: the statement needs 1, and got 0",
+    "column does not fit": "column 1 (sku) does not fit",
     "nothing": [],
     "add": ["a"],
     "read then write": ["lamp"],
@@ -65,7 +66,7 @@ TABLE = {
 # Here PostgreSQL itself differs.
 NOT_PREPARABLE = ("notify", "temporary table")
 PREPARING_PATHS = ("2pc", "test of a vote")
-PATHS = ("2pc", "single branch", "saga step")
+PATHS = ("2pc", "single branch", "saga step", "local")
 
 
 class Served:
@@ -86,6 +87,8 @@ class Served:
 
     def submit(self, path, name):
         """Returns the reason of a no."""
+        if path == "local":
+            return self.locally(name=name).get("detail")
         branch = {"participant": "table", "payload": name}
         body = {
             "2pc": {"branches": [branch, branch | {"payload": "nothing"}]},
@@ -95,6 +98,11 @@ class Served:
         answer = call("PUT", f"{self.node}/v1/transactions/{uuid.uuid4()}", body | {"wait_for": "completion"})
         assert answer.member("outcome") in ("committed", "aborted"), answer
         return answer.member("detail").removeprefix("table: ") if answer.member("outcome") == "aborted" else None
+
+    def locally(self, **order):
+        answer = call("POST", f"{self.url}/local", order)
+        assert answer.status == 200, self.process.log_tail()
+        return answer.json
 
     def query(self, *words):
         answer = call("POST", f"{self.url}/query", list(words))
@@ -183,3 +191,18 @@ def test_the_log_has_the_reason_of_a_refusal(served):
     served.submit("single branch", "require plain desk")
     wait_until(lambda: "out of stock" in served.process.log_tail(), "the reason", explain=served.process.log_tail)
     assert "no row changed" not in served.process.log_tail()
+
+
+@pytest.mark.parametrize(
+    ("order", "kind", "hooks", "notes"),
+    [
+        ({}, None, ["committed"], ["a"]),
+        ({"vote": "no"}, "refused", ["aborted"], []),
+        ({"vote": "read_only"}, None, [], []),
+        ({"then": "DO 'BEGIN RAISE deadlock_detected; END'"}, "aborted", ["aborted"], []),
+        ({"then": "SELECT pg_terminate_backend(pg_backend_pid())"}, "unknown", [], []),
+    ],
+)
+def test_a_local_transaction_tells_how_it_has_ended(served, order, kind, hooks, notes):
+    seen = served.locally(name="pqxx exec", **order)
+    assert (seen.get("kind"), seen["hooks"], served.take_notes()) == (kind, hooks, notes)

@@ -461,6 +461,31 @@ TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_wa
     released.count_down();
 }
 
+// Purpose: each caller gets one answer, whatever a route does with its Respond.
+TEST(ParticipantServer, answers_for_routes_that_do_not) {
+    Participant participant(std::make_shared<MemoryResource>(), {});
+    std::promise<Respond> kept;
+    ParticipantServerOptions options;
+    options.async_service = [&](const HttpRequest& request, const Respond& respond) {
+        if (request.target == "/twice") {
+            respond({.status = 201});
+            respond({.status = 202});
+        } else if (request.target == "/keeps") {
+            kept.set_value(respond);
+        }
+    };
+    auto server = std::make_unique<ParticipantServer>(participant, options);
+    ASSERT_TRUE(server->start());
+    EXPECT_EQ(status_of(*server, "/twice"), 201);
+    EXPECT_EQ(status_of(*server, "/drops"), 500);
+    auto waiting = std::async(std::launch::async, [&] { return status_of(*server, "/keeps"); });
+    const Respond late = kept.get_future().get();
+    server->stop(std::chrono::milliseconds(100));
+    EXPECT_EQ(waiting.get(), 503);
+    server.reset();
+    late({});
+}
+
 // Purpose: a service that waits for silent coordinators in one of its routes must end when it is
 // told to, and its caller must get an answer.
 TEST(ParticipantServer, interrupts_a_route_that_waits_for_coordinators) {

@@ -30,6 +30,9 @@ Command command_of(Statement statement) {
 
 StatementResult copy_of(const Rows& rows) {
     StatementResult result{.affected_rows = rows.affected()};
+    for (int column = 0; column < rows.columns(); ++column) {
+        result.columns.emplace_back(rows.name(column));
+    }
     result.rows.resize(rows.size());
     for (std::size_t row = 0; row < rows.size(); ++row) {
         for (int column = 0; column < rows.columns(); ++column) {

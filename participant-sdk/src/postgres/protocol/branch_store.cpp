@@ -116,7 +116,7 @@ NotDone not_voted(const SqlError& error) {
 BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style)
     : style_(style),
       prefix_(options.gid_prefix),
-      max_connections_(options.max_connections),
+      least_prepared_(options.needs_prepared_transactions ? options.max_connections : 0),
       isolation_(options.isolation),
       outcome_retention_(options.outcome_retention),
       pool_(std::move(sessions), options.max_connections, options.acquire_timeout) {}
@@ -203,8 +203,8 @@ Commands BranchStore::remember(const PrepareOrder& order, const std::string& wor
     return commands;
 }
 
-Command BranchStore::begin() const {
-    switch (isolation_) {
+Command begin_with(Isolation isolation) {
+    switch (isolation) {
     case Isolation::read_committed:
         return {"BEGIN"};
     case Isolation::repeatable_read:
@@ -488,11 +488,13 @@ std::string BranchStore::problem() {
     if (style_ == Style::reservation) {
         return {};
     }
-    if (row.number(0, 0) < max_connections_) {
-        return fmt::format("max_prepared_transactions is {0} and must be at least {1} for every "
-                           "replica of the service, its connections, and more where decisions take "
-                           "long: replicas * {1} + branches a second * seconds from vote to commit",
-                           row.number(0, 0), max_connections_);
+    if (row.number(0, 0) < least_prepared_) {
+        return fmt::format(
+            "max_prepared_transactions is {0} and must be at least {1} for every "
+            "replica of the service, its connections, and more where decisions take "
+            "long: replicas * {1} + branches a second * seconds from vote to commit. "
+            "For steps of sagas alone, set needs_prepared_transactions to false",
+            row.number(0, 0), least_prepared_);
     }
     if (!row.is_null(0, 1)) {
         return fmt::format("prepared branches belong to {0}, and {1} cannot finish them: "

@@ -79,6 +79,8 @@ struct StoredCall {
 
 enum class Style : std::uint8_t { prepared_transaction, reservation };
 
+[[nodiscard]] Command begin_with(Isolation isolation);
+
 class BranchStore {
 public:
     BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style);
@@ -109,7 +111,7 @@ public:
     upsert(const PrepareOrder& order, const std::string& work, StoredCall& stored,
            vocabulary::Operation operation = vocabulary::Operation::prepare);
     /// BEGIN, with the isolation level of the service's work.
-    [[nodiscard]] Command begin() const;
+    [[nodiscard]] Command begin() const { return begin_with(isolation_); }
     /// Waits for the branch's lock. It also turns enable_seqscan off for the transaction, because a
     /// plan that is made for a small table may be kept.
     [[nodiscard]] Command lock(const BranchKey& key) const;
@@ -189,7 +191,7 @@ private:
 
     const Style style_;
     const std::string prefix_;
-    const std::size_t max_connections_;
+    const std::size_t least_prepared_; ///< what max_prepared_transactions must allow
     const Isolation isolation_;
     const std::chrono::hours outcome_retention_;
     std::atomic<Identity> identity_ = Identity::unknown;

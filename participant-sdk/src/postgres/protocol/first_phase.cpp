@@ -212,7 +212,7 @@ std::optional<FirstPhase::Voted> FirstPhase::work_and_vote(const Call& call) {
     Worked worked = work_(call.connection, call.order);
     VoteCast vote = worked.vote;
     if (vote.vote != Vote::no && !call.connection.is_in_transaction()) {
-        vote = vote_no("a statement of the branch's work had failed");
+        vote = vote_no(work_had_failed);
     }
 
     const bool agrees = vote.vote == Vote::yes || vote.vote == Vote::read_only;
@@ -274,9 +274,7 @@ FirstPhase::Voted FirstPhase::vote_after_error(const Call& call, const SqlError&
     if (sqlstate::is_unavailable(error.sqlstate)) {
         return std::unexpected(nothing_done(error));
     }
-    std::string reason = error.source == SqlError::Source::refusal
-                             ? store::text_of(store::Refusal(error.message))
-                             : reason_of(error.sqlstate, error.message);
+    std::string reason = reason_of(error);
     const bool is_of_prepare =
         error.source == SqlError::Source::ending && call.phases == Phases::two;
     if (is_of_prepare && error.sqlstate == sqlstate::duplicate_object) {

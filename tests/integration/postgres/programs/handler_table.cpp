@@ -1,14 +1,15 @@
 // Handlers as people write them, for test_handler_table.py, which has the expected results.
 //
 // With the flags of a Service it serves them, and the payload is a handler's name. POST /query
-// gives its body to Service::query(). `handler_table test URL TIMES` runs each in a
-// TemporaryDatabase instead, and prints what happened.
+// gives its body to Service::query(), and POST /local runs a handler in a local transaction.
+// `handler_table test URL TIMES` runs each in a TemporaryDatabase instead, and prints what
+// happened.
 
 #include <concordat/log.hpp>
 #include <concordat/outbox.hpp>
 #include <concordat/service.hpp>
 #include <concordat/testing.hpp>
-#include <concordat/typed.hpp>
+#include <concordat/typed_rows.hpp>
 
 #include <iostream>
 #include <map>
@@ -100,11 +101,14 @@ Handlers with_statements() {
     all["add"] = [](Branch& b) { b.add(sql(note, "a")); };
     all["read then write"] = [](Branch& b) {
         const auto found = b.run(sql("SELECT sku FROM stock WHERE sku = $1 FOR UPDATE", "lamp"));
-        b.add(sql(note, found.rows.at(0).at(0)));
+        b.add(sql(note, concordat::row_as<std::string>(found)));
     };
     all["read then throw"] = [](Branch& b) {
         run(b, sql("SELECT quantity FROM stock WHERE sku = $1", "desk"));
         throw std::runtime_error("sold out");
+    };
+    all["column does not fit"] = [](Branch& b) {
+        static_cast<void>(concordat::rows_as<long>(b.run(sql("SELECT sku FROM stock"))));
     };
     all["run lacks a value"] = [](Branch& b) { run(b, sql(note)); };
     all["null pointer"] = [](Branch& b) { b.add(sql(note, no_text)); };
@@ -260,6 +264,28 @@ Json test_all(const std::string& url, int times) {
     return seen;
 }
 
+Json run_locally(concordat::Service& service, const Json& order) {
+    Json seen{{"hooks", Json::array()}};
+    const auto done = service.local_transaction([&](Branch& branch) {
+        branch.after_commit([&seen] { seen["hooks"].push_back("committed"); });
+        branch.after_abort([&seen] { seen["hooks"].push_back("aborted"); });
+        handlers().at(order.at("name"))(branch);
+        if (order.contains("then")) {
+            branch.add({order["then"].get<std::string>()});
+        }
+        const std::string vote = order.value("vote", "yes");
+        return vote == "yes"  ? concordat::vote_yes()
+               : vote == "no" ? concordat::vote_no("told to")
+                              : concordat::vote_read_only();
+    });
+    if (!done) {
+        constexpr std::array kinds{"refused", "not_begun", "aborted", "stopped", "unknown"};
+        seen["kind"] = kinds.at(static_cast<std::size_t>(done.error().kind));
+        seen["detail"] = done.error().detail;
+    }
+    return seen;
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
@@ -271,6 +297,9 @@ int main(int argc, char** argv) {
     std::optional<concordat::Service> service;
     const auto route =
         [&service](const concordat::HttpRequest& request) -> concordat::HttpResponse {
+        if (request.target == "/local" && service) {
+            return {.body = run_locally(*service, Json::parse(request.body)).dump()};
+        }
         if (request.target != "/query" || !service) {
             return {.status = 404};
         }

@@ -1,0 +1,53 @@
+#pragma once
+
+// An order, as a request's body and as the payload of the order service's branch.
+
+#include "participant-sdk/examples/inventory/goods.hpp"
+
+namespace example {
+
+struct Order {
+    /// It is in the payload, because each attempt after a conflict has an xid of its own. A client
+    /// that submits the transaction itself may leave it out.
+    std::string id;
+    std::string customer;
+    Cart cart; ///< in JSON its fields stand beside the others
+    std::int64_t amount = 0;
+
+    bool operator==(const Order&) const = default;
+};
+
+/// Answers and events call the id "order".
+[[nodiscard]] inline nlohmann::json describe(const Order& order, const char* id = "order") {
+    nlohmann::json json = order.cart;
+    json.update({{id, order.id}, {"customer", order.customer}, {"amount", order.amount}});
+    return json;
+}
+
+inline void to_json(nlohmann::json& json, const Order& order) {
+    json = describe(order, "order_id");
+}
+
+inline void from_json(const nlohmann::json& json, Order& order) {
+    json.at("customer").get_to(order.customer);
+    json.get_to(order.cart);
+    json.at("amount").get_to(order.amount);
+    order.id = json.value("order_id", "");
+}
+
+/// The table and the events have one article in each entry. So the further lines of a cart are
+/// entries of their own, with the ids ID:2, ID:3 and so on. The first has the whole amount.
+[[nodiscard]] inline std::vector<Order> entries_of(const Order& order) {
+    std::vector<Order> entries;
+    for (const Goods& goods : order.cart.lines) {
+        const bool is_first = entries.empty();
+        entries.push_back(
+            {is_first ? order.id : order.id + ':' + std::to_string(entries.size() + 1),
+             order.customer,
+             {{goods}},
+             is_first ? order.amount : 0});
+    }
+    return entries;
+}
+
+} // namespace example

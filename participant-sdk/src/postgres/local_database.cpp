@@ -1,0 +1,104 @@
+#include "participant-sdk/src/postgres/local_database.hpp"
+
+#include "participant-sdk/src/postgres/libpq/branch_work.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
+
+#include <utility>
+
+namespace concordat::postgres {
+namespace {
+
+using ErrorKind = TransactionError::Kind;
+
+std::unexpected<TransactionError> not_committed(ErrorKind kind, std::string detail) {
+    return std::unexpected(TransactionError{kind, std::move(detail)});
+}
+
+std::unexpected<TransactionError> refusal_or_conflict(const std::string& reason) {
+    const bool is_conflict = reason.starts_with(vocabulary::conflict_mark);
+    return not_committed(is_conflict ? ErrorKind::aborted : ErrorKind::refused, reason);
+}
+
+// The caller's reset rolls back what this leaves open.
+TransactionResult<void> end_local(Connection& connection, const Worked& worked,
+                                  const ErrorSink& errors, const BranchKey& key) {
+    if (worked.later) {
+        return not_committed(ErrorKind::aborted, worked.later->reason);
+    }
+    if (worked.vote.vote == Vote::no) {
+        return refusal_or_conflict(worked.vote.reason);
+    }
+    if (!connection.is_in_transaction()) {
+        return not_committed(ErrorKind::refused, work_had_failed);
+    }
+    const bool writes = worked.vote.vote == Vote::yes;
+    const SqlDone ended =
+        connection.end({.undo = writes ? Commands() : Commands{{"ROLLBACK AND CHAIN"}}});
+    if (ended) {
+        return {};
+    }
+    const SqlError& error = ended.error();
+    if (error.source == SqlError::Source::session) {
+        return not_committed(ErrorKind::aborted, reason_of(error));
+    }
+    tell(errors, key, error.message);
+    if (error.connection_lost) {
+        return not_committed(ErrorKind::unknown,
+                             "the connection to the database broke at the commit");
+    }
+    return sqlstate::is_unavailable(error.sqlstate)
+               ? not_committed(ErrorKind::aborted, reason_of(error))
+               : refusal_or_conflict(reason_of(error));
+}
+
+} // namespace
+
+LocalDatabase::LocalDatabase(PostgresOptions options, std::size_t connections)
+    : options_(std::move(options)),
+      pool_(libpq_sessions(options_), connections, options_.acquire_timeout) {}
+
+// The server may have closed an idle connection, and a commit must not be sent twice. If the empty
+// round trip fails, the pool drops all its idle connections.
+std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
+    if (auto lease = pool_.acquire(); !lease || (*lease)->execute({})) {
+        return lease;
+    }
+    return pool_.acquire();
+}
+
+StatementResult LocalDatabase::query(const Statement& statement) {
+    const auto lease = connect();
+    if (!lease) {
+        throw pqxx::broken_connection(lease.error().message);
+    }
+    return run_alone(**lease, statement);
+}
+
+TransactionResult<void> LocalDatabase::transaction(const PostgresWork& work) {
+    const BranchKey key{Xid::random(), 0};
+    Worked worked = vote_read_only();
+    TransactionResult<void> result;
+    if (const auto lease = connect()) {
+        Connection& connection = **lease;
+        result = connection.with_retry([&] {
+            connection.begin({begin_with(options_.isolation)});
+            worked = run_work(work, options_.on_error, connection, {.key = key, .payload = {}},
+                              PutOff::waits_for_the_end);
+            return end_local(connection, worked, options_.on_error, key);
+        });
+        if (result) {
+            on_libpq(options_.after_commit)(connection);
+        }
+    } else {
+        tell(options_.on_error, key, lease.error().message); // it names hosts and users
+        return not_committed(ErrorKind::not_begun, "no connection to the database is available");
+    }
+    const bool is_known = result || result.error().kind != ErrorKind::unknown;
+    if (is_known && !worked.later && worked.vote.vote != Vote::read_only) {
+        store::run_hooks(key, result ? Outcome::committed : Outcome::aborted, worked.hooks);
+    }
+    return result;
+}
+
+} // namespace concordat::postgres
