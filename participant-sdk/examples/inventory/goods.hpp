@@ -50,9 +50,13 @@ inline void from_json(const nlohmann::json& json, Cart& cart) {
     }
     cart.lines.clear();
     for (const nlohmann::json& line : lines) {
-        cart.lines.push_back(line.get<Goods>());
-        // That would take 1.9 for 1.
-        cart.lines.back().quantity = concordat::parse_as<std::int64_t>(line["quantity"].dump());
+        if (!line.at("sku").is_string() || !line.at("quantity").is_number()) {
+            throw std::invalid_argument(
+                "each line needs a sku as text, and a quantity as a number");
+        }
+        // get() would take 1.9 for 1.
+        const nlohmann::json goods{{"sku", line["sku"]}, {"quantity", line["quantity"]}};
+        cart.lines.push_back(concordat::parse_as<Goods>(goods.dump()));
     }
 }
 

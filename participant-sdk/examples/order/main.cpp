@@ -83,7 +83,8 @@ std::optional<Order> find_order(Service& service, const std::string& id) {
         concordat::rows_as<std::string, std::string, std::int64_t, std::int64_t>(service.query(
             sql("WITH RECURSIVE entry AS (SELECT 1 AS line, * FROM customer_order WHERE id = $1 "
                 "UNION ALL SELECT line + 1, o.* FROM entry, LATERAL (SELECT * FROM customer_order "
-                "WHERE id = $1 || ':' || line + 1 LIMIT 1) o) "
+                "WHERE id = $1 || ':' || line + 1 AND customer = entry.customer "
+                "AND amount = 0 LIMIT 1) o) "
                 "SELECT customer, sku, quantity, amount FROM entry ORDER BY line",
                 id)));
     Order order{.id = id, .customer = {}, .cart = {}};
@@ -161,17 +162,19 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
         return;
     }
 
-    const auto answer_caller = [respond, id = order.id, has_key = key.has_value()](
-                                   const auto& done) { respond(answer_to(done, id, has_key)); };
+    const bool has_key = key.has_value();
     service.client().submit_async(
         {
             .xid = concordat::Xid::of(order.id),
             .protocol = protocol, // two-phase or three-phase commit
+                                  // Each branch has a service's name, and a struct as its payload.
             .branches = {concordat::branch(names.orders, order),
                          concordat::branch(names.inventory, order.cart)},
             .conflict_retries = 3, // another order may hold the same rows
         },
-        answer_caller);
+        [=](const concordat::ClientResult<concordat::TransactionStatus>& done) {
+            respond(answer_to(done, order.id, has_key));
+        });
 }
 
 // ----------------------------------------------------------------------------------- other routes
@@ -225,6 +228,8 @@ int main(int argc, char** argv) {
                        example::routes([&](const HttpRequest& request, const Respond& respond) {
                            route(service, {service.options().name, inventory}, request, respond);
                        })},
+        // Three conflicts of 5 s may come before an attempt that times out after 30 s.
+        .client = {.deadline = std::chrono::seconds(55)},
         .strict = true,
     });
     service.work(concordat::typed(place_order));

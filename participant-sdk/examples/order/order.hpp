@@ -32,7 +32,9 @@ inline void from_json(const nlohmann::json& json, Order& order) {
     json.at("customer").get_to(order.customer);
     json.get_to(order.cart);
     json.at("amount").get_to(order.amount);
-    order.id = json.value("order_id", "");
+    if (const auto id = json.find("order_id"); id != json.end() && id->is_string()) {
+        id->get_to(order.id);
+    }
 }
 
 /// The table and the events have one article in each entry. So the further lines of a cart are

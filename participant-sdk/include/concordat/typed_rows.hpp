@@ -32,17 +32,17 @@ template <class Value>
         return text;
     } else if constexpr (std::same_as<Value, bool>) {
         return text == "t" || text == "f" ? text == "t"
-                                          : throw std::invalid_argument("it is no boolean");
+                                          : throw std::invalid_argument("it is not a boolean");
     } else if constexpr (std::is_arithmetic_v<Value>) {
         Value value{};
         const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
         if (error != std::errc() || end != text.data() + text.size()) {
-            throw std::invalid_argument("it is no number that its type can hold");
+            throw std::invalid_argument("it is not a number that its type can hold");
         }
         return value;
     } else {
         return Json::accept(text) ? read<Value>(text, "its JSON", /*checks_numbers=*/true)
-                                  : throw std::invalid_argument("it is no JSON");
+                                  : throw std::invalid_argument("it is not JSON");
     }
 }
 

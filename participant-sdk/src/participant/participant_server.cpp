@@ -81,7 +81,13 @@ public:
           span_(request.method, tracing::Kind::server, tracing::read_headers(request.headers)) {}
     RouteCall(const RouteCall&) = delete;
     RouteCall& operator=(const RouteCall&) = delete;
-    ~RouteCall() { fail(); }
+    ~RouteCall() {
+        if (!is_answered_) {
+            wire::log({LogLevel::error, "service_error",
+                       "a route has dropped its Respond without an answer"});
+            fail();
+        }
+    }
 
     void answer(HttpResponse response) {
         if (!is_answered_.exchange(true)) {
@@ -92,11 +98,7 @@ public:
             open_->answer(number_, to_transport(std::move(response)));
         }
     }
-    void fail() {
-        if (!is_answered_) {
-            answer(problem(500, "internal-error", "the service failed"));
-        }
-    }
+    void fail() { answer(problem(500, "internal-error", "the service failed")); }
     [[nodiscard]] const tracing::Span& span() const noexcept { return span_; }
 
 private:

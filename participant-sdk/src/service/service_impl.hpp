@@ -42,9 +42,9 @@ public:
     }
     std::function<std::expected<std::shared_ptr<Resource>, PostgresError>()> open;
     std::vector<std::function<void(std::stop_token)>> tasks;
-    std::optional<Client> client;
     NamedOperations operations;
     std::optional<postgres::LocalDatabase> local;
+    std::optional<Client> client; ///< Its destructor waits for callbacks, which may use `local`.
     bool reserves = false;
     bool joins = false;
     /// Waits, or returns true at once when the service is to stop.

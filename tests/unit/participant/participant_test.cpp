@@ -478,10 +478,10 @@ TEST(ParticipantServer, answers_for_routes_that_do_not) {
     ASSERT_TRUE(server->start());
     EXPECT_EQ(status_of(*server, "/twice"), 201);
     EXPECT_EQ(status_of(*server, "/drops"), 500);
-    auto waiting = std::async(std::launch::async, [&] { return status_of(*server, "/keeps"); });
+    std::jthread waiting([&] { EXPECT_EQ(status_of(*server, "/keeps"), 503); });
     const Respond late = kept.get_future().get();
     server->stop(std::chrono::milliseconds(100));
-    EXPECT_EQ(waiting.get(), 503);
+    waiting.join();
     server.reset();
     late({});
 }
