@@ -323,7 +323,8 @@ struct BranchView {
     std::optional<StepSet> after{};
     /// Names the call that is in doubt, so that a repeated answer does not count for the next one.
     std::optional<std::uint64_t> call{};
-    bool is_open = false; ///< its part takes further requests
+    bool waits_for_room = false; ///< its participant keeps the transaction in the WaitingRoom
+    bool is_open = false;        ///< its part takes further requests
 };
 
 struct TransactionView {

@@ -36,7 +36,7 @@ struct CoordinatorFigures {
     std::uint64_t calls[7]{}; ///< by Operation
     std::uint64_t retries[7]{};
     DurationHistogram decision_times[3]; ///< by Protocol: from the request to the decision
-    std::uint64_t prepared_in_order = 0; ///< branch after branch, for locks were in the way before
+    std::uint64_t prepared_in_order = 0; ///< branch after branch
     std::uint64_t late_answers_dropped = 0;
     std::uint64_t heuristic_alarms = 0; ///< commit refused, or prepared transaction lost
     std::uint64_t steps[4]{};           ///< of sagas, by StepEnd
@@ -46,6 +46,7 @@ struct CoordinatorFigures {
     std::size_t claims_held = 0;
     std::size_t claims_waiting = 0;
     std::uint64_t sessions_expired = 0;
+    std::size_t waiting_for_room = 0;  ///< gauge: transactions in the WaitingRoom
     std::size_t in_flight = 0;         ///< gauge: unfinished
     std::size_t undecided = 0;         ///< gauge
     std::size_t pending_bytes = 0;     ///< gauge: what max_pending_bytes limits

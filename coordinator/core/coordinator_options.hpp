@@ -46,6 +46,8 @@ struct CoordinatorOptions {
     Duration recheck_after{};
     /// The first database keeps a participant's name, and a live address stays (name_rule.hpp).
     bool protects_names = false;
+    /// A submitted transaction waits until its participants have room, and prepares them in turn.
+    bool prepares_in_order = false;
     /// An END that nothing else travels with is appended after this time.
     Duration end_delay = std::chrono::milliseconds{20};
     /// A turn's commands beyond this wait for the next entry; below the log's max_entry_bytes. One

@@ -67,6 +67,8 @@ enum class Course : std::uint8_t {
     second_database,
     /// All clients want one row. Nothing goes wrong, except that some votes are lost.
     flash_sale,
+    /// With ordered prepares, a service is down for a while. Then all clients want two rows.
+    ordered_sale,
     /// Transactions call each service several times: first with single faults, then in trouble.
     tickets,
 };

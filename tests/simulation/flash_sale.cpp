@@ -1,4 +1,4 @@
-// A course in which all clients want one row: docs/internals/places.md.
+// Courses in which all clients want the same rows: docs/internals/places.md.
 
 #include "tests/simulation/world.hpp"
 
@@ -33,31 +33,41 @@ void make_steps(core::BeginRequest& begin) {
 
 } // namespace
 
-void World::hold_a_flash_sale() {
+void World::open_the_sale() {
     for (const auto& [name, participant] : participants_) {
         participant->prepare_for_a_sale();
     }
     bring_up();
     timeline_.run_until(timeline_.now() + 5'000); // the nodes that lost their power are back
+}
+
+/// The caller adds the branches, and lets the client proceed.
+core::BeginRequest& World::order_in_the_sale() {
+    const std::string name = "t" + std::to_string(++last_order_);
+    Order& order = orders_[name];
+    order.xid = order.begin.xid = core::Xid{name};
+    order.begin.digest = name;
+    order.begin.timeout = std::chrono::minutes{1};
+    return order.begin;
+}
+
+void World::hold_a_flash_sale() {
+    open_the_sale();
     for (int client = 0; client < clients; ++client) {
-        const std::string name = "t" + std::to_string(++last_order_);
-        Order& order = orders_[name];
-        order.xid = order.begin.xid = core::Xid{name};
-        order.begin.digest = name;
-        order.begin.timeout = std::chrono::minutes{1};
-        auto& branches = order.begin.branches;
+        core::BeginRequest& begin = order_in_the_sale();
+        auto& branches = begin.branches;
         branches.push_back(booking("alpha", hot_amount));
         if (timeline_.chance(500)) { // a second row of the same service, before or after
             branches.insert(branches.begin() + (timeline_.chance(500) ? 1 : 0),
                             booking("alpha", 2));
             branches.push_back(booking("beta", -hot_amount - 2));
-            make_steps(order.begin);
+            make_steps(begin);
         } else {
             branches.push_back(booking("beta", -hot_amount));
-            order.begin.protocol =
+            begin.protocol =
                 timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
         }
-        timeline_.after(timeline_.pick(100), [this, name] { proceed(name); });
+        timeline_.after(timeline_.pick(100), [this, name = begin.digest] { proceed(name); });
     }
     std::vector<std::string> holders;
     Milliseconds since = timeline_.now();
@@ -69,6 +79,56 @@ void World::hold_a_flash_sale() {
             since = timeline_.now();
         } else if (timeline_.now() - since > longest_hold) {
             throw Violation("a holder makes no progress: " + holders.front() + describe());
+        }
+    }
+    come_to_rest();
+}
+
+void World::hold_an_ordered_sale() {
+    prepares_in_order_ = true;
+    open_the_sale();
+    const auto place_all = [this](std::vector<core::BranchSpec> branches) {
+        for (int client = 0; client < clients; ++client) {
+            core::BeginRequest& begin = order_in_the_sale();
+            std::swap(branches.front(), branches[timeline_.pick(branches.size())]);
+            begin.branches = branches;
+            begin.protocol =
+                timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
+            timeline_.after(timeline_.pick(100), [this, name = begin.digest] { proceed(name); });
+        }
+    };
+    Participant& alpha = *participants_.at("alpha");
+    Participant& beta = *participants_.at("beta");
+
+    const std::size_t bound = std::size_t{2} * alpha.registration().definition.max_concurrent_calls;
+    const auto committed = ledger_.committed();
+    beta.crash();
+    timeline_.after(timeline_.pick(3'000), [&beta] { beta.start(); });
+    place_all({booking("alpha", 2), booking("beta", -2)});
+    for (const Milliseconds end = timeline_.now() + 30'000;
+         ledger_.committed() < committed + clients;) {
+        timeline_.run_until(timeline_.now() + 5);
+        if (alpha.server().prepared_gids().size() >= bound) {
+            throw Violation("prepared branches exceed their bound" + describe());
+        }
+        if (timeline_.now() > end) {
+            throw Violation("orders have not waited out the restart of a service" + describe());
+        }
+    }
+
+    place_all({booking("alpha", hot_amount), booking("beta", hot_amount),
+               booking("gamma", -2 * hot_amount)});
+    std::pair<std::vector<std::string>, std::vector<std::string>> holders;
+    Milliseconds since = timeline_.now();
+    for (const Milliseconds end = since + 15'000; timeline_.now() < end;) {
+        timeline_.run_until(timeline_.now() + 20);
+        const std::pair blocking{alpha.server().blocking_gids(), beta.server().blocking_gids()};
+        if (std::exchange(holders, blocking) != blocking || blocking.first.empty() ||
+            blocking.second.empty()) {
+            since = timeline_.now();
+        } else if (timeline_.now() - since > longest_hold) {
+            throw Violation("a cycle of waits: " + holders.first.front() + " and " +
+                            holders.second.front() + describe());
         }
     }
     come_to_rest();

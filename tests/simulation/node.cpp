@@ -56,6 +56,7 @@ std::expected<void, std::string> Node::start() {
     options.has_random_sequences = true;
     options.max_append_bytes = 3'000; // small, so that turns are split
     options.founds_with_stamps = host_.founds_with_stamps();
+    options.prepares_in_order = host_.prepares_in_order();
     options.retention = retention;
     options.plain_reading = &http::plain::reading;
     options.silence_holds_up = std::chrono::milliseconds{silence_holds_up};

@@ -32,6 +32,7 @@ public:
     /// See CoordinatorOptions.
     virtual core::Duration recheck_after() const = 0;
     [[nodiscard]] virtual bool founds_with_stamps() const = 0;
+    [[nodiscard]] virtual bool prepares_in_order() const = 0;
     virtual void send(log::Message message) = 0;
     virtual void introduce(log::Peer to, log::Introduction introduction) = 0;
     /// The connection from that peer breaks.

@@ -266,6 +266,10 @@ TEST(Simulation, lets_the_holder_of_a_hot_row_make_progress) {
     expect_no_violation("flash_sale");
 }
 
+TEST(Simulation, bounds_prepared_branches_and_forms_no_cycle_of_waits) {
+    expect_no_violation("ordered_sale");
+}
+
 TEST(Simulation, commits_exactly_the_requests_that_the_caller_has_seen) {
     expect_no_violation("tickets");
 }

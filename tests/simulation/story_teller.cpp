@@ -133,6 +133,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"old_leader_disk", Course::old_leader_disk},
         {"only_voter_disk", Course::only_voter_disk},
         {"flash_sale", Course::flash_sale},
+        {"ordered_sale", Course::ordered_sale},
         {"tickets", Course::tickets},
         {"slow_leader", Course::slow_leader},
         {"restored_everywhere", Course::restored_everywhere},

@@ -121,6 +121,7 @@ private:
     Bug bug() const override { return bug_; }
     core::Duration recheck_after() const override { return std::chrono::seconds{cutter_ ? 1 : 0}; }
     bool founds_with_stamps() const override { return founds_with_stamps_; }
+    bool prepares_in_order() const override { return prepares_in_order_; }
     Ledger& ledger() override { return ledger_; }
     void send(log::Message message) override;
     void introduce(log::Peer to, log::Introduction introduction) override;
@@ -155,6 +156,9 @@ private:
     void set_back_the_only_voter();
     void slow_down_leaders();
     void hold_a_flash_sale();
+    void hold_an_ordered_sale();
+    void open_the_sale();
+    core::BeginRequest& order_in_the_sale();
     void keep_parts_open();
     void restore_everywhere();
     void found_beside_old_disks();
@@ -312,6 +316,7 @@ private:
     std::size_t rechecked_ = 0;
     OtherGroup other_group_;
     bool founds_with_stamps_ = true;
+    bool prepares_in_order_ = false;
     bool only_commits_ = false;       ///< no sagas, no locks
     bool peers_have_moved_ = false;   ///< only the group knows the participants' addresses
     Participant* stranger_ = nullptr; ///< has the name and the address of another

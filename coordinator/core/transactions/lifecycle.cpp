@@ -133,6 +133,7 @@ void Lifecycle::wake_at(VolatileTransaction& transaction, Instant at) {
 void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& decision) {
     CONCORDAT_ASSERT(!transaction.decision);
     transaction.decision = decision.outcome;
+    calls_.room().recount(transaction);
     if (decision.outcome == Outcome::aborted) {
         decision.evidence = transaction.earlier_uses.evidence();
     }
@@ -168,6 +169,7 @@ void Lifecycle::decided(VolatileTransaction& transaction, const Decide& decision
     timers_.cancel(transaction.deadline_timer);
     transaction.move_to(Stage::delivering);
     transaction.decision = decision.outcome;
+    calls_.room().recount(transaction);
     live_.decided(transaction);
     live_.note(transaction,
                decision.outcome == Outcome::committed ? EventKind::decided_commit
@@ -244,6 +246,7 @@ void Lifecycle::ended(VolatileTransaction& transaction) {
     timers_.cancel(transaction.deadline_timer);
     timers_.cancel(transaction.wake_timer);
     live_.finished(transaction);
+    calls_.room().recount(transaction);
 }
 
 } // namespace concordat::core

@@ -159,6 +159,7 @@ void Transactions::answered(CallResult& result) {
         }
         rechecks_.observe(*branch, result);
         branch->transaction->driver->answered(*branch, result);
+        calls_.room().recount(*branch->transaction);
     }
 }
 
@@ -244,6 +245,7 @@ CoordinatorFigures Transactions::figures() const {
     figures.undecided = live_.undecided();
     figures.undelivered = live_.count() - live_.undecided();
     figures.queued_calls = calls_.queued();
+    figures.waiting_for_room = calls_.room().size();
     figures.steps_in_doubt = sagas_.in_doubt();
     figures.steps_needing_help = sagas_.needing_help() + sagas_.in_doubt();
     figures.needing_attention = live_.needing_attention() + waits_.needing_attention();

@@ -77,6 +77,14 @@ struct TransactionTimer {
 };
 using TransactionTimers = TimerQueue<TransactionTimer>;
 
+/// How a transaction stands to the WaitingRoom.
+enum class Room : std::uint8_t {
+    not_counted, ///< It neither waits there nor makes others wait.
+    wanted,      ///< It will ask before its first prepare.
+    awaited,
+    taken ///< Its branches count towards CallLane::owed.
+};
+
 /// A client that waits for this transaction.
 struct Waiter {
     enum class Purpose : std::uint8_t { begin, commit, abort, watch, settle, step };
@@ -111,6 +119,7 @@ struct VolatileBranch : QueuedCall {
     bool begins = false;            ///< its operation takes locks, and nothing waits for it
     bool may_hold_rows = false;     ///< by what its prepares were answered
     bool meets_stranger = false;    ///< another database has refused the latest call
+    bool is_owed = false;           ///< it is part of CallLane::owed
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
@@ -125,13 +134,6 @@ struct VolatileBranch : QueuedCall {
         return meets_stranger && (retry != 0 || in_flight || queued);
     }
 };
-
-/// The leader calls the branch's participant, will call it again, or waits for an operator.
-[[nodiscard]] inline bool is_awaited(const VolatileBranch& branch) noexcept {
-    return branch.in_flight || branch.queued || branch.retry != 0 ||
-           branch.step == StepState::running || branch.step == StepState::undoing ||
-           branch.step == StepState::closing;
-}
 
 /// The leader's working state of one transaction. It is lost with the leadership, so safety must
 /// never depend on it alone: the next leader assumes that every call which the log allows was sent.
@@ -157,6 +159,8 @@ struct VolatileTransaction {
     bool attention = false;
     bool keeps_payloads = false; ///< they are needed after the decision
     bool may_overdraw = false;   ///< see LiveTransactions::may_get_result
+    Room room = Room::not_counted;
+    std::uint64_t arrival = 0; ///< its number in the WaitingRoom
     Ticket begin_ticket = 0;
     Ticket decision_ticket = 0;
     Instant deadline;
@@ -195,5 +199,17 @@ struct VolatileTransaction {
     }
     [[nodiscard]] bool is_live() const noexcept { return stage != Stage::finished; }
 };
+
+/// The transaction's first prepare waits because of this branch's participant.
+[[nodiscard]] inline bool waits_for_room(const VolatileBranch& branch) noexcept {
+    return branch.transaction->room == Room::awaited && !branch.lane->has_room();
+}
+
+/// The leader calls the branch's participant, will call it again, or waits for an operator.
+[[nodiscard]] inline bool is_awaited(const VolatileBranch& branch) noexcept {
+    return branch.in_flight || branch.queued || branch.retry != 0 ||
+           branch.step == StepState::running || branch.step == StepState::undoing ||
+           branch.step == StepState::closing || waits_for_room(branch);
+}
 
 } // namespace concordat::core

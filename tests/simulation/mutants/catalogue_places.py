@@ -5,6 +5,7 @@ from __future__ import annotations
 from mutant import Mutant, expression, statement
 
 CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
+DRIVER = "coordinator/core/transactions/two_phase/driver.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
 
 STANDSTILL = ("a holder makes no progress",)
@@ -33,5 +34,21 @@ HOT_ROWS: list[Mutant] = [
         "sale",
         STANDSTILL,
         (expression(PLACES, "blockers.are_certain", "false"),),
+    ),
+    Mutant(
+        "ordered_branches_prepare_at_once",
+        "I5",
+        "transactions take the rows of two services in any order, although the node shall order them",
+        "sale",
+        ("a cycle of waits",),
+        (expression(DRIVER, "is_ordered || has_met_conflict", "has_met_conflict"),),
+    ),
+    Mutant(
+        "first_prepare_needs_no_room",
+        "I5",
+        "each order prepares in the healthy service while the other one is down",
+        "sale",
+        ("prepared branches exceed their bound",),
+        (expression(DRIVER, "may_hold_rows ? Room::taken : Room::wanted", "Room::taken"),),
     ),
 ]

@@ -49,6 +49,8 @@ void run_cuts(std::uint64_t seed) {
 void run_sale(std::uint64_t seed) {
     static_cast<void>(
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::flash_sale));
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::ordered_sale));
 }
 
 void run_tickets(std::uint64_t seed) {

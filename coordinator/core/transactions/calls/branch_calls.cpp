@@ -115,6 +115,7 @@ void BranchCalls::begin_leadership() {
 void BranchCalls::configure(const ParticipantName& participant,
                             const ParticipantDefinition& definition) {
     scheduler_.set_limit(participant, definition.max_concurrent_calls);
+    room_.note_new_limit();
     CallLane& changed = lane(participant);
     changed.is_paused = definition.paused;
     changed.is_awaited = definition.awaited;
@@ -171,6 +172,7 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
 }
 
 std::vector<ParticipantCall> BranchCalls::take() {
+    room_.admit();
     std::vector<ParticipantCall> calls;
     calls.reserve(logged_.size() + scheduler_.ready());
     for (VolatileBranch* branch : std::exchange(logged_, {})) {

@@ -5,6 +5,7 @@
 
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/random.hpp"
+#include "coordinator/core/transactions/calls/waiting_room.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 
 #include <optional>
@@ -26,6 +27,7 @@ public:
     void end_leadership() {
         scheduler_.clear();
         logged_.clear();
+        room_ = {};
     }
 
     /// Instead of the branch's present operation, whose answer is late from now on.
@@ -70,6 +72,8 @@ public:
     [[nodiscard]] bool is_silent(const ParticipantName& participant) const {
         return scheduler_.is_silent(participant);
     }
+    [[nodiscard]] WaitingRoom& room() noexcept { return room_; }
+    [[nodiscard]] const WaitingRoom& room() const noexcept { return room_; }
     [[nodiscard]] std::size_t queued() const noexcept { return scheduler_.queued(); }
     [[nodiscard]] ParticipantsHealth health() const { return scheduler_.health(); }
 
@@ -88,6 +92,7 @@ private:
     void call_those_who_wait(const CallLane& lane);
 
     CallScheduler scheduler_;
+    WaitingRoom room_;
     std::vector<VolatileBranch*> logged_; ///< see SendDecision::when_logged
     JitterSource jitter_;
     std::uint32_t generation_ = 0; ///< leaderships of this process; part of attempt numbers

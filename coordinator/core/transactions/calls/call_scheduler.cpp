@@ -179,6 +179,7 @@ void CallScheduler::clear() noexcept {
     for (auto& [name, lane] : lanes_) {
         lane->in_flight = 0;
         lane->queued = 0;
+        lane->owed = 0;
         lane->health = {};
         lane->endings_in_flight = 0;
         lane->queues = {};

@@ -84,6 +84,9 @@ struct CallLane {
     bool ready = false; ///< is in the list of lanes from which a call may leave
     CallLane* next_ready = nullptr;
     RecentCommits recent_commits;
+    std::size_t owed = 0; ///< answers, as the WaitingRoom counts them
+
+    [[nodiscard]] bool has_room() const noexcept { return owed < max_concurrent_calls; }
 };
 
 class CallScheduler {

@@ -54,6 +54,7 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
         branch.may_be_prepared = true;
         calls_.start(branch, Operation::seal);
     }
+    calls_.room().recount(transaction);
 }
 
 void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) {

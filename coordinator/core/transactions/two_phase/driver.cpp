@@ -44,6 +44,20 @@ std::string missing_votes(const VolatileTransaction& transaction) {
     return failed + (failed.empty() || silent.empty() ? "" : "; ") + silent;
 }
 
+/// The participants without room count as asked, so the abort and the metrics name them.
+void blame_full_participants(VolatileTransaction& transaction) {
+    for (VolatileBranch& branch : transaction.branches) {
+        if (waits_for_room(branch)) {
+            const ParticipantHealth& health = branch.lane->health;
+            branch.vote = VoteState::asked;
+            branch.last_error = "it had no room for the transaction before the deadline";
+            if (health.state != ParticipantHealth::State::ok && !health.last_error.empty()) {
+                branch.last_error += "; its last call failed: " + health.last_error;
+            }
+        }
+    }
+}
+
 VoteState state_during(Operation operation) {
     switch (operation) {
     case Operation::prepare:
@@ -91,11 +105,15 @@ void TwoPhaseDriver::carry_out(VolatileTransaction& transaction, const NextStep&
 }
 
 void TwoPhaseDriver::call(VolatileTransaction& transaction, const NextStep& next) {
+    if (next.operation == Operation::prepare && !calls_.room().lets_pass(transaction)) {
+        return;
+    }
     for (const BranchNumber number : next.branches) {
         VolatileBranch& branch = transaction.branches[number.value()];
         branch.vote = state_during(next.operation);
         calls_.start(branch, next.operation);
     }
+    calls_.room().recount(transaction);
 }
 
 // ------------------------------------------------------------------------------------- beginning
@@ -136,12 +154,20 @@ std::optional<std::string> TwoPhaseDriver::commit(VolatileTransaction& transacti
 
 /// Nothing more is enlisted.
 void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
+    const bool is_ordered = options_.prepares_in_order && transaction.begin.mode == Mode::submit;
+    if (is_ordered) {
+        // It must not wait behind calls that may be waiting for its own rows.
+        const bool may_hold_rows = transaction.is_taken_over ||
+                                   transaction.stage == Stage::sealing ||
+                                   state_.may_lack_history(turn_.wall());
+        transaction.room = may_hold_rows ? Room::taken : Room::wanted;
+    }
     transaction.move_to(Stage::preparing);
-    transaction.in_order =
-        transaction.branches.size() > 1 &&
+    const bool has_met_conflict =
         std::ranges::any_of(transaction.branches, [this](const VolatileBranch& branch) {
             return branch.lane->contended_until && turn_.now() < *branch.lane->contended_until;
         });
+    transaction.in_order = transaction.branches.size() > 1 && (is_ordered || has_met_conflict);
     figures_.prepared_in_order += transaction.in_order ? 1 : 0;
     advance(transaction);
 }
@@ -257,6 +283,7 @@ void TwoPhaseDriver::deadline_passed(VolatileTransaction& transaction) {
     }
     live_.note(transaction, EventKind::deadline_passed);
     if (may_abort(transaction) || transaction.stage == Stage::one_phase) {
+        blame_full_participants(transaction);
         abort(transaction, DecisionReason::deadline_passed,
               transaction.stage == Stage::open ? "neither committed nor aborted in time"
               : transaction.stage == Stage::queued

@@ -41,6 +41,7 @@ public:
     void abort(VolatileTransaction& transaction, DecisionReason reason,
                std::string detail) override;
     void deadline_passed(VolatileTransaction& transaction) override;
+    void admitted(VolatileTransaction& transaction) override { advance(transaction); }
     void resume(const TransactionRecord& record) override;
 
     void fill(VolatileBranch& branch, ParticipantCall& call) override;

@@ -7,11 +7,10 @@ namespace {
 
 using Kind = NextStep::Kind;
 
-/// All branches are prepared at the same time, which is fastest. But then two transactions that
-/// need the same rows of two services may each hold one and wait for the other, and no server sees
-/// it: only a lock time-out ends that. So once a participant has refused for a lock, all that name
-/// it are prepared branch after branch, everywhere in the same order, and nobody waits for one who
-/// waits for him. The order is that of the participants' names: clients may list them in any.
+/// If branches are prepared at the same time, two transactions that need the same rows of two
+/// services may each hold one and wait for the other. No server sees that, so only a lock time-out
+/// ends it. Transactions that all enter their participants in one order cannot form such a cycle.
+/// The order is that of the names, because clients may list them in any.
 void keep_first_by_name(const VolatileTransaction& transaction,
                         std::vector<BranchNumber>& branches) {
     const auto first =

@@ -77,6 +77,7 @@ void show_branches(TransactionView& view, const TransactionRecord& record,
             branch.phase = phase_of(known->branches[i].vote);
             branch.attempts = known->branches[i].tries;
             branch.last_error = known->branches[i].last_error;
+            branch.waits_for_room = waits_for_room(known->branches[i]);
         } else {
             branch.phase = phase_of(record, i);
         }
