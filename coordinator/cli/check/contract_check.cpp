@@ -24,6 +24,8 @@ namespace {
 
 using std::chrono::steady_clock;
 
+constexpr std::string_view rule_of_3pc =
+    R"(A service that cannot do three-phase commit must vote no to "protocol": "3pc")";
 constexpr const char* capability = "4f2a";
 constexpr std::chrono::seconds patience{20}; ///< with "later"
 constexpr std::chrono::milliseconds pause_between_looks{100};
@@ -181,7 +183,9 @@ private:
         }
         Case other{new_xid(false)};
         const Json three{{"send", "prepare"}, {"with", {{"protocol", "3pc"}, {"quorum", 2}}}};
-        speaks_3pc_ = is_right(send(other, three), vectors_.at("answers").at("yes"));
+        const ContractAnswer answer = send(other, three);
+        speaks_3pc_ = is_right(answer, vectors_.at("answers").at("yes"));
+        refuses_3pc_ = is_right(answer, vectors_.at("answers").at("refused"));
         send(other, {{"send", "abort"}});
         return {};
     }
@@ -219,6 +223,12 @@ private:
         finding.name = cell(check, "name");
         finding.sentence = cell(check, "sentence");
         finding.why = what_is_missing(check.at("group") == "3pc" ? "3pc" : cell(check, "needs"));
+        if (check.at("group") == "3pc" && !speaks_3pc_ && !refuses_3pc_) {
+            finding.verdict = Finding::Verdict::wrong;
+            finding.why =
+                fmt::format("a prepare of three-phase commit got no vote. {}", rule_of_3pc);
+            return finding;
+        }
         if (!finding.why.empty()) {
             finding.verdict = Finding::Verdict::skipped;
             return finding;
@@ -232,6 +242,9 @@ private:
             } catch (const std::exception& wrong) {
                 finding.verdict = Finding::Verdict::wrong;
                 finding.why = wrong.what();
+                if (check.at("group") == "3pc") {
+                    finding.why += fmt::format(". {}", rule_of_3pc);
+                }
                 if (state_of(one) == "prepared") { // its locks would make later checks fail
                     send(one, {{"send", "abort"}});
                 }
@@ -547,6 +560,7 @@ private:
     const std::string run_;
     std::atomic<unsigned> cases_ = 0;
     bool speaks_3pc_ = false;
+    bool refuses_3pc_ = false;
     bool seals_ = true;
 };
 
