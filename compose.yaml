@@ -27,6 +27,7 @@ x-node-settings: &node-settings
   CONCORDAT_NODE__MEMBERS: 1,node1:8701,http://node1:8700;2,node2:8701,http://node2:8700;3,node3:8701,http://node3:8700
   CONCORDAT_LOG__PEER_LISTEN: 0.0.0.0:8701
   CONCORDAT_API__INSECURE: "true"
+  CONCORDAT_TRANSACTIONS__PREPARE_IN_ORDER: "true"
   CONCORDAT_LOGGING__FORMAT: text
 
 x-example: &example
@@ -40,7 +41,7 @@ x-participant-settings: &participant-settings
 
 x-database: &database
   image: postgres:17
-  command: [postgres, -c, max_prepared_transactions=100, -c, log_checkpoints=off]
+  command: [postgres, -c, max_prepared_transactions=300, -c, log_checkpoints=off]
   environment:
     POSTGRES_USER: shop
     POSTGRES_PASSWORD: shop

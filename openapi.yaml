@@ -7660,7 +7660,8 @@ components:
         archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
         short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, parked-records,
         blocked-consumer, lost-records, no-access-file, no-tls, no-secret, participant-without-tls, file-refused,
-        not-pinned, paused, owners-not-enforced, names-not-protected, not-renewed, unreachable-node, unreachable-peer,
+        not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
+        unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows or keeps-silent-clients. Later versions may add values.
       x-known-values:
       - no-facts
@@ -7722,6 +7723,7 @@ components:
       - paused
       - owners-not-enforced
       - names-not-protected
+      - prepares-not-ordered
       - not-renewed
       - unreachable-node
       - unreachable-peer
@@ -7756,6 +7758,9 @@ components:
         protects_names:
           type: boolean
           description: The setting participants.protect_names.
+        prepares_in_order:
+          type: boolean
+          description: The setting transactions.prepare_in_order. Nodes before 0.8.0 lack this field.
         has_refused_file:
           type: boolean
           description: The node has rejected its access file or its secret file.
@@ -7974,6 +7979,10 @@ components:
         delayed:
           type: boolean
           description: True while this step of a saga waits for its delay. Only the leader knows that.
+        waits_for_room:
+          type: boolean
+          description: True while the transaction's first prepare waits because this branch's participant owes too many
+            answers (transactions.prepare_in_order). Otherwise absent. Only the leader knows that.
         after:
           type: array
           items:

@@ -143,7 +143,8 @@ void distribute(Configuration& c) {
                         .is_on_loopback = is_loopback(c.api_listen.host),
                         .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value(),
                         .enforces_owners = c.api.enforces_owners,
-                        .protects_names = c.transactions.protects_names};
+                        .protects_names = c.transactions.protects_names,
+                        .prepares_in_order = c.transactions.prepares_in_order};
     c.api.check.backup_marker = c.data_directory + "/" + log::backup_marker_file;
     c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
     c.server.tls = c.serves_tls() ? c.tls : nullptr;

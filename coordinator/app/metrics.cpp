@@ -196,8 +196,12 @@ void add_calls(Exposition& out, const NodeFigures& figures) {
                prometheus::MetricType::Counter);
     for_each<core::Operation>(core.retries, by_operation);
     out.counter("concordat_prepared_in_order_total",
-                "Transactions prepared branch after branch, for locks were in the way before.",
+                "Transactions prepared in order, because of transactions.prepare_in_order or "
+                "earlier lock conflicts.",
                 core.prepared_in_order);
+    out.gauge("concordat_transactions_waiting_for_room",
+              "Transactions whose first prepare waits until all their participants have room.",
+              core.waiting_for_room);
     out.counter("concordat_late_answers_total", "Answers to attempts no longer current, dropped.",
                 core.late_answers_dropped);
     out.gauge("concordat_branch_calls_queued", "Calls waiting for a participant's free slot.",

@@ -68,7 +68,12 @@ std::vector<std::string> waits_for(const Json& transaction) {
         return all;
     }
     for (const Json& branch : items(transaction, "branches")) {
-        if (unfinished.contains(cell(branch, "phase"))) {
+        if (flag(branch, "waits_for_room")) {
+            std::string room = "room at " + cell(branch, "participant");
+            if (std::ranges::find(all, room) == all.end()) {
+                all.push_back(std::move(room));
+            }
+        } else if (unfinished.contains(cell(branch, "phase"))) {
             const std::string step = branch.contains("joined") ? cell(branch["joined"], "endpoint")
                                                                : cell(branch, "step");
             const std::string participant = cell(branch, "participant");
@@ -78,6 +83,13 @@ std::vector<std::string> waits_for(const Json& transaction) {
         }
     }
     return all;
+}
+
+std::string shown_phase(const Json& branch) {
+    if (flag(branch, "waits_for_room")) {
+        return "waits for room";
+    }
+    return flag(branch, "open") ? "open" : cell(branch, "phase");
 }
 
 void print_branches(const Json& transaction) {
@@ -93,8 +105,8 @@ void print_branches(const Json& transaction) {
     }
     for (const Json& branch : items(transaction, "branches")) {
         Row& row = rows.emplace_back(Row{cell(branch, "branch"), cell(branch, "participant"),
-                                         flag(branch, "open") ? "open" : cell(branch, "phase"),
-                                         cell(branch, "attempts"), cell(branch, "last_error")});
+                                         shown_phase(branch), cell(branch, "attempts"),
+                                         cell(branch, "last_error")});
         if (is_saga) {
             row.insert(row.begin() + 1, cell(branch, "step"));
             row.push_back(branch.contains("result") ? branch["result"].dump() : "");

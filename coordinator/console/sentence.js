@@ -58,6 +58,10 @@ function undecided(transaction, clock) {
   if (transaction.waits_for_locks) {
     return t("waitsForLocks", { n: locks.length, names: list(locks.map((/** @type {any} */ lock) => lock.name)) });
   }
+  const full = branches.filter((/** @type {any} */ branch) => branch.waits_for_room);
+  if (full.length > 0) {
+    return t("waitsForRoom", { names: list(full.map(nameOf)) });
+  }
   const open = branches.filter((/** @type {any} */ branch) => ["preparing", "running", "precommitting"].includes(branch.phase));
   if (transaction.state === "precommitted" && !troubleOf(open)) {
     return t("aboutToCommit");

@@ -52,7 +52,7 @@ function branchTable({ branches, protocol, joined }) {
   const names = joined ? [t("participant"), t("endpoint"), t("calledBy")] : [t(protocol === "saga" ? "step" : "branch"), t("participant")];
   return table(t("participants"), [...names, t("phase"), t("tries"), t("lastError")], tree(branches).flatMap(({ branch }) => branch || []).map((branch) => [
     ...joined ? [branch.participant, branch.joined?.endpoint, branch.joined?.callers.join(" → ")] : [branch.step || branch.branch, branch.participant],
-    badge(toneOf(branch), word(branch.delayed ? "delayed" : branch.phase)), branch.attempts, branch.last_error]), t("noBranch"));
+    badge(toneOf(branch), word(branch.delayed ? "delayed" : branch.waits_for_room ? "waits_for_room" : branch.phase)), branch.attempts, branch.last_error]), t("noBranch"));
 }
 
 /** @param {any} transaction @param {() => void} again */

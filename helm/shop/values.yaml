@@ -74,6 +74,8 @@ concordat:
       enforce_owners: true
     participants:
       protect_names: true
+    transactions:
+      prepare_in_order: true
   test:
     check: true
     # The shop's single PostgreSQL server has no standby and no backups. With your own servers, set this to [].

@@ -23,6 +23,8 @@ const CASES = [
   [{ state: "active", branches: [orders, branch("stock", "preparing")] }, "Not decided yet: waits for stock."],
   [{ state: "active", branches: [branch("orders", "preparing"), branch("stock", "preparing", { last_error: "status 500", attempts: 3 })] },
     "Not decided yet: waits for orders and stock: status 500, 3 attempts."],
+  [{ state: "active", branches: [{ participant: "order", phase: "enlisted" }, { participant: "inventory", phase: "enlisted", waits_for_room: true }] },
+    "Waits for room at inventory. No row is locked yet."],
   [{ state: "active", waits_for_locks: true, locks: [{ name: "customer:7" }], branches: [] }, "Waits for the lock customer:7."],
   [{ state: "active", waits_for_locks: true, locks: [{ name: "a" }, { name: "b" }], branches: [] }, "Waits for the locks a and b."],
   [{ state: "precommitted", branches: [branch("orders", "precommitting")] }, "All participants have voted yes, and it is about to be committed."],

@@ -138,11 +138,12 @@ def test_the_group_recovers_from_one_volume(shop):
     history = shop.helm("history", "shop")
     with buyers(shop, "disk"):
         early = rows(shop, "disk")
-        # Orders for one article wait for this row, and have prepared their payment when the nodes die.
-        sql(shop, "inventory", "BEGIN; SELECT FROM stock WHERE sku = 'disk-0' FOR UPDATE; PREPARE TRANSACTION 'held'")
+        # Orders of one customer wait for this row, and have prepared their goods when the nodes die.
+        lock = "SELECT FROM customer_balance WHERE customer = 'disk-0' FOR UPDATE"
+        sql(shop, "orders", f"BEGIN; {lock}; PREPARE TRANSACTION 'held'")
         wait_until(lambda: prepared(shop), "orders are in flight")
         lose_volumes(shop, 1, 3)
-        sql(shop, "inventory", "ROLLBACK PREPARED 'held'")
+        sql(shop, "orders", "ROLLBACK PREPARED 'held'")
         wait_until(
             lambda: "recover.sh" in status_at(shop, 2), "the status names the way", 180, lambda: status_at(shop, 2)
         )

@@ -147,6 +147,13 @@ void give_advice(const Observations& seen, Report& report) {
                           "copy of its database",
                           "Set participants.protect_names to true, and restart the node");
         }
+        if (facts && !facts->prepares_in_order) {
+            report.advise(Condition::prepares_not_ordered, {fmt::format("node {}", id.value())},
+                          "transactions can deadlock across databases, and prepared branches pile "
+                          "up behind a slow service",
+                          "Set transactions.prepare_in_order to true and restart the node, unless "
+                          "slow branches must run in parallel");
+        }
     }
     advise_on_listed_urls(seen, report);
     advise_on_names(seen.registry, report);

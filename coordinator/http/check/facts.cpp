@@ -173,7 +173,8 @@ NodeFacts node_facts_in(const Json& told) {
     return {told.at("has_fsync").get<bool>(),      told.at("has_access_file").get<bool>(),
             told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(),
             told.value("enforces_owners", true),   told.value("has_refused_file", false),
-            told.value("has_recent_backup", true), told.value("protects_names", true)};
+            told.value("has_recent_backup", true), told.value("protects_names", true),
+            told.value("prepares_in_order", true)};
 }
 
 template <class Facts>
@@ -226,7 +227,8 @@ std::string json_of(const NodeFacts& facts) {
                 {"enforces_owners", facts.enforces_owners},
                 {"has_refused_file", facts.has_refused_file},
                 {"has_recent_backup", facts.has_recent_backup},
-                {"protects_names", facts.protects_names}}
+                {"protects_names", facts.protects_names},
+                {"prepares_in_order", facts.prepares_in_order}}
         .dump();
 }
 

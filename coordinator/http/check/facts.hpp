@@ -28,6 +28,7 @@ struct NodeFacts {
     bool has_refused_file = false; ///< its access file or secret file is missing or invalid
     bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
     bool protects_names = true;
+    bool prepares_in_order = true; ///< nodes of 0.7.0 lack it too
 };
 
 struct OldBranch {

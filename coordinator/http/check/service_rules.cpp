@@ -244,7 +244,7 @@ private:
         if (slots == 0) {
             fails(Guarantee::nothing_in_doubt, Condition::no_prepared_slots,
                   "max_prepared_transactions is 0, so its server can prepare no branch",
-                  "Set it to 200, and restart the server. With only sagas and reservations, accept "
+                  "Set it to 300, and restart the server. With only sagas and reservations, accept "
                   "no-prepared-slots");
         } else if (database.prepared >= slots - slots / 10) {
             fails(Guarantee::nothing_in_doubt, Condition::prepared_slots,

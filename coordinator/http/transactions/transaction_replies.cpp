@@ -70,6 +70,9 @@ void append_branch(std::string& out, const core::BranchView& branch, std::uint64
     if (branch.is_delayed) {
         writer.boolean("delayed", true);
     }
+    if (branch.waits_for_room) {
+        writer.boolean("waits_for_room", true);
+    }
     if (branch.after) {
         std::vector<std::uint64_t> earlier;
         for (std::uint64_t step = 0; step < number; ++step) {

@@ -57,6 +57,10 @@
 {{- $all := mergeOverwrite $usual (deepCopy .Values.config) $own -}}
 {{- /* An earlier image, as in a rollback, would not start with this setting. */}}
 {{- if include "concordat.isImageBefore" (dict "root" . "version" "0.7.0") }}{{ $_ = unset $all.participants "protect_names" }}{{ end -}}
+{{- if and $all.transactions (include "concordat.isImageBefore" (dict "root" . "version" "0.8.0")) -}}
+{{- $_ = unset $all.transactions "prepare_in_order" -}}
+{{- if not $all.transactions }}{{ $_ = unset $all "transactions" }}{{ end -}}
+{{- end -}}
 {{- toYaml $all -}}
 {{- end -}}
 

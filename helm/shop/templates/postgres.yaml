@@ -25,7 +25,7 @@ spec:
       containers:
         - name: postgres
           {{- include "shop.container" (dict "root" . "image" .Values.postgres.image "resources" .Values.postgres.resources) | nindent 10 }}
-          args: [postgres, -c, max_prepared_transactions=200, -c, max_connections=300]
+          args: [postgres, -c, max_prepared_transactions=300, -c, max_connections=300]
           env:
             # The root of a volume may hold lost+found, and belongs to root.
             - {name: PGDATA, value: /var/lib/postgresql/data/pgdata}

@@ -16,7 +16,11 @@ from plain_service import PlainService
 from stack import SOURCE, Cluster, call, metric, register_participant, wait_until
 
 PAGE = "docs/operating/check.md"
-SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node"}
+SETTINGS = {
+    "participants.recheck_after": "1s",
+    "check.accept": "no-spare-node",
+    "transactions.prepare_in_order": "true",
+}
 POINT = {"name": "nightly-1", "databases": [{"participants": ["stock"], "timeline": 1, "lsn": "0/3000090"}]}
 POINT["databases"][0]["system"] = SOUND_FACTS["database"]["system"]
 
@@ -276,6 +280,14 @@ def test_a_pause_and_a_missing_pin_are_advice_with_a_command(start, service):
     for advice in Check(group.urls).advice.values():
         follow(group, advice)
     assert not check_until(group.urls, []).advice
+
+
+def test_parallel_prepares_are_advice(start):
+    group = start(**{"transactions.prepare_in_order": "false"})
+    advice = check_until(group.urls, []).advice
+    assert set(advice) == {"prepares-not-ordered"}
+    assert "transactions.prepare_in_order" in advice["prepares-not-ordered"]["remedy"]
+    assert not check_until(group.urls, [], "--accept", "prepares-not-ordered").advice
 
 
 def is_cut_off(group, **options):

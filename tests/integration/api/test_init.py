@@ -33,6 +33,7 @@ def test_the_programs_and_a_shell_read_the_settings(site):
         done = run("concordatd", "--config", site / "nodes" / node / "concordatd.yaml", "--print-config")
         assert 'enforce_owners: "true"' in done.stdout, done.stderr
         assert 'protect_names: "true"' in done.stdout
+        assert 'prepare_in_order: "true"' in done.stdout
         assert "node-2:9001" in done.stdout
     done = run("concordat-relay", "--config", site / "relays/order/relay.yaml", "--check-config")
     assert done.returncode == 0, done.stderr

@@ -52,11 +52,15 @@ def restart(program):
 
 
 @contextlib.contextmanager
-def branches_in_doubt(site):
-    """During the block, the order service has prepared branches whose other half waits for a lock."""
-    with psycopg.connect(site.postgres.url("inventory"), autocommit=True) as holder:
-        holder.execute("BEGIN; LOCK stock")
-        site.wait(lambda: len(site.postgres.prepared_transactions("orders")) > 1, "orders are prepared")
+def branches_in_doubt(site, database="inventory"):
+    """During the block, this database has prepared branches whose other half waits for a lock.
+
+    The inventory prepares first, so "orders" needs nodes that prepare in parallel.
+    """
+    other, table = {"inventory": ("orders", "customer_balance"), "orders": ("inventory", "stock")}[database]
+    with psycopg.connect(site.postgres.url(other), autocommit=True) as holder:
+        holder.execute(f"BEGIN; LOCK {table}")
+        site.wait(lambda: len(site.postgres.prepared_transactions(database)) > 1, "orders are prepared")
         yield
         holder.close()
 
@@ -105,7 +109,7 @@ def random_crashes(site, customers):
         crash(*chance.sample(site.programs, chance.randint(1, 5)))
 
 
-@event("All nodes crash while a service cannot reach its peer")
+@event("All nodes crash while a service cannot reach its peer", settings=["transactions.prepare_in_order=false"])
 def isolated_services(site, customers):
     """The certificate lacks the new address, and only the nodes know which name to expect instead."""
     old, site.inventory = site.inventory, site.deploy("inventory", host="127.0.0.2")
@@ -113,7 +117,7 @@ def isolated_services(site, customers):
     old.terminate()
     customers.wait_for_orders()
     customers.retries = False
-    with branches_in_doubt(site):
+    with branches_in_doubt(site, "orders"):
         crash(*site.nodes, site.order)
 
 
