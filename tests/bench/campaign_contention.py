@@ -95,20 +95,21 @@ class Client:
             self.writer.transport.abort()
 
     async def ask(self, method, path, body=""):
-        """Returns the answer's body, which is empty if the connection broke."""
+        """Returns the answer's JSON, or only a `code` if no answer came."""
         try:
-            await self.connect()
-            self.writer.write(
-                f"{method} {path} HTTP/1.1\r\nHost: {self.node}:8700\r\nAuthorization: {self.bench.login}"
-                f"\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
-            )
-            head = await self.reader.readuntil(b"\r\n\r\n")
-            answer = await self.reader.readexactly(int(re.search(rb"(?i)content-length: *(\d+)", head)[1]))
-        except (OSError, EOFError):
+            async with asyncio.timeout(15):
+                await self.connect()
+                self.writer.write(
+                    f"{method} {path} HTTP/1.1\r\nHost: {self.node}:8700\r\nAuthorization: {self.bench.login}\r\n"
+                    f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+                )
+                head = await self.reader.readuntil(b"\r\n\r\n")
+                answer = await self.reader.readexactly(int(re.search(rb"(?i)content-length: *(\d+)", head)[1]))
+        except (OSError, EOFError) as error:
             self.close()
-            return {}
+            return {"code": type(error).__name__}
         assert not head.startswith(b"HTTP/1.1 40"), answer
-        return json.loads(answer)
+        return json.loads(answer) if answer.startswith(b"{") else {}
 
 
 class Run:
@@ -117,7 +118,7 @@ class Run:
     def __init__(self, bench, protocol, workload=distinct_rows):
         self.bench, self.protocol, self.workload = bench, protocol, workload
         self.commits, self.latencies, self.prepared, self.cycles = [], [], [], set()
-        self.aborts, self.conflicts, self.repeats, self.began, self.ended = Counter(), 0, 0, 0, 0
+        self.aborts, self.conflicts, self.repeats, self.began, self.ended = Counter(), 0, Counter(), 0, 0
 
     def now(self):
         return time.monotonic() - self.began
@@ -137,7 +138,7 @@ class Run:
         async def main(session):
             clients = [Client(self.bench) for _ in range(count)]
             for first in range(0, count, 50):  # A node closes a new connection unless a request follows soon.
-                await asyncio.gather(*(client.ask("GET", "/v1/cluster") for client in clients[first : first + 50]))
+                await asyncio.gather(*(client.ask("GET", "/healthz") for client in clients[first : first + 50]))
             self.began = time.monotonic()
             load = asyncio.gather(*itertools.starmap(keep_submitting, enumerate(clients)), *events)
             await asyncio.wait_for(asyncio.gather(load, self._sample(session, load)), seconds + PATIENCE)
@@ -164,7 +165,7 @@ class Run:
         branches = [{"participant": name, "payload": payload} for name, payload in payloads.items()]
         body = json.dumps({"protocol": self.protocol, "branches": branches})
         while not (answer := await client.ask("PUT", f"/v1/transactions/{xid}", body)).get("outcome"):
-            self.repeats += 1
+            self.repeats[answer.get("code") or answer.get("type") or answer.get("state")] += 1
             await asyncio.sleep(random.uniform(0.1, 0.3))
         if answer["outcome"] == "committed":
             self.commits.append(self.now())
@@ -202,7 +203,7 @@ class Run:
         print(
             f"{self.bench.site.languages['inventory']:3} {self.protocol} {self.bench.setting:3} {title:27} {figures} | "
             f"{len(self.commits)} commits in {self.ended:.1f} s, {self.conflicts} conflicts, "
-            f"{self.aborts.total()} other aborts, {self.repeats} repeats, peak {self.peak()} prepared",
+            f"{self.aborts.total()} other aborts, repeats {dict(self.repeats)}, peak {self.peak()} prepared",
             *(f"\n{count:16} x {reason}" for reason, count in self.aborts.most_common(3)),
             flush=True,
         )
