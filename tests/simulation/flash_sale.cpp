@@ -67,7 +67,8 @@ void World::hold_a_flash_sale() {
             begin.protocol =
                 timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
         }
-        timeline_.after(timeline_.pick(100), [this, name = begin.digest] { proceed(name); });
+        timeline_.after(timeline_.pick(100),
+                        [this, name = "t" + std::to_string(last_order_)] { proceed(name); });
     }
     std::vector<std::string> holders;
     Milliseconds since = timeline_.now();
@@ -94,7 +95,8 @@ void World::hold_an_ordered_sale() {
             begin.branches = branches;
             begin.protocol =
                 timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
-            timeline_.after(timeline_.pick(100), [this, name = begin.digest] { proceed(name); });
+            timeline_.after(timeline_.pick(100),
+                            [this, name = "t" + std::to_string(last_order_)] { proceed(name); });
         }
     };
     Participant& alpha = *participants_.at("alpha");

@@ -108,10 +108,8 @@ void World::follow(Course course) {
         share_an_address();
         break;
     case Course::flash_sale:
-        hold_a_flash_sale();
-        break;
     case Course::ordered_sale:
-        hold_an_ordered_sale();
+        course == Course::flash_sale ? hold_a_flash_sale() : hold_an_ordered_sale();
         break;
     case Course::tickets:
         keep_parts_open();

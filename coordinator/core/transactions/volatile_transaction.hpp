@@ -120,6 +120,7 @@ struct VolatileBranch : QueuedCall {
     bool may_hold_rows = false;     ///< by what its prepares were answered
     bool meets_stranger = false;    ///< another database has refused the latest call
     bool is_owed = false;           ///< it is part of CallLane::owed
+    bool was_overtaken = false;     ///< a younger transaction has taken its participant's room
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call

@@ -166,8 +166,8 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
     service.client().submit_async(
         {
             .xid = concordat::Xid::of(order.id),
-            .protocol = protocol, // two-phase or three-phase commit
-                                  // Each branch has a service's name, and a struct as its payload.
+            .protocol = protocol,
+            // Each branch has a service's name, and a struct as its payload.
             .branches = {concordat::branch(names.orders, order),
                          concordat::branch(names.inventory, order.cart)},
             .conflict_retries = 3, // another order may hold the same rows

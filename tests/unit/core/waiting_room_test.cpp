@@ -89,6 +89,14 @@ TEST_F(RoomOfParticipants, the_oldest_goes_when_the_decisions_are_acknowledged) 
     EXPECT_EQ(open(), "2a ");
 }
 
+// Purpose: with a stream of younger transactions at each, both would never have room at once.
+TEST_F(RoomOfParticipants, an_overtaken_transaction_does_not_starve) {
+    fill_b();
+    submit("3", "ac");
+    answer("1b", CallResult::Voted{Vote::no, {}});
+    EXPECT_EQ(core.figures().waiting_for_room, 0U) << "a is still busy: " << open();
+}
+
 // Purpose: a dead service has no call in flight most of the time.
 TEST_F(RoomOfParticipants, the_abort_names_the_one_that_had_none) {
     fill_b(1s);

@@ -9,7 +9,9 @@ namespace concordat::core {
 namespace {
 
 bool all_have_room(const VolatileTransaction& transaction) {
-    return std::ranges::all_of(transaction.branches, &CallLane::has_room, &VolatileBranch::lane);
+    return std::ranges::all_of(transaction.branches, [](const VolatileBranch& branch) {
+        return branch.lane->has_room() || branch.was_overtaken;
+    });
 }
 
 /// Calls that only an operator or another service can end must not close a healthy service.
@@ -78,19 +80,32 @@ void WaitingRoom::recount(VolatileTransaction& transaction) {
     }
 }
 
-// Each admission only takes room, so a queue that cannot go needs no second look.
+// Each admission only takes room, so a queue that cannot go needs no second look. Two busy services
+// seldom have room at the same moment. So room that a younger transaction takes still counts for
+// the one that it has overtaken.
 void WaitingRoom::admit() {
     if (!std::exchange(may_have_room_, false)) {
         return;
     }
+    std::vector<VolatileBranch*> had_room;
     for (auto first = firsts_.begin(); first != firsts_.end();) {
         VolatileTransaction& transaction = *first->second;
         if (all_have_room(transaction)) {
             remove(transaction);
             transaction.room = Room::taken;
             transaction.driver->admitted(transaction);
+            first = firsts_.upper_bound(transaction.arrival);
+            continue;
         }
-        first = firsts_.upper_bound(transaction.arrival);
+        for (VolatileBranch& branch : transaction.branches) {
+            if (branch.lane->has_room()) {
+                had_room.push_back(&branch);
+            }
+        }
+        ++first;
+    }
+    for (VolatileBranch* branch : had_room) {
+        branch->was_overtaken |= !branch->lane->has_room();
     }
 }
 

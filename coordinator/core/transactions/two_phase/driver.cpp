@@ -157,9 +157,9 @@ void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
     const bool is_ordered = options_.prepares_in_order && transaction.begin.mode == Mode::submit;
     if (is_ordered) {
         // It must not wait behind calls that may be waiting for its own rows.
-        const bool may_hold_rows = transaction.is_taken_over ||
-                                   transaction.stage == Stage::sealing ||
-                                   state_.may_lack_history(turn_.wall());
+        const bool may_hold_rows =
+            (transaction.is_taken_over && transaction.stage != Stage::queued) ||
+            transaction.stage == Stage::sealing || state_.may_lack_history(turn_.wall());
         transaction.room = may_hold_rows ? Room::taken : Room::wanted;
     }
     transaction.move_to(Stage::preparing);
