@@ -97,6 +97,16 @@ TEST_F(RoomOfParticipants, an_overtaken_transaction_does_not_starve) {
     EXPECT_EQ(core.figures().waiting_for_room, 0U) << "a is still busy: " << open();
 }
 
+// Purpose: the younger one fills the room of its later participants only after its admission.
+TEST_F(RoomOfParticipants, nor_does_one_that_is_overtaken_at_a_later_participant) {
+    submit("1", "bb");
+    submit("2", "bc");
+    submit("3", "ac");
+    answer("3a");
+    answer("1b", CallResult::Voted{Vote::no, {}});
+    EXPECT_EQ(open(), "3c 2b ");
+}
+
 // Purpose: a dead service has no call in flight most of the time.
 TEST_F(RoomOfParticipants, the_abort_names_the_one_that_had_none) {
     fill_b(1s);

@@ -94,6 +94,10 @@ void WaitingRoom::admit() {
             remove(transaction);
             transaction.room = Room::taken;
             transaction.driver->admitted(transaction);
+            for (VolatileBranch* older : had_room) {
+                older->was_overtaken |= std::ranges::count(transaction.branches, older->lane,
+                                                           &VolatileBranch::lane) > 0;
+            }
             first = firsts_.upper_bound(transaction.arrival);
             continue;
         }
@@ -103,9 +107,6 @@ void WaitingRoom::admit() {
             }
         }
         ++first;
-    }
-    for (VolatileBranch* branch : had_room) {
-        branch->was_overtaken |= !branch->lane->has_room();
     }
 }
 
