@@ -216,7 +216,10 @@ ModelledPostgres::OneResult ModelledPostgres::execute_outcome(Backend& backend,
         return insert(backend, name, OutcomeRow{"aborted", statement.text(2), clock()},
                       OnConflict::error);
     case Shape::insert_outcome:
-        return insert(backend, name, OutcomeRow{statement.text(2), {}, clock()}, OnConflict::error);
+        return insert(backend, name,
+                      OutcomeRow{statement.text(2),
+                                 statement.values.size() > 3 ? statement.text(3) : "", clock()},
+                      OnConflict::error);
     case Shape::delete_outcome:
     case Shape::keep_read_only:
     case Shape::keep_undone:
