@@ -35,7 +35,13 @@ def test_one_missing_article_aborts_the_whole_cart(shop):
 
 @pytest.mark.parametrize(
     "body",
-    [cart(), cart(lamp=1.9), cart(lamp=1, chair=-1), cart(lamp=1) | {"sku": "desk"}, cart(**{f"a{n}": 1 for n in range(101)})],
+    [
+        cart(),
+        cart(lamp=1.9),
+        cart(lamp=1, chair=-1),
+        cart(lamp=1) | {"sku": "desk"},
+        cart(**{f"a{n}": 1 for n in range(101)}),
+    ],
 )
 def test_a_wrong_cart_is_rejected(shop, body):
     assert post(shop, "wrong-cart", body).status == 400
