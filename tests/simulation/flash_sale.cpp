@@ -99,7 +99,7 @@ void World::hold_an_ordered_sale() {
                             [this, name = "t" + std::to_string(last_order_)] { proceed(name); });
         }
     };
-    Participant& alpha = *participants_.at("alpha");
+    const Participant& alpha = *participants_.at("alpha");
     Participant& beta = *participants_.at("beta");
 
     const std::size_t bound = std::size_t{2} * alpha.registration().definition.max_concurrent_calls;

@@ -27,7 +27,7 @@ public:
     /// Does nothing if the request has its answer already.
     void answer(std::uint64_t request, transport::Response response) {
         const std::lock_guard lock(mutex_);
-        if (auto open = open_.extract(request)) {
+        if (const auto open = open_.extract(request)) {
             open.mapped()(std::move(response));
         }
     }

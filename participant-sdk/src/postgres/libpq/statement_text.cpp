@@ -220,8 +220,8 @@ std::optional<std::string> failing_without_row(std::string_view sql, int version
     }
     return fmt::format("WITH changed AS ({}{}) SELECT pg_catalog.current_setting('{}') "
                        "WHERE NOT EXISTS (SELECT FROM changed)",
-                       std::string_view(sql.data(), last.data() + last.size()),
-                       returns ? "" : " RETURNING 1", no_row_changed);
+                       std::string_view(sql.begin(), last.end()), returns ? "" : " RETURNING 1",
+                       no_row_changed);
 }
 
 } // namespace concordat::postgres

@@ -161,7 +161,7 @@ FirstPhase::FirstPhase(BranchStore& store, store::BranchHooks& hooks,
 
 template <class Result>
 Result FirstPhase::serve(const PrepareOrder& order, Phases phases,
-                         Result (FirstPhase::*attempt)(Call&)) {
+                         Result (FirstPhase::*attempt)(const Call&)) {
     return store_.with_storable(order, [&](const PrepareOrder& storable) {
         return store::twice([&]() -> Result {
             const auto lease = store_.connect_for_work();
@@ -169,8 +169,7 @@ Result FirstPhase::serve(const PrepareOrder& order, Phases phases,
                 return std::unexpected(nothing_done(lease.error()));
             }
             return (*lease)->with_retry([&] {
-                Call call{**lease, storable, phases, storable.context.use};
-                return (this->*attempt)(call);
+                return (this->*attempt)({**lease, storable, phases, storable.context.use});
             });
         });
     });
@@ -182,7 +181,7 @@ FirstPhase::Voted FirstPhase::prepare(const PrepareOrder& order) {
     return serve(order, Phases::two, &FirstPhase::prepare_new);
 }
 
-FirstPhase::Voted FirstPhase::prepare_new(Call& call) {
+FirstPhase::Voted FirstPhase::prepare_new(const Call& call) {
     const PrepareOrder& order = call.order;
     const std::string gid = store_.gid(order.key);
     const auto watch = waits_.watch(call.connection, order.key);
@@ -351,7 +350,7 @@ bool FirstPhase::announce(std::span<const PrepareOrder> orders) {
 
 // ------------------------------------------------------------------------------ a repeated prepare
 
-FirstPhase::Voted FirstPhase::prepare_known(Call& call) {
+FirstPhase::Voted FirstPhase::prepare_known(Call call) {
     const PrepareOrder& order = call.order;
     const std::string digest = wire::digest_of_value(order.payload);
     StoredCall stored;
@@ -421,7 +420,7 @@ FirstPhase::Finished FirstPhase::commit_one_phase(const PrepareOrder& order) {
 }
 
 // The branch is never in doubt, so it needs no row in concordat_branch.
-FirstPhase::Finished FirstPhase::commit_new(Call& call) {
+FirstPhase::Finished FirstPhase::commit_new(const Call& call) {
     const BranchKey& key = call.order.key;
     if (call.order.step_age) { // an undo looks for its step before the service's function runs
         return commit_known(call);

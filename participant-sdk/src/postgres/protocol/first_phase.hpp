@@ -40,18 +40,19 @@ private:
     };
 
     template <class Result>
-    Result serve(const PrepareOrder& order, Phases phases, Result (FirstPhase::*attempt)(Call&));
+    Result serve(const PrepareOrder& order, Phases phases,
+                 Result (FirstPhase::*attempt)(const Call&));
 
-    Voted prepare_new(Call& call);
+    Voted prepare_new(const Call& call);
     std::optional<Voted> work_and_vote(const Call& call);
     SqlDone end_with_prepare(const Call& call, Vote vote);
     Voted vote_after_error(const Call& call, const SqlError& error);
     Voted refuse(const Call& call, std::string reason);
 
-    Voted prepare_known(Call& call);
+    Voted prepare_known(Call call);
     Voted repeat_vote(const Call& call, bool is_same_work);
 
-    Finished commit_new(Call& call);
+    Finished commit_new(const Call& call);
     SqlDone end_with_commit(const Call& call, const VoteCast& vote);
     Finished commit_known(const Call& call);
     Finished repeat_outcome(const Call& call);
