@@ -115,6 +115,7 @@ public:
     /// a yes, without a coordinator. `work` may run twice, as a handler may. Its hooks run before
     /// this returns. Errors: `refused` after a no or an exception, `aborted` or `not_begun` if
     /// another try may succeed, and `unknown` if the connection broke at the commit.
+    /// Throws std::logic_error inside a handler or another local transaction.
     [[nodiscard]] TransactionResult<void> local_transaction(const PostgresWork& work);
     /// What is under way ends in order; transactions that wait for an outcome are left.
     void stop();

@@ -4,6 +4,7 @@
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 
+#include <stdexcept>
 #include <utility>
 
 namespace concordat::postgres {
@@ -76,6 +77,10 @@ StatementResult LocalDatabase::query(const Statement& statement) {
 }
 
 TransactionResult<void> LocalDatabase::transaction(const PostgresWork& work) {
+    if (is_inside_work()) {
+        throw std::logic_error("local_transaction() cannot run inside a handler or another local "
+                               "transaction, because its writes would remain after an abort");
+    }
     const BranchKey key{Xid::random(), 0};
     Worked worked = vote_read_only();
     TransactionResult<void> result;

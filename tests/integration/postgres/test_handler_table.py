@@ -206,3 +206,9 @@ def test_the_log_has_the_reason_of_a_refusal(served):
 def test_a_local_transaction_tells_how_it_has_ended(served, order, kind, hooks, notes):
     seen = served.locally(name="pqxx exec", **order)
     assert (seen.get("kind"), seen["hooks"], served.take_notes()) == (kind, hooks, notes)
+
+
+def test_a_local_transaction_cannot_outlast_the_abort_of_its_caller(served):
+    seen = served.locally(name="nothing", nested={"name": "add"}, vote="no")
+    assert served.take_notes() == []
+    assert "local_transaction() cannot run inside" in seen["detail"]

@@ -18,6 +18,8 @@ namespace concordat::postgres {
 
 namespace {
 
+thread_local bool runs_work = false;
+
 Command command_of(Statement statement) {
     const auto has_nul = [](const auto& text) {
         return text && text->find('\0') != std::string::npos;
@@ -266,6 +268,7 @@ StatementResult run_alone(Connection& connection, const Statement& statement) {
 Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& connection,
                 const store::WorkOrder& order, PutOff rest) {
     store::Hooks hooks;
+    const bool was_inside = std::exchange(runs_work, true);
     Worked worked = result_of(errors, order.key, [&] {
         LibpqBranchSession session(libpq(connection), hooks);
         PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step);
@@ -275,6 +278,7 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
         }
         return vote;
     });
+    runs_work = was_inside;
     // Both count whatever the work has made of them.
     if (!connection.is_usable()) {
         return worked_later(store::later("the connection to the database broke in the work"));
@@ -284,6 +288,10 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
     }
     worked.hooks = std::move(hooks);
     return worked;
+}
+
+bool is_inside_work() noexcept {
+    return runs_work;
 }
 
 BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors, PutOff rest) {

@@ -36,4 +36,7 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 /// Service::query() on a session of libpq_sessions() that has no transaction.
 [[nodiscard]] StatementResult run_alone(Connection& connection, const Statement& statement);
 
+/// Whether this thread is in a callback of run_work().
+[[nodiscard]] bool is_inside_work() noexcept;
+
 } // namespace concordat::postgres

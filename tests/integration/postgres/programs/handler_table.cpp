@@ -270,6 +270,9 @@ Json run_locally(concordat::Service& service, const Json& order) {
         branch.after_commit([&seen] { seen["hooks"].push_back("committed"); });
         branch.after_abort([&seen] { seen["hooks"].push_back("aborted"); });
         handlers().at(order.at("name"))(branch);
+        if (order.contains("nested")) {
+            run_locally(service, order["nested"]);
+        }
         if (order.contains("then")) {
             branch.add({order["then"].get<std::string>()});
         }
