@@ -20,8 +20,6 @@
 namespace concordat::cli {
 namespace {
 
-using BackupPaths = std::vector<std::filesystem::path>;
-
 std::string dated_prefix(const std::filesystem::path& file) {
     constexpr std::string_view latest = "-latest";
     const std::string stem = file.stem();
@@ -53,27 +51,62 @@ bool is_abandoned(const std::filesystem::path& file,
            written + std::chrono::hours{1} < std::filesystem::file_time_type::clock::now();
 }
 
-/// Returns the backups that stay. `added` counts as the newest.
-std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std::size_t keep,
+void report_unpruned(const std::filesystem::path& place, const std::error_code& error) {
+    fmt::print(stderr, "concordat: old backups cannot be deleted: {}: {}\n", place.string(),
+               error.message());
+}
+
+struct FoundBackups {
+    BackupPaths dated; ///< the newest first
+    BackupPaths abandoned;
+};
+
+/// `added` counts as the newest.
+std::optional<FoundBackups> find_backups(const std::filesystem::path& file,
                                          const std::string& added) {
-    BackupPaths dated;
-    BackupPaths surplus;
+    FoundBackups found;
     std::error_code error;
-    std::filesystem::path place = file.has_parent_path() ? file.parent_path() : ".";
+    const std::filesystem::path place = file.has_parent_path() ? file.parent_path() : ".";
     for (std::filesystem::directory_iterator entry{place, error};
          !error && entry != std::filesystem::directory_iterator{}; entry.increment(error)) {
         if (std::error_code gone; !std::filesystem::is_regular_file(entry->symlink_status(gone))) {
             continue;
         }
         if (is_dated_backup(file, entry->path().filename())) {
-            dated.push_back(entry->path());
+            found.dated.push_back(entry->path());
         } else if (is_abandoned(file, *entry)) {
-            surplus.push_back(entry->path());
+            found.abandoned.push_back(entry->path());
         }
     }
-    std::ranges::sort(dated, std::greater{}, [&added](const std::filesystem::path& backup) {
+    if (error) {
+        report_unpruned(place, error);
+        return std::nullopt;
+    }
+    std::ranges::sort(found.dated, std::greater{}, [&added](const std::filesystem::path& backup) {
         return std::pair{backup.filename() == added, backup.filename().string()};
     });
+    return found;
+}
+
+bool remove_backups(const BackupPaths& surplus) {
+    for (const std::filesystem::path& old : surplus) {
+        if (std::error_code error; !std::filesystem::remove(old, error) && error) {
+            report_unpruned(old, error);
+            return false;
+        }
+    }
+    return true;
+}
+
+/// Returns the backups that stay.
+std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std::size_t keep,
+                                         const std::string& added) {
+    const auto found = find_backups(file, added);
+    if (!found) {
+        return std::nullopt;
+    }
+    const BackupPaths& dated = found->dated;
+    BackupPaths surplus = found->abandoned;
     const auto sound = std::ranges::find_if(dated, [&](const std::filesystem::path& backup) {
         return dated.size() <= keep || backup.filename() == added || log::check_backup_file(backup);
     });
@@ -81,19 +114,28 @@ std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std:
     for (auto backup = dated.begin(); backup != dated.end(); ++backup) {
         (kept.size() < keep || backup == sound ? kept : surplus).push_back(*backup);
     }
-    for (auto old = surplus.begin(); !error && old != surplus.end(); ++old) {
-        place = *old;
-        std::filesystem::remove(place, error);
-    }
-    if (error) {
-        fmt::print(stderr, "concordat: old backups cannot be deleted: {}: {}\n", place.string(),
-                   error.message());
-        return std::nullopt;
-    }
-    return kept;
+    return remove_backups(surplus) ? std::optional{kept} : std::nullopt;
 }
 
 } // namespace
+
+std::filesystem::path dated_name(const std::filesystem::path& file) {
+    const std::time_t now = std::time(nullptr);
+    std::tm utc{};
+    ::gmtime_r(&now, &utc);
+    return file.parent_path() /
+           fmt::format("{}{:%Y%m%dT%H%M%SZ}{}", dated_prefix(file), utc, file.extension().string());
+}
+
+bool prune_dated_sets(const std::filesystem::path& file, std::size_t keep,
+                      const std::filesystem::path& added, const FilesOfBackup& files_of) {
+    const auto found = find_backups(file, added.filename());
+    std::size_t sets = 0;
+    return found && std::ranges::all_of(found->dated, [&](const std::filesystem::path& backup) {
+               const BackupPaths files = files_of(backup);
+               return files.empty() || ++sets <= keep || remove_backups(files);
+           });
+}
 
 bool prune_dated_backups(const std::filesystem::path& file, std::size_t keep) {
     return prune_backups(file, keep, "").has_value();
@@ -101,18 +143,13 @@ bool prune_dated_backups(const std::filesystem::path& file, std::size_t keep) {
 
 bool add_dated_backup(const std::filesystem::path& file, const std::string& content, mode_t mode,
                       std::size_t keep) {
-    const std::time_t now = std::time(nullptr);
-    std::tm utc{};
-    ::gmtime_r(&now, &utc);
-    const std::string name =
-        fmt::format("{}{:%Y%m%dT%H%M%SZ}{}", dated_prefix(file), utc, file.extension().string());
-    const std::filesystem::path dated = file.parent_path() / name;
+    const std::filesystem::path dated = dated_name(file);
     if (!link_whole_file(file, dated) && !write_whole_file(dated, content, mode)) {
         fmt::print(stderr, "concordat: {} cannot be written: {}\n", dated.string(),
                    std::strerror(errno));
         return false;
     }
-    const auto kept = prune_backups(file, keep, name);
+    const auto kept = prune_backups(file, keep, dated.filename());
     for (const std::filesystem::path& backup : kept.value_or(BackupPaths{})) {
         fmt::print(stderr, "concordat: keeps {}\n", backup.string());
     }

@@ -117,6 +117,12 @@ void add_restore_point(CommandLine& line) {
         .add_option("--state", point.state_file, "A new file for the cluster's state at the point")
         ->required()
         ->check(not_empty);
+    command
+        .add_option(
+            "--keep", point.keep,
+            "Add the time to the name of --state, and delete all but the newest N such points")
+        ->type_name("N")
+        ->check(CLI::Range(1, 1'000'000));
     command.add_option("--without", point.without, "A participant that has no --database; repeat")
         ->take_all()
         ->allow_extra_args(false);

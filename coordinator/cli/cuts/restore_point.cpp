@@ -1,5 +1,6 @@
 #include "coordinator/cli/cuts/restore_point.hpp"
 
+#include "coordinator/cli/dated_backups.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/groups/listed_groups.hpp"
 #include "coordinator/cli/json_members.hpp"
@@ -201,6 +202,42 @@ std::string full_point_name(const RestorePointOptions& point, const Cut& cut) {
     return point.name + "-" + cut.id.substr(0, cut.id.find('.'));
 }
 
+/// Both are points of one group with this NAME. The number of dashes tells `hourly` from
+/// `hourly-2`.
+bool is_same_series(const log::BackupFacts& old, const log::BackupFacts& added,
+                    const std::string& name) {
+    return old.point && added.point && old.group == added.group &&
+           old.point->name.starts_with(name + "-") &&
+           std::ranges::count(old.point->name, '-') == std::ranges::count(added.point->name, '-');
+}
+
+/// A file's name does not prove that this command has written it, so its content decides.
+CutResult<> prune_points(const RestorePointOptions& point, const CutStates& states) {
+    const std::string& file = states.begin()->first;
+    const auto added = log::check_backup_file(file);
+    const auto files_of = [&](const std::filesystem::path& first) -> BackupPaths {
+        const auto old = log::check_backup_file(first);
+        if (!old || !is_same_series(*old, *added, point.name)) {
+            return {};
+        }
+        BackupPaths files{first};
+        for (const std::string& other : states | std::views::keys | std::views::drop(1)) {
+            const std::string shard = first.string() + other.substr(file.size());
+            if (log::check_point(shard, old->point->name)) {
+                files.emplace_back(shard);
+            }
+        }
+        return files;
+    };
+    if (!added || !prune_dated_sets(point.state_file, point.keep, file, files_of)) {
+        return std::unexpected(
+            CutFailure{ExitCode::refused,
+                       added ? "the new point is complete, but old ones remain" : added.error(),
+                       "Check the folder of --state"});
+    }
+    return {};
+}
+
 std::string utc_text(std::time_t time) {
     std::tm parts{};
     ::gmtime_r(&time, &parts);
@@ -273,7 +310,15 @@ std::string check_point_name(const std::string& name) {
 
 CutResult<> create_restore_point(Session& session, Databases& databases, CutOptions options,
                                  const RestorePointOptions& point) {
-    if (auto checked = check_state_file(point.state_file); !checked) {
+    if (std::error_code ignored;
+        point.keep > 0 &&
+        (point.state_file == "-" || std::filesystem::is_directory(point.state_file, ignored))) {
+        return std::unexpected(
+            CutFailure{ExitCode::usage, "--keep needs a plain file", "Choose another --state"});
+    }
+    const std::string file =
+        point.keep > 0 ? dated_name(point.state_file).string() : point.state_file;
+    if (auto checked = check_state_file(file); !checked) {
         return checked;
     }
     auto servers = WalServers::inspect(databases, point.wal);
@@ -291,7 +336,7 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     };
     CutStates states;
     const auto fetch = [&](const Cut& confirmed) -> CutResult<> {
-        auto fetched = fetch_cut_states(session, confirmed, point.state_file);
+        auto fetched = fetch_cut_states(session, confirmed, file);
         if (!fetched) {
             return std::unexpected(fetched.error());
         }
@@ -315,7 +360,11 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     }
     record_point(session, made);
     print_point(made, *cut, states, *scope, session.settings().json);
-    return {};
+    if (point.keep == 0) {
+        return {};
+    }
+    fmt::print(stderr, "concordat: {} has the state\n", file);
+    return prune_points(point, states);
 }
 
 } // namespace concordat::cli

@@ -10,10 +10,11 @@
 // group does not know is therefore finished after the recovery, and needs no check here.
 //
 // Threading: one thread. Errors: there is no state file. Marks of failed attempts stay in the WAL,
-// under names that no later point has.
+// under names that no later point has. Only an error in deleting old points leaves the new one.
 
 #include "coordinator/cli/cuts/wal_servers.hpp"
 
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,8 @@ namespace concordat::cli {
 
 struct RestorePointOptions {
     std::string name;                 ///< the cut's id is appended
-    std::string state_file;           ///< must not exist
+    std::string state_file;           ///< must not exist, unless `keep` adds the time to it
+    std::size_t keep = 0;             ///< how many dated points stay; 0: none is dated or deleted
     std::vector<std::string> without; ///< participants that get no mark
     WalOptions wal;
     bool is_strict = false; ///< what cannot be checked is refused, and no warning

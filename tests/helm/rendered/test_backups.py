@@ -65,8 +65,8 @@ def test_containers_for_backups_run_only_there_and_only_ours_gets_the_token():
     assert [point[part] for part in ("image", "command", "volumeMounts")] == [
         save[part] for part in ("image", "command", "volumeMounts")
     ]
-    assert point["args"][0] == "restore-point"
-    assert [variable["name"] for variable in point["env"]] == ["TZ", "POD", "ORDERS"]
+    assert point["args"][0] == "restore-point" and point["args"][point["args"].index("--keep") + 1] == "24"
+    assert [variable["name"] for variable in point["env"]] == ["TZ", "ORDERS"]
 
 
 def test_the_command_prunes_unless_the_image_is_too_old():

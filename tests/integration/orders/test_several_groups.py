@@ -186,6 +186,11 @@ def test_a_restore_point_has_one_name_and_the_state_of_each_group(tmp_path):
         assert done.returncode == 0, done.stderr
         point = done.stdout.strip()
         assert {call("GET", f"{groups.url(name)}/v1/restore-point").json["name"] for name in "ab"} == {point}
+        for shard in ("", ".b"):
+            shutil.copy(f"{state}{shard}", f"{state}-20000101T000000Z{shard}")
+        assert groups.command(*words, "--keep=1").returncode == 0
+        first, second = sorted(file.name for file in tmp_path.glob("point-*"))
+        assert second == f"{first}.b" and not first.startswith("point-2000")
         for name, file in (("a", state), ("b", f"{state}.b")):
             [node] = groups[name].nodes
             node.kill()
