@@ -1,5 +1,7 @@
 -- How ids expire. Consumers call concordat_inbox_trim() if the database has a retention. Otherwise a daily job calls
 -- concordat_inbox_maintain().
+--
+-- `repeats >= 0` always holds. With stale statistics, MySQL would scan all rows if the index had every column of a query.
 
 -- One short step of expiry, with a service's privileges. Returns 0 if nothing is left to do, or another caller is at it.
 -- It commits nothing, so that a mistaken call cannot end its caller's transaction.
@@ -39,9 +41,10 @@ BEGIN
         DELETE o FROM concordat_inbox_id i FORCE INDEX (by_day)
           STRAIGHT_JOIN concordat_inbox o ON o.day = DATE '1970-01-01' AND o.consumer = i.consumer AND o.identity = i.identity
          WHERE has_undated AND i.day = the_day AND i.consumer = the_consumer AND i.topic = the_topic AND i.part = the_part
-           AND i.record_offset BETWEEN low AND low + 2047;
+           AND i.record_offset BETWEEN low AND low + 2047 AND i.repeats >= 0;
         DELETE i FROM concordat_inbox_id i FORCE INDEX (by_day)
-         WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part AND record_offset BETWEEN low AND low + 2047;
+         WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part AND record_offset BETWEEN low AND low + 2047
+           AND repeats >= 0;
     END IF;
 END;
 
@@ -68,7 +71,8 @@ BEGIN
     DECLARE free_day date;
     DECLARE EXIT HANDLER FOR NOT FOUND SET the_day = NULL;
     SELECT day, consumer, topic, part, record_offset - CAST(record_offset & 2047 AS SIGNED) INTO the_day, the_consumer, the_topic, the_part, low
-      FROM concordat_inbox_id WHERE day < first_kept ORDER BY day, consumer, topic, part, record_offset LIMIT 1;
+      FROM concordat_inbox_id FORCE INDEX (by_day) WHERE day < first_kept AND repeats >= 0
+     ORDER BY day, consumer, topic, part, record_offset LIMIT 1;
     -- The block has bits of this day already after an interrupted call, or after a call under a wrong clock.
     SELECT IF(MAX(day = the_day), MIN(day) - INTERVAL 1 DAY, the_day) INTO free_day FROM concordat_inbox_offsets
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND block = low >> 11;
@@ -106,8 +110,9 @@ BEGIN
             START TRANSACTION;
             CALL concordat_inbox_store_bits(first_kept, the_day, the_consumer, the_topic, the_part, low);
             COMMIT AND CHAIN NO RELEASE; -- so that no consumer waits for the bits while the deletion waits for a consumer
-            DELETE FROM concordat_inbox_id WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
-               AND record_offset BETWEEN low AND low + 2047;
+            DELETE i FROM concordat_inbox_id i FORCE INDEX (by_day)
+             WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
+               AND record_offset BETWEEN low AND low + 2047 AND repeats >= 0;
             SET expired = expired + ROW_COUNT();
             COMMIT AND NO CHAIN NO RELEASE;
         END;

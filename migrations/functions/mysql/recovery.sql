@@ -116,6 +116,9 @@ END;
 
 -- Deletes rows of branches that ended `keep_days` ago, and returns their number. At 1000 or more, call it again.
 -- It deletes by primary key, because a DELETE of a range would wait for prepared branches.
+-- It takes the oldest rows first and tests their age afterwards. For a range of ages, MySQL would read the whole index
+-- while its statistics date from an empty table.
+-- Of two callers that find the same rows, the second counts none, and so leaves the backlog to the first.
 CREATE PROCEDURE concordat_forget(keep_days int)
 SQL SECURITY INVOKER BEGIN
     DECLARE older datetime(6) DEFAULT UTC_TIMESTAMP(6) - INTERVAL keep_days DAY;
@@ -125,16 +128,19 @@ SQL SECURITY INVOKER BEGIN
     DECLARE the_xid varbinary(64);
     DECLARE the_branch, deleted int DEFAULT 0;
     DECLARE finished CURSOR FOR
-        (SELECT 'reservation', xid, branch FROM concordat_reservation WHERE is_open = FALSE AND changed_at < older LIMIT 1000)
-        UNION ALL (SELECT 'outcome', xid, branch FROM concordat_outcome WHERE decided_at < older LIMIT 1000)
-        UNION ALL (SELECT 'part', digest, 0 FROM concordat_part WHERE joined_at < older LIMIT 1000);
+        SELECT kind, xid, branch FROM (
+            (SELECT 'reservation' AS kind, xid, branch, changed_at AS ended_at FROM concordat_reservation FORCE INDEX (by_age)
+              WHERE is_open = FALSE ORDER BY changed_at LIMIT 1000)
+            UNION ALL (SELECT 'outcome', xid, branch, decided_at FROM concordat_outcome FORCE INDEX (by_age) ORDER BY decided_at LIMIT 1000)
+            UNION ALL (SELECT 'part', digest, 0, joined_at FROM concordat_part FORCE INDEX (by_age) ORDER BY joined_at LIMIT 1000)
+        ) oldest WHERE ended_at < older;
     DECLARE EXIT HANDLER FOR NOT FOUND BEGIN COMMIT; SELECT CONCAT(deleted) AS answer; END;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
     CALL concordat_check(NULL);
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     START TRANSACTION;
-    SELECT IF(keep_days = 0 OR EXISTS (SELECT 1 FROM concordat_outcome WHERE decided_at BETWEEN a_half AND a_quarter)
-              OR EXISTS (SELECT 1 FROM concordat_reservation WHERE is_open = FALSE AND changed_at BETWEEN a_half AND a_quarter),
+    SELECT IF(keep_days = 0 OR (SELECT MIN(decided_at) FROM concordat_outcome WHERE decided_at >= a_half) <= a_quarter
+              OR (SELECT MIN(changed_at) FROM concordat_reservation WHERE is_open = FALSE AND changed_at >= a_half) <= a_quarter,
               older, NULL) INTO older;
     OPEN finished;
     LOOP
@@ -144,10 +150,12 @@ SQL SECURITY INVOKER BEGIN
              WHERE xid = the_xid AND branch = the_branch AND is_open = FALSE AND changed_at < older;
         ELSEIF origin = 'outcome' THEN
             DELETE FROM concordat_outcome WHERE xid = the_xid AND branch = the_branch AND decided_at < older;
-            DELETE FROM concordat_branch WHERE xid = the_xid AND branch = the_branch;
         ELSE
             DELETE FROM concordat_part WHERE digest = the_xid;
         END IF;
-        SET deleted = deleted + 1;
+        SET deleted = deleted + ROW_COUNT();
+        IF origin = 'outcome' THEN
+            DELETE FROM concordat_branch WHERE xid = the_xid AND branch = the_branch;
+        END IF;
     END LOOP;
 END;

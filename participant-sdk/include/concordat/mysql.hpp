@@ -128,6 +128,7 @@ struct MysqlOptions {
     std::string password_file{};
     /// Of this pool. Twice the participant's workers and two more serve all its threads at once.
     /// XA needs at least two, and keeps a third of them for XA COMMIT and XA ROLLBACK.
+    /// The clean-up opens one more while it runs.
     std::size_t max_connections = 18;
     std::chrono::seconds connect_timeout{5};
     std::chrono::milliseconds acquire_timeout{5000}; ///< waiting for a free connection

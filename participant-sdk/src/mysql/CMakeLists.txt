@@ -26,6 +26,7 @@ concordat_add_library(
         address.cpp
         branch_rows.cpp
         branch_work.cpp
+        clean_up.cpp
         database.cpp
         facts.cpp
         hooks.cpp

@@ -86,11 +86,6 @@ inline constexpr const char* was_aborted = "the transaction was aborted";
 [[nodiscard]] NotDone contradiction(Session& session, const BranchKey& key, Outcome decided,
                                     const Facts& found);
 
-/// Deletes the branches that ended before the retention from all tables, for about two seconds at
-/// most. `ended_at` is SQL on the first table, to which a comparison with a time is appended.
-[[nodiscard]] std::expected<std::size_t, NotDone>
-forget(SessionPool& pool, std::span<const std::string_view> tables, std::string_view ended_at);
-
 /// The statements had no effect.
 [[nodiscard]] NotDone nothing_done(const SqlError& error);
 /// The statements may have had their effect.

@@ -382,28 +382,6 @@ std::expected<Facts, SqlError> facts_for_vote(Session& session, const PrepareOrd
     return facts_in((*stored)[3].rows[0]);
 }
 
-// A row is needed only until its transaction is decided, so a leap of the clock does no harm.
-std::size_t forget_parts(SessionPool& pool) {
-    const auto minutes = std::chrono::minutes(pool.options().outcome_retention).count();
-    if (minutes <= 0) {
-        return 0;
-    }
-    const auto old =
-        pool.ask({{fmt::format("SELECT HEX(digest) FROM concordat_part WHERE joined_at "
-                               "< UTC_TIMESTAMP(6) - INTERVAL {} MINUTE LIMIT 1000",
-                               minutes)}});
-    if (!old || old->front().rows.empty()) { // a service that never joins lacks the table
-        return 0;
-    }
-    Queries deletes{{"START TRANSACTION"}};
-    for (const auto& row : old->front().rows) {
-        deletes.push_back(
-            {fmt::format("DELETE FROM concordat_part WHERE digest = X'{}'", row[0].value_or(""))});
-    }
-    deletes.push_back({"COMMIT"});
-    return pool.ask(deletes) ? old->front().rows.size() : 0;
-}
-
 void VotedParts::note(const BranchKey& key, const Facts& facts) {
     constexpr std::size_t most = 10'000; // another replica may get the decision
     if (facts.state == State::prepared && is_half_of_part(facts.work)) {

@@ -36,9 +36,6 @@ struct PartSetting {
 [[nodiscard]] std::expected<Facts, SqlError> facts_for_vote(Session& session,
                                                             const PrepareOrder& order, Facts facts);
 
-/// Deletes a batch of rows of concordat_part that are older than the retention. Returns how many.
-[[nodiscard]] std::size_t forget_parts(SessionPool& pool);
-
 /// The XA ids of the parts for which this process has voted. They spare a commit the search.
 class VotedParts {
 public:

@@ -7,6 +7,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/clean_up.hpp"
 #include "participant-sdk/src/mysql/facts.hpp"
 #include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
@@ -19,7 +20,6 @@
 
 #include <fmt/format.h>
 
-#include <array>
 #include <tuple>
 #include <utility>
 
@@ -395,8 +395,7 @@ public:
     }
 
     std::expected<std::size_t, NotDone> forget_finished() override {
-        constexpr std::array<std::string_view, 1> tables{"concordat_reservation"};
-        return forget(pool_, tables, "is_open = FALSE AND changed_at");
+        return forget_batch(pool_.options(), pool_.style());
     }
 
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {

@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/clean_up.hpp"
 #include "participant-sdk/src/mysql/facts.hpp"
 #include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
@@ -17,7 +18,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <tuple>
 #include <utility>
@@ -139,12 +139,7 @@ public:
     }
 
     std::expected<std::size_t, NotDone> forget_finished() override {
-        constexpr std::array<std::string_view, 2> tables{"concordat_outcome", "concordat_branch"};
-        auto count = forget(pool_, tables, "decided_at");
-        if (count) {
-            *count += forget_parts(pool_);
-        }
-        return count;
+        return forget_batch(pool_.options(), pool_.style());
     }
 
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {

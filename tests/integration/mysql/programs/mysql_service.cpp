@@ -239,6 +239,7 @@ int main(int argc, char** argv) {
         .password_file = settings.value("password_file", ""),
         .lock_timeout = std::chrono::seconds(settings.value("lock_timeout", 30)),
         .answer_timeout = std::chrono::seconds(settings.value("answer_timeout", 120)),
+        .outcome_retention = std::chrono::days(settings.value("keep_days", 30)),
         .make_tables = settings.value("make_tables", true),
         .ignored_tables = settings.value("ignored_tables", std::vector<std::string>())};
     if (settings.contains("measure")) {
@@ -251,7 +252,8 @@ int main(int argc, char** argv) {
         return 1;
     }
     if (settings.contains("forget")) {
-        say(fmt::format("forgot {}", (*resource)->forget_finished().value()));
+        const auto count = (*resource)->forget_finished();
+        say(count ? fmt::format("forgot {}", *count) : count.error().reason);
         return 0;
     }
     concordat::ParticipantOptions participant_options;
