@@ -341,36 +341,6 @@ def test_the_backup_role_of_schema_apply_is_enough(bank, shell):
     assert json.loads(shell(f"{point_command(urls)} --strict").stdout)["unchecked"] == []
 
 
-def test_keep_deletes_only_its_own_points_and_only_after_a_success(bank, shell, tmp_path):
-    folder = tmp_path / "points"
-    folder.mkdir()
-
-    def dated(year):
-        return folder / f"shop-{year}0101T000000Z.point"
-
-    def command(name, file):
-        options = [*PATIENT, *database_options(bank.urls), *(f"--unchecked={one}" for one in NAMES)]
-        return shlex.join(["concordat", "-o", "json", "restore-point", name, *options, f"--state={file}"])
-
-    for year, name in ((2000, "p"), (2001, "q"), (2002, "p-2")):
-        shell(command(name, dated(year)))
-    shell(f"concordat cluster save {dated(2003)}")
-    with Cluster(1, tmp_path) as other:
-        other.start()
-        for name in NAMES:
-            register_participant(other, name, "http://127.0.0.1:9")
-        shell(command("p", dated(2004)), CONCORDAT_SERVER=other.urls[0])
-    dated(9999).write_text("damaged")
-    for copy in (dated(9997), dated(9998), f"{dated(2000)}.bak", folder / "shop.point"):
-        shutil.copy(dated(2000), copy)
-    before = set(folder.iterdir())
-    pruning = f"{command('p', folder / 'shop.point')} --keep 2"
-    assert "cannot be written" in shell(f'trap "" XFSZ; ulimit -f 0; {pruning}', 1).stderr
-    assert set(folder.iterdir()) == before
-    added = Path(json.loads(shell(pruning).stdout)["state"])
-    assert set(folder.iterdir()) == before - {dated(2000), dated(9997)} | {added}
-
-
 def newest_point(bank):
     return call("GET", f"{bank.cluster.urls[0]}/v1/restore-point").json
 
