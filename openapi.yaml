@@ -7662,7 +7662,8 @@ components:
         blocked-consumer, lost-records, no-access-file, no-tls, no-secret, participant-without-tls, file-refused,
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
-        unlisted-members, shared-pooler, shared-database-id, inbox-grows or keeps-silent-clients. Later versions may add values.
+        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes or clean-up-behind.
+        Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7732,6 +7733,8 @@ components:
       - shared-database-id
       - inbox-grows
       - keeps-silent-clients
+      - no-age-indexes
+      - clean-up-behind
     NodeFacts:
       type: object
       required:
@@ -10326,6 +10329,17 @@ components:
           description: The error for each URL of Concordat-Probe that gave no answer, or a status of 500 or more.
           additionalProperties:
             type: string
+        clean_up:
+          type: object
+          description: How this replica's removal of old rows goes. Libraries have it from 0.8.0 on.
+          required: [behind_seconds, error]
+          properties:
+            behind_seconds:
+              type: integer
+              description: The time since the start of the first run that has not succeeded yet, or 0.
+            error:
+              type: string
+              description: The error of the last batch, or empty.
         shares_pooler:
           type: boolean
           description: At its start, the service found that decisions share the sessions of a pooler with requests.
@@ -10391,13 +10405,16 @@ components:
         synchronous_subscribers:
           type: [array, 'null']
           description: Up to ten logical replication slots whose subscribers synchronous_standby_names matches. Only PostgreSQL has
-            it, from migration 000033 on.
+            it, from migration 000034 on.
           items:
             type: string
+        has_age_indexes:
+          type: boolean
+          description: Whether the database has the B-trees for clean-up. Only PostgreSQL has it, from migration 000034 on.
         silent_client_seconds:
           type: [integer, 'null']
           description: How long the server can keep the service's session after its machine has vanished. It is null if both are on
-            one machine. Only PostgreSQL has it, from migration 000033 on.
+            one machine. Only PostgreSQL has it, from migration 000034 on.
         archiver:
           type: [object, 'null']
           description: PostgreSQL's archiver.

@@ -2,6 +2,7 @@
 // for services that do not make them at their start, and for installations where only the tables'
 // owner may.
 
+#include "coordinator/cli/age_indexes.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/grants.hpp"
 #include "participant-sdk/src/postgres/schema/schema_upgrade.hpp"
@@ -27,6 +28,10 @@ struct Place {
     std::string password_file;
     std::string gid_prefix;
     std::vector<std::string> grants;
+
+    [[nodiscard]] bool is_postgres() const {
+        return !database.starts_with("mysql://") && !database.starts_with("mariadb://");
+    }
 };
 
 ExitCode fail(const PostgresError& error) {
@@ -143,8 +148,7 @@ ExitCode apply(const Place& place, const Settings& settings) {
         fmt::print(stderr, "concordat: tables are made in the database, not by HTTP\n");
         return ExitCode::usage;
     }
-    const bool is_postgres =
-        !place.database.starts_with("mysql://") && !place.database.starts_with("mariadb://");
+    const bool is_postgres = place.is_postgres();
     const auto grants = parse_grants(place.grants, is_postgres);
     if (!grants) {
         fmt::print(stderr, "concordat: {}\n", grants.error());
@@ -159,6 +163,33 @@ ExitCode apply(const Place& place, const Settings& settings) {
         }
     }
     return code;
+}
+
+ExitCode build_indexes(const Place& place, const Settings& settings) {
+    if (settings.curl) {
+        fmt::print(stderr, "concordat: indexes are built in the database, not by HTTP\n");
+        return ExitCode::usage;
+    }
+    if (!place.is_postgres()) {
+        fmt::print(stderr, "concordat: MySQL and MariaDB get these indexes with their tables\n");
+        return ExitCode::usage;
+    }
+    if (const auto built = build_age_indexes({place.database, place.password_file}); !built) {
+        return fail(built.error());
+    }
+    fmt::print("the database has the indexes for clean-up\n");
+    return ExitCode::ok;
+}
+
+void add_place_options(CLI::App& command, Place& place) {
+    command
+        .add_option("--database", place.database,
+                    "libpq connection string, or a mysql:// or mariadb:// URL; put passwords in "
+                    "--password-file or PGPASSFILE")
+        ->envname("CONCORDAT_DATABASE")
+        ->required();
+    command.add_option("--password-file", place.password_file,
+                       "File whose first line is the password");
 }
 
 void add_grant_option(CLI::App& command, std::vector<std::string>& grants) {
@@ -176,19 +207,22 @@ void add_apply(CommandLine& line, CLI::App& group) {
         "Create or upgrade Concordat's tables in a service's database. Run it as their owner");
     command.footer("Example:\n  concordat schema apply --database postgresql://owner@db/orders "
                    "--grant service=shop --grant relay=relay");
-    command
-        .add_option("--database", place->database,
-                    "libpq connection string, or a mysql:// or mariadb:// URL; put passwords in "
-                    "--password-file or PGPASSFILE")
-        ->envname("CONCORDAT_DATABASE")
-        ->required();
-    command.add_option("--password-file", place->password_file,
-                       "File whose first line is the password");
+    add_place_options(command, *place);
     command.add_option("--gid-prefix", place->gid_prefix,
                        "Prefix for the names of this database's prepared transactions, if several "
                        "systems share a server");
     add_grant_option(command, place->grants);
     line.on(command, [place](Session& session) { return apply(*place, session.settings()); });
+}
+
+void add_index(CommandLine& line, CLI::App& group) {
+    const auto place = std::make_shared<Place>();
+    CLI::App& command = *group.add_subcommand(
+        "index", "Build the indexes for clean-up in a PostgreSQL database from before 0.8.0, while "
+                 "its services run. Run it as the tables' owner");
+    add_place_options(command, *place);
+    line.on(command,
+            [place](Session& session) { return build_indexes(*place, session.settings()); });
 }
 
 struct SchemaSelection {
@@ -259,6 +293,7 @@ void add_schema_command(CommandLine& line) {
         *line.parser.add_subcommand("schema", "Manage the tables that participants need");
     group.require_subcommand(1);
     add_apply(line, group);
+    add_index(line, group);
     add_print(line, group);
 }
 

@@ -36,6 +36,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A branch at a service has had no outcome for five minutes, and keeps its locks
+      - alert: ConcordatCleanUpBehind
+        expr: max by (job, group) (concordat_clean_up_behind_seconds) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: A service's clean-up of old rows has not finished for an hour, so its tables may grow
       - alert: ConcordatConsumerBlocked
         expr: max by (job, group, consumer) (concordat_inbox_blocked_seconds) > 300
         labels: {severity: critical}

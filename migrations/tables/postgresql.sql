@@ -11,8 +11,8 @@ CREATE TABLE concordat_outcome (
 ALTER TABLE concordat_outcome ADD CHECK (outcome IN ('committed', 'aborted', 'read_only')) NOT VALID;
 COMMENT ON TABLE concordat_outcome IS
     'Committed branches, read-only ones, and tombstones of those that were aborted or refused.';
--- For forgetting the oldest.
-CREATE INDEX concordat_outcome_decided_at ON concordat_outcome USING brin (decided_at);
+-- Clean-up uses the three indexes by age. An older database has BRIN indexes until `concordat schema index` runs.
+CREATE INDEX concordat_outcome_by_age ON concordat_outcome (decided_at);
 
 -- A row of its own, committed before the branch is prepared and outside that transaction, so that it
 -- can be read and changed while the branch is in doubt.
@@ -36,7 +36,7 @@ CREATE TABLE concordat_branch (
 ) WITH (autovacuum_vacuum_scale_factor = 0.0, autovacuum_vacuum_threshold = 10000);
 COMMENT ON TABLE concordat_branch IS
     'Context and acceptor state of branches; rows of finished branches are removed after a while.';
-CREATE INDEX concordat_branch_created_at ON concordat_branch USING brin (created_at);
+CREATE INDEX concordat_branch_by_age ON concordat_branch (created_at);
 CREATE INDEX concordat_branch_reserved ON concordat_branch (created_at) WHERE reserved;
 
 -- What must not happen and did: found at a delivery, never repaired by the software.
@@ -67,7 +67,7 @@ CREATE TABLE concordat_use (
     stored_at timestamptz NOT NULL DEFAULT now(),
     PRIMARY KEY (xid, branch)
 );
-CREATE INDEX concordat_use_stored_at ON concordat_use USING brin (stored_at);
+CREATE INDEX concordat_use_by_age ON concordat_use (stored_at);
 
 CREATE TABLE concordat_outbox (
     -- The writing transaction. The column comes before "id" on purpose: defaults are evaluated in

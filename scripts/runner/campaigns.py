@@ -121,6 +121,7 @@ _PARTS = (
         targets=(*_SILENCE_PROGRAMS, "bin/delay_line"),
         needs=("pytest", "postgres", "proxies", "networks", "http", "go"),
     ),
+    _part("age", _tests("bench/campaign_age.py")),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
     _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),

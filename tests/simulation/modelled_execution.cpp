@@ -155,9 +155,6 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
     case Shape::list_prepared:
     case Shape::list_blockers:
         return read_prepared(statement);
-    case Shape::forget_branches:
-    case Shape::forget_outcomes:
-        return forget(backend, statement);
     case Shape::record_alarm:
         return tagged("INSERT 0 1"); // nobody reads it here
     case Shape::book:
@@ -474,8 +471,8 @@ ModelledPostgres::OneResult ModelledPostgres::list_prepared(const Statement& sta
 }
 
 // The rows that nobody holds; a real server would wait for the others.
-ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Statement& statement) {
-    const bool of_branches = statement.shape == Shape::forget_branches;
+void ModelledPostgres::forget(Backend& backend, const Statement& statement, char table) {
+    const bool of_branches = table == 'b';
     std::vector<RowName> old;
     bool has_witness = of_branches;
     const bool has_day_passed = std::ranges::any_of(rows_, [this](const auto& one) {
@@ -484,7 +481,7 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
                row->created_at <= clock() - day / 4;
     });
     for (const auto& [name, version] : rows_) {
-        if (!version.row || locks_.contains(name) || name.front() != (of_branches ? 'b' : 'o')) {
+        if (!version.row || locks_.contains(name) || name.front() != table) {
             continue;
         }
         if (!of_branches) {
@@ -498,7 +495,7 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
         const auto& row = std::get<BranchRow>(*version.row);
         const auto outcome = rows_.find('o' + name.substr(1));
         const bool is_decided = outcome != rows_.end() && outcome->second.row;
-        std::string gid = statement.text(0) + name.substr(1);
+        std::string gid = statement.text(1) + ':' + name.substr(1);
         std::ranges::replace(gid, '/', ':');
         if (row.created_at < clock() - day && !row.reserved && !prepared_.contains(gid) &&
             (is_decided || (row.promised_round == "0" && !row.accepted && has_day_passed))) {
@@ -511,7 +508,6 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
             backend.transaction->writes[name] = std::nullopt;
         }
     }
-    return tagged("DELETE " + std::to_string(old.size()));
 }
 
 ModelledPostgres::OneResult ModelledPostgres::book(Backend& backend, const Statement& statement) {

@@ -215,7 +215,7 @@ private:
     [[nodiscard]] OneResult read_outcome(const Backend& backend, const Statement& statement) const;
     [[nodiscard]] OneResult list_prepared(const Statement& statement) const;
     [[nodiscard]] OneResult read_prepared(const Statement& statement) const;
-    [[nodiscard]] OneResult forget(Backend& backend, const Statement& statement);
+    void forget(Backend& backend, const Statement& statement, char table);
     [[nodiscard]] OneResult book(Backend& backend, const Statement& statement);
 
     // Reservations (modelled_reservations.cpp).

@@ -109,20 +109,9 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "FROM pg_prepared_xacts p WHERE p.database = current_database() "
      "AND p.gid ~ '^[^:]+:[A-Za-z0-9._-]{1,64}:[0-9]{1,5}$' AND starts_with(p.gid, ?) "
      "AND p.prepared <= clock_timestamp() - ? * interval '1 ms' ORDER BY p.prepared LIMIT ?"},
-    {Shape::forget_branches,
-     "DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY("
-     "SELECT b.ctid FROM concordat_branch b "
-     "LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch) "
-     "WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved "
-     "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL "
-     "AND EXISTS (SELECT FROM concordat_branch WHERE created_at "
-     "BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))) "
-     "AND NOT EXISTS (SELECT FROM pg_prepared_xacts p "
-     "WHERE p.gid = ? || b.xid || ':' || b.branch) LIMIT ?))"},
-    {Shape::forget_outcomes,
-     "DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(SELECT ctid FROM concordat_outcome "
-     "WHERE decided_at < now() - interval ? AND EXISTS (SELECT FROM concordat_outcome "
-     "WHERE decided_at BETWEEN now() - interval ? / 2 AND now() - interval ? / 4) LIMIT ?))"},
+    {Shape::find_clean_up, "SELECT has_function_privilege("
+                           "to_regprocedure('concordat_clean_up(interval, text)'), 'EXECUTE')"},
+    {Shape::clean_up, "SELECT concordat_clean_up(?, ?)"},
     {Shape::read_problem,
      "SELECT current_setting('max_prepared_transactions'), "
      "(SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(dropped)'), ', ') "
@@ -195,7 +184,6 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "JOIN locks own ON own.granted AND own.transactionid = p.transaction "
      "WHERE p.database = current_database() AND own.holder IN (SELECT holder FROM locks "
      "WHERE granted AND target IN (SELECT target FROM locks WHERE NOT granted))"},
-    {Shape::forget_uses, "SELECT concordat_forget_uses(interval ?)"},
 };
 
 // Reads a literal at the start of `text` and cuts it off.

@@ -54,8 +54,8 @@ enum class Shape : std::uint8_t {
     is_prepared,            ///< gid
     list_prepared,          ///< prefix length, prefix, age in ms, limit
     list_blockers,
-    forget_branches,      ///< prefix, limit
-    forget_outcomes,      ///< hours (3), limit
+    find_clean_up,
+    clean_up,             ///< hours, prefix
     record_alarm,         ///< xid, branch, kind, detail
     insert_outcome,       ///< xid, branch, outcome, perhaps a reason; an error on conflict
     read_context,         ///< xid, branch
@@ -73,7 +73,6 @@ enum class Shape : std::uint8_t {
     replace_use,          ///< xid, branch, use
     read_use,             ///< xid, branch
     update_branch_by_use, ///< xid, branch, epoch, context, payload, use
-    forget_uses,          ///< hours
     book,                 ///< amount, account: the work of the service
 };
 

@@ -54,7 +54,11 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
     }
     case Shape::update_branch_by_use:
         return update_branch_by_use(transaction, statement);
-    case Shape::forget_uses:
+    case Shape::find_clean_up:
+        return one_row({"t"});
+    case Shape::clean_up:
+        forget(backend, statement, 'b');
+        forget(backend, statement, 'o');
         return forget_uses(transaction, statement);
     default:
         return execute_outcome(backend, statement);

@@ -92,6 +92,24 @@ void advise_on_inbox(const Service& service, Report& report) {
     }
 }
 
+void advise_on_clean_up(const Service& service, Report& report) {
+    const ServiceFacts& facts = *service.facts;
+    if (facts.database && !facts.database->has_age_indexes) {
+        report.advise(Condition::no_age_indexes, service.names(),
+                      "its database lacks the indexes for clean-up, so clean-up gets slower as the "
+                      "tables age",
+                      "concordat schema index --database URL");
+    }
+    if (!facts.clean_up_error.empty() || facts.clean_up_behind > std::chrono::hours(1)) {
+        report.advise(Condition::clean_up_behind, service.names(),
+                      facts.clean_up_error.empty()
+                          ? "its clean-up of old rows has not finished for " +
+                                rough(facts.clean_up_behind)
+                          : "its clean-up of old rows fails: " + facts.clean_up_error,
+                      "See docs/operating/clean-up.md#when-clean-up-falls-behind");
+    }
+}
+
 /// Several services may share one database. Only another server or another name shows a copy.
 bool is_copy_of(const DatabaseFacts& one, const DatabaseFacts& other) {
     const bool is_elsewhere =
@@ -162,6 +180,7 @@ void give_advice(const Observations& seen, Report& report) {
             advise_on_probes(seen, service, report);
             advise_on_connections(service, report);
             advise_on_inbox(service, report);
+            advise_on_clean_up(service, report);
             advise_on_copies(seen, service, report);
         }
     }

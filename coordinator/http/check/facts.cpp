@@ -77,6 +77,7 @@ DatabaseFacts database_facts_in(const Json& told) {
     if (const Json seconds = told.value("silent_client_seconds", Json()); !seconds.is_null()) {
         facts.keeps_silent_client = fact_seconds(seconds);
     }
+    facts.has_age_indexes = told.value("has_age_indexes", true);
     if (const Json& archiver = told.at("archiver"); !archiver.is_null()) {
         // An ordinary login may not see the command. A missing one then shows as a failure.
         facts.archiver = {archiver.at("has_command") != false, archiver.at("is_failing") == true,
@@ -144,6 +145,10 @@ ServiceFacts service_facts_in(const Json& told) {
                        .missing_tables = {},
                        .database = {}};
     read_connections(told, facts);
+    if (const auto clean_up = told.find("clean_up"); clean_up != told.end()) {
+        facts.clean_up_behind = fact_seconds(clean_up->at("behind_seconds"));
+        facts.clean_up_error = fact_text(clean_up->at("error"));
+    }
     if (told.contains("database")) {
         const Json& database = told.at("database");
         facts.missing_tables = fact_texts(database.at("missing_tables"));

@@ -77,9 +77,10 @@ struct DatabaseFacts {
     std::vector<std::string> alarm_kinds;
     std::optional<OutboxFacts> outbox;
     InboxFacts inbox;
-    // Schemas before migration 000033 lack the following facts.
+    // Schemas before migration 000034 lack the following facts.
     std::vector<std::string> synchronous_subscribers; ///< the names of their logical slots
     std::chrono::seconds keeps_silent_client{};       ///< zero: not known, or the client is local
+    bool has_age_indexes = true;
 
     /// Empty if the server has no such setting.
     [[nodiscard]] std::string setting(std::string_view key) const;
@@ -108,6 +109,9 @@ struct ServiceFacts {
     std::vector<RegistrationFailure> failed_registrations{};
     std::map<std::string, std::string>
         unreachable{}; ///< the error of each failed probe, by its URL
+    // Libraries of 0.7.0 lack the following facts.
+    std::chrono::seconds clean_up_behind{};
+    std::string clean_up_error{};
 };
 
 /// Why facts are missing if their tables are.

@@ -109,6 +109,8 @@ enum class Condition : std::uint8_t {
     shared_database_id,
     inbox_grows,
     keeps_silent_clients,
+    no_age_indexes,
+    clean_up_behind,
 };
 
 /// From best to worst.
@@ -123,7 +125,7 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<68> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<70> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -190,7 +192,9 @@ inline constexpr Spellings<68> spellings<http::check::Condition>{"no-facts",
                                                                  "shared-pooler",
                                                                  "shared-database-id",
                                                                  "inbox-grows",
-                                                                 "keeps-silent-clients"};
+                                                                 "keeps-silent-clients",
+                                                                 "no-age-indexes",
+                                                                 "clean-up-behind"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

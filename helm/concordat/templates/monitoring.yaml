@@ -48,6 +48,12 @@ spec:
           annotations:
             summary: A branch at a service has had no outcome for five minutes, and keeps its locks
             runbook_url: {{ $runbook }}#concordatbranchindoubt
+        - alert: ConcordatCleanUpBehind
+          expr: max by (job, group) (concordat_clean_up_behind_seconds{{ $services }}) > 3600
+          labels: {severity: warning}
+          annotations:
+            summary: A service's clean-up of old rows has not finished for an hour, so its tables may grow
+            runbook_url: {{ $runbook }}#concordatcleanupbehind
         - alert: ConcordatConsumerBlocked
           expr: max by (job, group, consumer) (concordat_inbox_blocked_seconds{{ $services }}) > 300
           labels: {severity: critical}

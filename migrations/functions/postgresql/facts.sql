@@ -97,18 +97,48 @@ EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN NULL;
 END $$;
 
--- It looks at the first 20 rows of each bucket. If all of them are behind parked keys, it misses the later ones.
-CREATE OR REPLACE FUNCTION concordat_outbox_facts() RETURNS jsonb
-LANGUAGE plpgsql AS $$
+-- When the oldest waiting event was written. It looks at the first 20 rows of each bucket. If all of them are behind
+-- parked keys, it misses the later ones.
+--
+-- A dump or a long report keeps all events that were published since its snapshot, and that search would read them.
+-- Then it looks at the events from before the snapshot, and at 32 samples of the transactions since.
+CREATE OR REPLACE FUNCTION concordat_oldest_event() RETURNS timestamptz
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+    latest bigint := pg_snapshot_xmax(pg_current_snapshot())::text;
+    held   bigint := 0; -- the age of the oldest snapshot, in transactions
 BEGIN
-    RETURN jsonb_build_object(
-        'oldest_seconds', (
-            SELECT floor(extract(epoch FROM clock_timestamp() - min(first.created_at)))::bigint
+    BEGIN
+        held := greatest((SELECT max(age(backend_xmin)) FROM pg_stat_activity WHERE datname = current_database() OR datname IS NULL),
+                         (SELECT max(age(s.xmin)) FROM pg_replication_slots s));
+    EXCEPTION WHEN insufficient_privilege THEN NULL;
+    END;
+    IF held > 32 * 128 THEN
+        RETURN (SELECT min(first.created_at)
+                  FROM (SELECT latest - held * n / 32, 128 FROM generate_series(1, 32) AS n
+                        UNION ALL VALUES (0, latest - held), (latest - 128, 1::bigint << 62)) AS sample (low, width), LATERAL (
+                       SELECT o.created_at
+                         FROM (SELECT topic, key, created_at FROM concordat_outbox
+                                WHERE xid >= low::text::xid8 AND xid < (low + width)::text::xid8 ORDER BY xid LIMIT 1000) o
+                        WHERE NOT EXISTS (SELECT FROM concordat_outbox_parked p WHERE (p.topic, p.key) = (o.topic, o.key) OFFSET 0)
+                        LIMIT 1) first);
+    END IF;
+    RETURN (SELECT min(first.created_at)
               FROM generate_series(0, 63) AS b (bucket), LATERAL (
                    SELECT o.created_at
                      FROM (SELECT topic, key, created_at FROM concordat_outbox WHERE bucket = b.bucket ORDER BY id LIMIT 20) o
                     WHERE NOT EXISTS (SELECT FROM concordat_outbox_parked p WHERE (p.topic, p.key) = (o.topic, o.key) OFFSET 0)
-                    LIMIT 1) first),
+                    LIMIT 1) first);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_outbox_facts() RETURNS jsonb
+LANGUAGE plpgsql AS $$
+DECLARE
+    oldest timestamptz;
+BEGIN
+    oldest := concordat_oldest_event();
+    RETURN jsonb_build_object(
+        'oldest_seconds', floor(extract(epoch FROM clock_timestamp() - oldest))::bigint,
         'parked', (SELECT count(*) FROM (SELECT FROM concordat_outbox_parked LIMIT 1000) listed),
         'dead', (SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 1000) listed),
         'relays', (SELECT count(DISTINCT owner) FROM concordat_outbox_lease WHERE expires_at > clock_timestamp()));
@@ -161,7 +191,7 @@ BEGIN
     RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
         'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
-        'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox,
+        'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox, 'has_age_indexes', concordat_has_age_indexes(),
         'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),

@@ -169,19 +169,3 @@ BEGIN
     END IF;
     RETURN NULL;
 END $$;
-
--- Deletes up to 1000 old uses whose branches are forgotten, and returns their number.
-CREATE OR REPLACE FUNCTION concordat_forget_uses(retention interval) RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
-DECLARE
-    deleted integer := 0;
-BEGIN
-    IF concordat_has_identity() THEN
-        DELETE FROM concordat_use WHERE ctid = ANY (ARRAY(
-            SELECT u.ctid FROM concordat_use u WHERE u.stored_at < now() - retention
-               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (u.xid, u.branch))
-               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (u.xid, u.branch)) LIMIT 1000));
-        GET DIAGNOSTICS deleted = ROW_COUNT;
-    END IF;
-    RETURN deleted;
-END $$;

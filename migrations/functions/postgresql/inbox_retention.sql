@@ -5,7 +5,7 @@
 -- Without the planner's settings, each step could read the whole inbox.
 CREATE OR REPLACE FUNCTION concordat_inbox_trim() RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '1s'
-    SET enable_hashjoin = off SET enable_mergejoin = off SET enable_seqscan = off SET jit = off AS $$
+    SET enable_hashjoin = off SET enable_mergejoin = off SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
 DECLARE
     step       integer := 2048;
     keep_days  integer := (SELECT days FROM concordat_inbox_retention);
@@ -15,6 +15,10 @@ DECLARE
 BEGIN
     IF keep_days IS NULL OR NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
         RETURN 0;
+    END IF;
+    IF concordat_dead_rows('concordat_inbox_id', 'day', first_kept - 1, step) > 8 * step THEN
+        keep_days := keep_days + 1; -- the last expired day waits for the end of a dump or a report
+        first_kept := first_kept - 1;
     END IF;
     UPDATE concordat_inbox_retention SET kept_since = first_kept WHERE kept_since IS NULL OR kept_since < first_kept;
     -- Rows without a day have the first one of 1970. Only a name that a consumer up to 0.5.0 has used needs them.

@@ -4,13 +4,10 @@
 --   prepared             concordat_in_doubt()               the service asks for the outcome
 --   reserved, or begun   concordat_reservations_in_doubt()  the same, and it confirms or releases
 --   ended                concordat_outcomes()               the process that has prepared it runs its hooks
---   ended long ago       concordat_forget()                 its rows are deleted
+--   ended long ago       concordat_forget()                 its rows are deleted (clean_up.sql)
 --
 -- If more branches are in doubt than a list holds, it has the oldest and a random choice of the others. So branches that
 -- must go on waiting hide no other branch, and callers need no cursor.
---
--- After a leap of the clock all outcomes look old. So they are deleted only while some outcome's age lies between a
--- quarter and a half of the retention. Either the leap was below that half, or that quarter has really passed since.
 
 -- Prepared branches that have heard nothing for so long, the oldest first: [{"xid", "branch", "age_ms", "context"}].
 -- `context` is what concordat_enter() was told.
@@ -68,31 +65,4 @@ BEGIN
               LEFT JOIN unnest(prepared) AS p (gid) ON p.gid = concordat_gid(b.xid, b.branch)
              WHERE p.gid IS NULL AND (o.outcome IS NOT NULL OR NOT EXISTS (
                        SELECT FROM concordat_branch r WHERE (r.xid, r.branch) = (b.xid, b.branch) AND r.reserved)));
-END $$;
-
--- Removes rows of finished branches, for every hour. A PREPARE that is delayed for longer than `keep_days` would not
--- find that its branch is refused. The result is the number of rows; at 1000 or more call it again.
-CREATE OR REPLACE FUNCTION concordat_forget(keep_days integer DEFAULT 30) RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = on AS $$
-DECLARE
-    branches integer;
-    outcomes integer;
-BEGIN
-    DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY(
-        SELECT b.ctid FROM concordat_branch b LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch)
-         WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved
-           AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL -- a promise holds until there is an outcome
-                -- After a leap of the clock, the work may still be running. Rows of a middle age show that time has really passed.
-                AND EXISTS (SELECT FROM concordat_branch WHERE created_at BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))
-           AND NOT EXISTS (SELECT FROM pg_prepared_xacts p WHERE p.gid = concordat_gid(b.xid, b.branch)) LIMIT 1000));
-    GET DIAGNOSTICS branches = ROW_COUNT;
-    PERFORM set_config('enable_seqscan', 'off', true); -- the planner expects an early match, but the rows lie in order
-    IF keep_days > 0 AND NOT EXISTS (SELECT FROM concordat_outcome WHERE decided_at
-            BETWEEN now() - keep_days * interval '12 hours' AND now() - keep_days * interval '6 hours') THEN
-        RETURN branches;
-    END IF;
-    DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM concordat_outcome WHERE decided_at < now() - keep_days * interval '1 day' LIMIT 1000));
-    GET DIAGNOSTICS outcomes = ROW_COUNT;
-    RETURN greatest(branches, outcomes, concordat_forget_uses(keep_days * interval '1 day'));
 END $$;

@@ -117,7 +117,8 @@ Opened open_stock(const concordat::ServiceOptions& service, Shelves& shelves) {
     const concordat::MysqlOptions options{.url = service.postgres.url,
                                           .password_file = service.postgres.password_file,
                                           .max_connections = service.postgres.max_connections,
-                                          .lock_timeout = lock_timeout};
+                                          .lock_timeout = lock_timeout,
+                                          .outcome_retention = service.postgres.outcome_retention};
     const auto database = std::make_shared<concordat::MysqlDatabase>(options);
     // DDL may wait for prepared branches, which only the running service can end.
     if (!database->run({"SELECT 1 FROM stock LIMIT 0"})) {

@@ -115,6 +115,8 @@ struct ParticipantFigures {
     std::size_t in_doubt = 0;                     ///< gauge, of the last look
     std::chrono::milliseconds oldest_in_doubt{0}; ///< gauge
     std::size_t queued = 0;                       ///< gauge
+    /// How long clean-up has been failing or working off a backlog.
+    std::chrono::seconds clean_up_behind{0};
 };
 
 /// Threading: every member from any thread. Ownership: shares the resource; stop() (also called by

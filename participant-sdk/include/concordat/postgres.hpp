@@ -57,7 +57,8 @@ struct PostgresOptions {
     /// share one and may use the same xid need different prefixes.
     std::string gid_prefix = "concordat";
     /// How long outcome rows are kept. A prepare that is delayed longer would not find its
-    /// tombstone; zero keeps them for ever.
+    /// tombstone; zero keeps them for ever. Of the services of one database, the shortest time
+    /// wins.
     std::chrono::hours outcome_retention{24 * 30};
     /// Called after a branch has committed, on its connection, which has no transaction then, and
     /// before the commit is acknowledged: keep it short. Best effort: not called when the answer of

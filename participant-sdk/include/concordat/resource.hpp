@@ -182,7 +182,8 @@ public:
     /// Prepared branches at least this old, oldest first, at most `limit`.
     virtual std::expected<std::vector<InDoubtBranch>, NotDone>
     in_doubt(std::chrono::milliseconds min_age, std::size_t limit) = 0;
-    /// Removes records that nobody can need any more. Called now and then; returns how many.
+    /// Removes records that nobody can need any more. Called now and then on a thread of its own,
+    /// and again at once if it returns 1,000 or more. The result is the number of records.
     virtual std::expected<std::size_t, NotDone> forget_finished() { return 0; }
     /// Empty when the store can take work; otherwise what is wrong with it, for readiness.
     virtual std::string problem() { return {}; }

@@ -7,6 +7,7 @@ concordat_add_library(
         branch_routes.cpp
         call_headers.cpp
         callers.cpp
+        clean_up.cpp
         database_check.cpp
         delivery.cpp
         facts.cpp

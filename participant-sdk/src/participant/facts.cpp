@@ -40,9 +40,11 @@ void append_errors(std::string& body, const std::map<std::string, std::string>& 
 
 } // namespace
 
-Facts::Facts(Resource& resource, Outbound& outbound, const ParticipantOptions& options)
+Facts::Facts(Resource& resource, Outbound& outbound, const CleanUp& clean_up,
+             const ParticipantOptions& options)
     : resource_(resource),
       outbound_(outbound),
+      clean_up_(clean_up),
       options_(options),
       reader_("facts-read", 1, 1),
       requests_("facts", 1, options.max_queued) {}
@@ -120,6 +122,12 @@ std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable
         answer.key("failed_registrations");
         append_failures(body, options_.failed_registrations());
     }
+    const CleanUp::Status status = clean_up_.status();
+    answer.key("clean_up");
+    wire::ObjectWriter clean_up(body);
+    clean_up.number("behind_seconds", static_cast<std::uint64_t>(status.behind.count()));
+    clean_up.text("error", status.error);
+    clean_up.end();
     answer.key("unreachable");
     append_errors(body, unreachable);
     if (!database) {

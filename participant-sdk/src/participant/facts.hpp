@@ -7,6 +7,7 @@
 //
 // Threading: any thread. Errors: they are the member "problem" of the answer.
 
+#include "participant-sdk/src/participant/clean_up.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
@@ -24,7 +25,8 @@ namespace concordat::participant {
 class Facts {
 public:
     /// The arguments must outlive it.
-    Facts(Resource& resource, Outbound& outbound, const ParticipantOptions& options);
+    Facts(Resource& resource, Outbound& outbound, const CleanUp& clean_up,
+          const ParticipantOptions& options);
 
     /// Calls `answer` with the body within 3 s. False: too many requests wait, or it has stopped.
     /// `probes` is the header Concordat-Probe: the URLs of nodes and peers, separated by spaces.
@@ -41,6 +43,7 @@ private:
 
     Resource& resource_;
     Outbound& outbound_;
+    const CleanUp& clean_up_;
     const ParticipantOptions& options_;
     std::shared_future<OfDatabase> read_; ///< only the thread of `requests_` uses it
     WorkerPool reader_;

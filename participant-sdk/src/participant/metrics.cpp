@@ -36,6 +36,9 @@ std::string Participant::metrics() const {
                std::chrono::duration<double>(now.oldest_in_doubt).count());
     text.gauge("concordat_branch_calls_queued", "Calls that wait for a thread.",
                static_cast<double>(now.queued));
+    text.gauge("concordat_clean_up_behind_seconds",
+               "How long clean-up has been failing or working off a backlog.",
+               static_cast<double>(now.clean_up_behind.count()));
     wire::add_doubts(text);
     return text.take();
 }

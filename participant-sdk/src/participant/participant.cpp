@@ -6,6 +6,7 @@
 #include "participant-sdk/base/wire/problem_document.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
 #include "participant-sdk/src/participant/callers.hpp"
+#include "participant-sdk/src/participant/clean_up.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/database_check.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
@@ -197,6 +198,7 @@ public:
             return;
         }
         recovery_thread_ = std::jthread([this](const std::stop_token& stop) { recover(stop); });
+        clean_up_thread_ = std::jthread([this](const std::stop_token& stop) { clean_up(stop); });
     }
 
     std::size_t recover_now() {
@@ -228,9 +230,13 @@ public:
             stopped_ = true;
         }
         recovery_thread_.request_stop();
+        clean_up_thread_.request_stop();
         wake_.notify_all();
         if (recovery_thread_.joinable()) {
             recovery_thread_.join();
+        }
+        if (clean_up_thread_.joinable()) {
+            clean_up_thread_.join();
         }
         id_reader_.stop();
         facts_.stop();
@@ -258,6 +264,7 @@ public:
         figures.in_doubt = counters_.in_doubt;
         figures.oldest_in_doubt = std::chrono::milliseconds(counters_.oldest_in_doubt_ms);
         figures.queued = operations_.queued();
+        figures.clean_up_behind = clean_up_.status().behind;
         return figures;
     }
 
@@ -401,34 +408,24 @@ private:
         return recovery_.has_more();
     }
 
-    /// Removes one batch of old records, and more until `deadline`. True if more may be left.
-    bool forget_until(std::chrono::steady_clock::time_point deadline, const std::stop_token& stop) {
-        // Some records of a busy service expire at any moment, so zero cannot be the goal.
-        static constexpr std::size_t full_batch = 1000;
-        while (resource_->forget_finished().value_or(0) >= full_batch) {
-            if (stop.stop_requested() || std::chrono::steady_clock::now() >= deadline) {
-                return true;
-            }
+    void clean_up(const std::stop_token& stop) {
+        constexpr int intervals_between_runs = 45;
+        const auto pause = intervals_between_runs *
+                           std::max(options_.recovery.interval, std::chrono::milliseconds(1));
+        while (!has_stopped_by(std::chrono::steady_clock::now() + pause)) {
+            clean_up_.run(stop);
         }
-        return false;
     }
 
     void recover(const std::stop_token& stop) {
-        // Forgetting is never urgent, so it uses the pauses between looks.
-        static constexpr std::uint64_t looks_between_forgetting = 60;
         // Participants that outbid each other's ballots in step would go on doing so.
         std::minstd_rand random{std::random_device{}()};
         const std::int64_t longest = std::max<std::int64_t>(1, options_.recovery.interval.count());
         std::uniform_int_distribution<std::int64_t> pause_ms(longest - longest / 2, longest);
-        bool has_backlog = false;
-        for (std::uint64_t look = 1; !stop.stop_requested(); ++look) {
+        while (!stop.stop_requested()) {
             static_cast<void>(database_.read()); // the look reports a database that is away
             const std::chrono::milliseconds pause(look_on() ? 0 : pause_ms(random));
-            const auto next_look = std::chrono::steady_clock::now() + pause;
-            if (has_backlog || look % looks_between_forgetting == 0) {
-                has_backlog = forget_until(next_look, stop);
-            }
-            has_stopped_by(next_look);
+            has_stopped_by(std::chrono::steady_clock::now() + pause);
         }
     }
 
@@ -460,8 +457,10 @@ private:
     participant::Operations operations_;
     participant::DatabaseCheck database_{*resource_};
     participant::WorkerPool id_reader_{"database-id", 1, options_.max_queued};
-    participant::Facts facts_{*resource_, *outbound_, options_};
+    participant::CleanUp clean_up_{*resource_};
+    participant::Facts facts_{*resource_, *outbound_, clean_up_, options_};
     std::jthread recovery_thread_;
+    std::jthread clean_up_thread_;
 };
 
 Participant::Participant(std::shared_ptr<Resource> resource, ParticipantOptions options)

@@ -500,7 +500,7 @@ std::optional<int> Service::configure(int argc, const char* const* argv) {
     // Threads that are started from now on leave signals to run().
     const sigset_t signals = signals_of_the_end();
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-    impl_->declare_strict();
+    impl_->declare_later_settings();
     std::string wrong = impl_->settings.read(argc, argv);
     if (impl_->settings.wants_help()) {
         std::fputs(impl_->settings.help().c_str(), stdout);

@@ -62,7 +62,7 @@ public:
     [[nodiscard]] bool has_ended() const {
         return has_failed || (!is_participant() && returned_tasks == tasks.size());
     }
-    void declare_strict();
+    void declare_later_settings();
     std::string check() const;
     std::expected<std::uint16_t, std::string> start();
     void open_with_operations();

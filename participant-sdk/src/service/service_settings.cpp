@@ -94,8 +94,8 @@ void Service::Impl::declare() {
     declare_for_connections();
 }
 
-// This comes after the program's own settings, because one of them may have the same name.
-void Service::Impl::declare_strict() {
+// These come after the program's own settings, because an older program may use the same names.
+void Service::Impl::declare_later_settings() {
     const auto take = [this](std::string text) -> std::string {
         std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
         if (text == "true" || text == "yes" || text == "on" || text == "1") {
@@ -108,6 +108,14 @@ void Service::Impl::declare_strict() {
     };
     if (!settings.has("strict")) {
         settings.add("strict", take, "true switches strict mode on, if the program does not");
+    }
+    if (!settings.has("outcome-retention-days")) {
+        constexpr long a_century = 36'500;
+        const auto keep = [this](long days) {
+            options.postgres.outcome_retention = std::chrono::days(days);
+        };
+        settings.add("outcome-retention-days", service::number(keep, 0, a_century),
+                     "how long the outcomes of branches are kept; 0 keeps them for ever");
     }
 }
 

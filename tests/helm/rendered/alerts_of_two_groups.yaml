@@ -117,6 +117,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: No leader has served for a minute; participants stay prepared}
+  # One replica's clean-up does not finish.
+  - interval: 1m
+    input_series:
+      - {series: 'concordat_clean_up_behind_seconds{job="s", instance="a"}', values: '3400+60x10'}
+      - {series: 'concordat_clean_up_behind_seconds{job="s", instance="b"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: ConcordatCleanUpBehind, exp_alerts: []}
+      - eval_time: 5m
+        alertname: ConcordatCleanUpBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s}
+            exp_annotations: {summary: "A service's clean-up of old rows has not finished for an hour, so its tables may grow"}
   # One consumer is blocked, one has parked a record, and one has lost offsets.
   - interval: 1m
     input_series:

@@ -226,6 +226,15 @@ def test_a_server_that_keeps_the_locks_of_a_vanished_replica_gets_advice(start, 
     wait_until(lambda: "keeps-silent-clients" not in check_until(urls, []).advice, "the advice ends")
 
 
+def test_a_clean_up_that_is_slow_or_fails_gets_advice(start, service):
+    urls = start().urls
+    service.facts["database"]["has_age_indexes"] = False
+    for seconds, error, advice in ((3601, "", True), (3000, "", False), (0, "disk full", True)):
+        service.facts["clean_up"] = {"behind_seconds": seconds, "error": error}
+        wanted = {"no-age-indexes"} | ({"clean-up-behind"} if advice else set())
+        wait_until(lambda wanted=wanted: set(check_until(urls, []).advice) == wanted, f"the advice is {wanted}")
+
+
 def test_a_problem_of_the_readiness_check_is_passed_on(start, service):
     service.facts["database"]["problem"] = "the database takes no writes"
     assert "takes no writes" in check_until(start().urls, ["database-problem"]).findings["database-problem"]["cause"]

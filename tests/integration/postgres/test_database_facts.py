@@ -76,6 +76,7 @@ def check_settings_and_tables(shop):
         "standbys": 0,
         "synchronous_subscribers": [],
         "silent_client_seconds": None,
+        "has_age_indexes": True,
         "prepared": {"count": 0, "old": []},
         "alarms": {"count": 1000, "kinds": ["heuristic_outcome"]},
         "outbox": {"oldest_seconds": None, "parked": 0, "dead": 0, "relays": 0},

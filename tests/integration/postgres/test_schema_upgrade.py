@@ -3,8 +3,10 @@
 import re
 from concurrent.futures import ThreadPoolExecutor
 
+import manual
 import pytest
 import released
+from checks import concordat
 from sql_service import Calls
 from stack import wait_until
 from test_migrations import CATALOGUE, NAMES, SCRIPTS, apply, catalogue, run
@@ -76,6 +78,8 @@ def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, w
         assert apply(database.url).returncode == 0
     else:
         database.execute(SCRIPTS.with_suffix(".sql").read_text(encoding="utf-8"))
+    command = manual.block("docs/operating/clean-up.md", "schema index").split()
+    assert concordat([], *command[1:-1], database.url).returncode == 0
 
     def schema(rows):
         """Without the inbox's partitions, and without the test's own table."""

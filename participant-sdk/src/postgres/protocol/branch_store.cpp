@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
+#include "participant-sdk/src/postgres/protocol/clean_up_sql.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/service_work.hpp"
 
@@ -18,7 +19,19 @@ namespace concordat::postgres {
 
 namespace {
 
-constexpr std::size_t forget_batch = 1000;
+// Does the work of concordat_clean_up() in a schema that lacks it. The arguments are literals.
+std::string clean_up_block(std::string_view retention, std::string_view prefix) {
+    std::string_view body = clean_up_sql();
+    body.remove_prefix(body.find("$$") + 2);
+    const std::string block = fmt::format(
+        "DECLARE retention interval := {}; gid_prefix text := {}; deleted integer; BEGIN {}; "
+        "PERFORM set_config('concordat.deleted', deleted::text, true); END",
+        retention, prefix, body.substr(0, body.find("$$")));
+    return fmt::format("SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; "
+                       "SET LOCAL enable_mergejoin = off; SET LOCAL jit = off; "
+                       "DO {}; SELECT current_setting('concordat.deleted')",
+                       quoted_literal(block));
+}
 
 // Returns an array for each column of the rows, which have no NULL.
 Values arrays_of(std::span<const Values> rows) {
@@ -406,45 +419,27 @@ std::map<BranchKey, Outcome> BranchStore::outcomes(std::span<const BranchKey> ke
 }
 
 std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
-    auto lease = connect();
+    auto lease = pool_.acquire(ConnectionPool::Use::work);
     if (!lease) {
         return std::unexpected(nothing_done(lease.error()));
     }
-    // A promise may be forgotten only when an outcome makes it meaningless.
-    // migrations/functions/postgresql/recovery.sql explains the guards against leaps of the clock.
-    std::string statements = fmt::format(
-        "DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY("
-        "SELECT b.ctid FROM concordat_branch b "
-        "LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch) "
-        "WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved "
-        "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL "
-        "AND EXISTS (SELECT FROM concordat_branch WHERE created_at "
-        "BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))) "
-        "AND NOT EXISTS (SELECT FROM pg_prepared_xacts p "
-        "WHERE p.gid = '{}:' || b.xid || ':' || b.branch) LIMIT {})); ",
-        prefix_, forget_batch);
-    if (outcome_retention_.count() > 0) {
-        statements += fmt::format(
-            "SET LOCAL enable_seqscan = off; "
-            "DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY("
-            "SELECT ctid FROM concordat_outcome WHERE decided_at < now() - interval '{0} hours' "
-            "AND EXISTS (SELECT FROM concordat_outcome WHERE decided_at BETWEEN "
-            "now() - interval '{0} hours' / 2 AND now() - interval '{0} hours' / 4) LIMIT {1}))",
-            outcome_retention_.count(), forget_batch);
-        if (identity_ == Identity::present) {
-            statements += fmt::format("; SELECT concordat_forget_uses(interval '{} hours')",
-                                      outcome_retention_.count());
-        }
+    const std::string retention = outcome_retention_.count() > 0
+                                      ? fmt::format("'{} hours'", outcome_retention_.count())
+                                      : "NULL";
+    const std::string prefix = quoted_literal(prefix_);
+    auto answer =
+        (*lease)->run("SELECT has_function_privilege("
+                      "to_regprocedure('concordat_clean_up(interval, text)'), 'EXECUTE')");
+    if (answer) {
+        answer =
+            (*lease)->run(answer->front().is_true(0, 0)
+                              ? fmt::format("SELECT concordat_clean_up({}, {})", retention, prefix)
+                              : clean_up_block(retention, prefix));
     }
-    const auto answer = (*lease)->run(statements);
     if (!answer) {
         return std::unexpected(not_done(answer.error(), NotDone::Kind::unknown));
     }
-    std::size_t removed = 0;
-    for (const Rows& rows : *answer) {
-        removed += rows.size() == 1 ? rows.number(0, 0) : rows.affected();
-    }
-    return removed;
+    return answer->back().number(0, 0);
 }
 
 void BranchStore::record_alarm(Connection& connection, const BranchKey& key, std::string_view kind,

@@ -164,7 +164,8 @@ void pause(std::chrono::seconds length, const std::stop_token& stop) {
 } // namespace
 
 std::expected<std::unique_ptr<Connection>, PostgresError>
-connect_for_schema(const SchemaPlace& place, const std::stop_token& stop) {
+connect_for_schema(const SchemaPlace& place, const std::stop_token& stop,
+                   std::optional<std::chrono::milliseconds> statement_timeout) {
     const auto conninfo =
         connection_string({.conninfo = place.url, .password_file = place.password_file},
                           silence_limit, {{"connect_timeout", "5"}});
@@ -174,7 +175,7 @@ connect_for_schema(const SchemaPlace& place, const std::stop_token& stop) {
     auto connection = LibpqConnection::open({.url = place.url,
                                              .password_file = place.password_file,
                                              .lock_timeout = table_patience,
-                                             .statement_timeout = std::nullopt,
+                                             .statement_timeout = statement_timeout,
                                              .stop = stop});
     if (!connection) {
         return std::unexpected(error_of(connection.error()));

@@ -10,11 +10,11 @@ PERFORM set_config('search_path', relnamespace::regnamespace || ', pg_temp', tru
 IF to_regprocedure('concordat_revision()') IS NOT NULL THEN
     revision := concordat_revision();
 END IF;
-IF revision > 33 THEN
+IF revision > 34 THEN
     RAISE object_not_in_prerequisite_state USING
-        MESSAGE = format('Concordat''s functions have revision %s, and this script needs 33', revision),
+        MESSAGE = format('Concordat''s functions have revision %s, and this script needs 34', revision),
         HINT = 'Run the migrations in order.';
-ELSIF revision = 33 THEN
+ELSIF revision = 34 THEN
 
 CREATE OR REPLACE FUNCTION concordat_promise_durably() RETURNS void
 LANGUAGE plpgsql AS $$
@@ -22,6 +22,46 @@ BEGIN
     IF current_setting('synchronous_commit') IN ('off', 'local') THEN
         PERFORM set_config('synchronous_commit', 'on', true);
     END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_forget(keep_days integer DEFAULT 30) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = on AS $$
+DECLARE
+    branches integer;
+    outcomes integer;
+BEGIN
+    DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY(
+        SELECT b.ctid FROM concordat_branch b LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch)
+         WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved
+           AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL -- a promise holds until there is an outcome
+                -- After a leap of the clock, the work may still be running. Rows of a middle age show that time has really passed.
+                AND EXISTS (SELECT FROM concordat_branch WHERE created_at BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))
+           AND NOT EXISTS (SELECT FROM pg_prepared_xacts p WHERE p.gid = concordat_gid(b.xid, b.branch)) LIMIT 1000));
+    GET DIAGNOSTICS branches = ROW_COUNT;
+    PERFORM set_config('enable_seqscan', 'off', true); -- the planner expects an early match, but the rows lie in order
+    IF keep_days > 0 AND NOT EXISTS (SELECT FROM concordat_outcome WHERE decided_at
+            BETWEEN now() - keep_days * interval '12 hours' AND now() - keep_days * interval '6 hours') THEN
+        RETURN branches;
+    END IF;
+    DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM concordat_outcome WHERE decided_at < now() - keep_days * interval '1 day' LIMIT 1000));
+    GET DIAGNOSTICS outcomes = ROW_COUNT;
+    RETURN greatest(branches, outcomes, concordat_forget_uses(keep_days * interval '1 day'));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_forget_uses(retention interval) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    deleted integer := 0;
+BEGIN
+    IF concordat_has_identity() THEN
+        DELETE FROM concordat_use WHERE ctid = ANY (ARRAY(
+            SELECT u.ctid FROM concordat_use u WHERE u.stored_at < now() - retention
+               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (u.xid, u.branch))
+               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (u.xid, u.branch)) LIMIT 1000));
+        GET DIAGNOSTICS deleted = ROW_COUNT;
+    END IF;
+    RETURN deleted;
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_standbys() RETURNS integer
@@ -36,6 +76,24 @@ LANGUAGE sql AS $$
        AND EXISTS (SELECT FROM listed WHERE name IN ('*', lower(r.application_name)))
        AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid AND s.slot_type = 'logical')
 $$;
+
+CREATE OR REPLACE FUNCTION concordat_outbox_facts() RETURNS jsonb
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN jsonb_build_object(
+        'oldest_seconds', (
+            SELECT floor(extract(epoch FROM clock_timestamp() - min(first.created_at)))::bigint
+              FROM generate_series(0, 63) AS b (bucket), LATERAL (
+                   SELECT o.created_at
+                     FROM (SELECT topic, key, created_at FROM concordat_outbox WHERE bucket = b.bucket ORDER BY id LIMIT 20) o
+                    WHERE NOT EXISTS (SELECT FROM concordat_outbox_parked p WHERE (p.topic, p.key) = (o.topic, o.key) OFFSET 0)
+                    LIMIT 1) first),
+        'parked', (SELECT count(*) FROM (SELECT FROM concordat_outbox_parked LIMIT 1000) listed),
+        'dead', (SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 1000) listed),
+        'relays', (SELECT count(DISTINCT owner) FROM concordat_outbox_lease WHERE expires_at > clock_timestamp()));
+EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
+    RETURN NULL;
+END $$;
 
 CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
@@ -72,6 +130,32 @@ BEGIN
         'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_inbox_trim() RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '1s' SET enable_hashjoin = off SET enable_mergejoin = off SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    step       integer := 2048;
+    keep_days  integer := (SELECT days FROM concordat_inbox_retention);
+    first_kept date := (now() AT TIME ZONE 'UTC')::date - keep_days;
+    undated    text[];
+    deleted    integer;
+BEGIN
+    IF keep_days IS NULL OR NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
+        RETURN 0;
+    END IF;
+    UPDATE concordat_inbox_retention SET kept_since = first_kept WHERE kept_since IS NULL OR kept_since < first_kept;
+    -- Rows without a day have the first one of 1970. Only a name that a consumer up to 0.5.0 has used needs them.
+    undated := ARRAY(
+        SELECT consumer FROM concordat_inbox_position p LEFT JOIN concordat_inbox_cursor c USING (consumer, topic, partition)
+                                                        LEFT JOIN concordat_inbox_legacy l USING (consumer, topic, partition)
+         GROUP BY consumer HAVING bool_and((l.next_offset = 0 AND c.moved_at = p.updated_at) IS TRUE));
+    DELETE FROM concordat_inbox i USING (
+        (SELECT * FROM concordat_inbox WHERE day > DATE '1970-01-01' AND day < first_kept ORDER BY day LIMIT step) UNION ALL
+        (SELECT * FROM concordat_inbox WHERE day = DATE '1970-01-01' AND consumer = ANY (undated) AND identity IS NOT NULL LIMIT step)) old
+     WHERE (i.day, i.consumer, i.message_id) = (old.day, old.consumer, old.message_id);
+    GET DIAGNOSTICS deleted = ROW_COUNT;
+    RETURN (greatest(deleted, concordat_inbox_expire(make_interval(days => keep_days), step)) >= step)::integer;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -103,17 +187,25 @@ BEGIN
                               'identity', concordat_has_identity(), 'claim', concordat_claim_statements());
 END $$;
 
+DROP FUNCTION concordat_clean_up;
+
+DROP FUNCTION concordat_has_age_indexes;
+
+DROP FUNCTION concordat_dead_rows;
+
 DROP FUNCTION concordat_standby_names;
 
 DROP FUNCTION concordat_synchronous_subscribers;
 
 DROP FUNCTION concordat_silent_client_seconds;
 
+DROP FUNCTION concordat_oldest_event;
+
 IF to_regclass('concordat_schema_version') IS NOT NULL THEN
     DELETE FROM concordat_schema_version WHERE version = revision;
 END IF;
 
-CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 32';
+CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 33';
 
 END IF;
 PERFORM set_config('search_path', callers_path, true);
