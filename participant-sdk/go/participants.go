@@ -30,6 +30,7 @@ type Participants[Tx any] struct {
 	registrations  []*participant.Registration
 	identity       *participant.Identity
 	facts          *participant.Facts
+	cleanUp        *participant.CleanUp
 	token          *shared.Token
 	places         *participant.Places
 	questions      participant.Questions
@@ -66,6 +67,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 			options.Log.Warn("concordat: " + warning)
 		}
 	}
+	p.cleanUp = &participant.CleanUp{Log: options.Log}
 	p.protocol = &protocol[Tx]{
 		store:   store,
 		pool:    adapters.WithTimeout(queryOf(store, nil), options.PoolTimeout),
@@ -73,7 +75,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		options: options,
 		funcs:   map[string]Func[Tx]{},
 		tracker: participant.NewTracker(options.Log),
-		metrics: participant.NewMetrics(),
+		metrics: participant.NewMetrics(p.cleanUp),
 	}
 	p.protocol.doubts = &shared.Doubts{IsStrict: options.Strict, Log: options.Log, Count: func(kind string) {
 		p.protocol.metrics.Count(participant.DoubtsMetric, kind)
@@ -86,17 +88,19 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		}
 	} else {
 		p.protocol.db = &postgres.Database{
-			Decide: p.decisions.Query,
+			Decide: p.decisions.Query, Application: queryOf(store, nil),
 			Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
 		}
 	}
-	p.questions.DB = p.protocol.db
+	p.questions.DB, p.cleanUp.DB = p.protocol.db, p.protocol.db
 	p.places = &participant.Places{
 		Count: options.MaxPrepares, MaxQueued: options.MaxQueued, Room: p.roomOfPool(),
 		IsHolder: p.protocol.tracker.HasXID, Ask: p.questions.Ask,
 	}
 	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
-	p.facts = &participant.Facts{DB: p.protocol.db, Service: options.facts(), Client: shared.NewHTTPClient(options.TLS)}
+	p.facts = &participant.Facts{
+		DB: p.protocol.db, Service: options.facts(), CleanUp: p.cleanUp, Client: shared.NewHTTPClient(options.TLS),
+	}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TokenFile: options.TokenFile, TLS: options.TLS, Propagator: options.Propagator,
@@ -171,6 +175,7 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 				_ = adapters.Ping(ctx, p.decisions.Query) // database/sql is pinned from the second statement on
 			}
 			p.logProblem(ctx)
+			p.repeat(recovery.Interval, p.cleanUp.RunIfDue)
 			p.loops.Add(1)
 			go func() { // it may wait for the application's pool
 				defer p.loops.Done()

@@ -267,6 +267,7 @@ class Participants {
   }
 
   collectMetrics() {
+    this.#protocol.metrics.set("cleanUpBehind", this.#recovery.cleanUp.status().behind_seconds);
     return this.#protocol.metrics.collect();
   }
 
@@ -291,7 +292,11 @@ class Participants {
       return reply(500, describe(error));
     }
     if (!batches)
-      return this.#facts.answer(String(headers["concordat-probe"] ?? ""), this.#recovery.failedRegistrations());
+      return this.#facts.answer(
+        String(headers["concordat-probe"] ?? ""),
+        this.#recovery.failedRegistrations(),
+        this.#recovery.cleanUp.status(),
+      );
     return (await this.#protocol.identity.rejection(headers)) ?? batches.serve(body);
   }
 

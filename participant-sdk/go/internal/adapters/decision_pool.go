@@ -93,9 +93,6 @@ func (p *DecisionPool) Query(ctx context.Context, to any, statement string, valu
 
 // WithSilenceLimit returns the context for one statement of the library.
 func WithSilenceLimit(ctx context.Context) (context.Context, context.CancelFunc) {
-	if shared.AllowsSlow(ctx) {
-		return context.WithTimeout(ctx, DecisionTimeout)
-	}
 	return context.WithTimeout(ctx, SilenceLimit)
 }
 

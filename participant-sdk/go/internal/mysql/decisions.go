@@ -130,6 +130,21 @@ func (d *Decisions) call(ctx context.Context, procedure string, values ...any) (
 	return result, err
 }
 
+// callSlow runs a procedure that ends no XA branch. It does not take the only connection of the second pool.
+func (d *Decisions) callSlow(ctx context.Context, procedure string, values ...any) (result string, err error) {
+	pool := d.second
+	if pool == nil || pool.Stats().MaxOpenConnections == 1 {
+		pool = d.application
+	}
+	err = pool.WithConn(ctx, func(conn *sql.Conn) (err error) {
+		if result, err = d.converse(ctx, conn, procedure, values...); err != nil {
+			adapters.Discard(conn)
+		}
+		return err
+	})
+	return result, err
+}
+
 // converse calls a procedure, and sends the XA statements that it asks for.
 func (d *Decisions) converse(ctx context.Context, conn *sql.Conn, procedure string, values ...any) (string, error) {
 	last := len(values) - 1

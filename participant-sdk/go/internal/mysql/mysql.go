@@ -238,7 +238,7 @@ func (db *Database) Outcomes(ctx context.Context, keys []participant.BranchKey) 
 }
 
 func (db *Database) Forget(ctx context.Context) (hasMore bool, err error) {
-	deleted, err := decoded[int](db.Decisions.call(ctx, "forget", keepDays))
+	deleted, err := decoded[int](db.Decisions.callSlow(ctx, "forget", keepDays))
 	return deleted >= participant.ForgetBatch, err
 }
 

@@ -34,6 +34,7 @@ type ServiceFacts struct {
 type Facts struct {
 	DB           Database
 	Service      ServiceFacts
+	CleanUp      *CleanUp
 	Client       shared.HTTPClient // for probes
 	SharesPooler atomic.Bool
 
@@ -56,6 +57,7 @@ type factsAnswer struct {
 	FailedRegistrations []*failedRegistration `json:"failed_registrations,omitempty"`
 	Unreachable         map[string]string     `json:"unreachable"`
 	SharesPooler        bool                  `json:"shares_pooler"`
+	CleanUp             CleanUpStatus         `json:"clean_up"`
 }
 
 // AsksForFacts also accepts a path whose prefix the application has removed.
@@ -76,7 +78,7 @@ func (f *Facts) Answer(request *http.Request, registrations []*Registration) str
 	}
 	answer.Status, answer.Service = http.StatusOK, f.Service
 	answer.Unreachable, answer.SharesPooler = unreachable, f.SharesPooler.Load()
-	answer.Registers = len(registrations) > 0
+	answer.Registers, answer.CleanUp = len(registrations) > 0, f.CleanUp.Status()
 	for _, one := range registrations {
 		if failure := one.failure.Load(); failure != nil {
 			answer.FailedRegistrations = append(answer.FailedRegistrations, failure)

@@ -58,14 +58,15 @@ const (
 type labelValues [2]string
 
 type Metrics struct {
+	cleanUp *CleanUp
 	mutex   sync.Mutex
 	counts  map[*metric]map[labelValues]float64
 	inDoubt [2]int // by kind, in the last round of recovery
 	oldest  [2]time.Duration
 }
 
-func NewMetrics() *Metrics {
-	m := &Metrics{counts: map[*metric]map[labelValues]float64{}}
+func NewMetrics(cleanUp *CleanUp) *Metrics {
+	m := &Metrics{cleanUp: cleanUp, counts: map[*metric]map[labelValues]float64{}}
 	for _, family := range families {
 		m.counts[family] = map[labelValues]float64{}
 		for _, value := range family.values {
@@ -148,5 +149,8 @@ func (m *Metrics) Samples() (all []sample) {
 		sample{Name: "concordat_branches_in_doubt", Help: "Prepared branches that wait for their outcome.",
 			Value: float64(m.inDoubt[PreparedKind] + m.inDoubt[ReservedKind])},
 		sample{Name: "concordat_branch_oldest_in_doubt_seconds", Help: "Age of the oldest branch in doubt.",
-			Value: slices.Max(m.oldest[:]).Seconds()})
+			Value: slices.Max(m.oldest[:]).Seconds()},
+		sample{Name: "concordat_clean_up_behind_seconds",
+			Help:  "How long clean-up has been failing or working off a backlog.",
+			Value: float64(m.cleanUp.Status().BehindSeconds)})
 }

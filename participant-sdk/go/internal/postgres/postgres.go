@@ -38,7 +38,8 @@ type Database struct {
 	participant.LastCheck
 	Schema      string
 	Decide      adapters.QueryFunc
-	MaxPrepares int // 0 if prepared transactions are switched off
+	Application adapters.QueryFunc // for clean-up, because decisions may have only one connection
+	MaxPrepares int                // 0 if prepared transactions are switched off
 	Log         *slog.Logger
 	warnOnce    sync.Once
 	mayReceive  atomic.Bool
@@ -299,7 +300,7 @@ func (db *Database) Outcomes(ctx context.Context, keys []participant.BranchKey) 
 
 func (db *Database) Forget(ctx context.Context) (hasMore bool, err error) {
 	var deleted int
-	err = db.call(ctx, db.Decide, &deleted, "forget")
+	err = db.call(ctx, db.Application, &deleted, "forget")
 	return deleted >= participant.ForgetBatch, err
 }
 

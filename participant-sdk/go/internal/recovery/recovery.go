@@ -29,7 +29,6 @@ const (
 	requestTimeout      = 3 * time.Second
 	registrationTimeout = 5 * time.Second // the node may first ask the holder of the name for 3 s
 	reportAfter         = time.Minute
-	forgetInterval      = time.Hour
 	untrackAfter        = 10 * time.Second // for a branch without hooks that another replica may have ended
 	DoubtsPerRound      = 100
 	mostLogged          = 100_000
@@ -73,7 +72,6 @@ type Recovery struct {
 	silentHosts map[string]bool   // did not answer in this round
 	silentPeers []string          // the base URLs that did not answer about the current branch
 	logged      map[string]string // the last error of each subject
-	forgottenAt time.Time
 }
 
 func New(service service, db participant.Database, metrics *participant.Metrics, options Options) *Recovery {
@@ -115,7 +113,6 @@ func (r *Recovery) RecoverPrepared(ctx context.Context) {
 	if r.logOnce(ctx, "branches in doubt", err); err == nil {
 		r.metrics.SetInDoubt(participant.PreparedKind, branches)
 		r.endAll(ctx, branches)
-		r.logOnce(ctx, "old records", r.forget(ctx))
 	}
 }
 
@@ -152,18 +149,6 @@ func (r *Recovery) RecoverReservations(ctx context.Context) {
 		r.metrics.SetInDoubt(participant.ReservedKind, branches)
 		r.endAll(ctx, branches)
 	}
-}
-
-// forget deletes one batch in each round until no old records are left.
-func (r *Recovery) forget(ctx context.Context) error {
-	if time.Since(r.forgottenAt) < forgetInterval {
-		return nil
-	}
-	hasMore, err := r.db.Forget(shared.AllowSlow(ctx))
-	if err == nil && !hasMore {
-		r.forgottenAt = time.Now()
-	}
-	return err
 }
 
 // logOnce logs an error unless the last round had the same one for this subject.

@@ -25,11 +25,3 @@ func Lookup(ctx context.Context, key any) any {
 	}
 	return request.Context().Value(key)
 }
-
-type slowKey struct{}
-
-// AllowSlow marks statements of the library that may be slow on large tables.
-func AllowSlow(ctx context.Context) context.Context { return context.WithValue(ctx, slowKey{}, true) }
-
-// AllowsSlow tells whether AllowSlow has marked the context.
-func AllowsSlow(ctx context.Context) bool { return ctx.Value(slowKey{}) != nil }

@@ -30,6 +30,9 @@ BALLOTS = Family("concordat_branch_ballots_total", "Ballots that this participan
 ALARMS = Family("concordat_branch_alarms_total", "Alarms that need an operator.")
 IN_DOUBT = Family("concordat_branches_in_doubt", "Prepared branches that wait for their outcome.")
 OLDEST = Family("concordat_branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.")
+_CLEAN_UP_BEHIND = Family(
+    "concordat_clean_up_behind_seconds", "How long clean-up has been failing or working off a backlog."
+)
 DOUBTS = Family("concordat_doubts_total", "Doubts that work does what it would do alone.", ("kind",))
 RECORDS = Family("concordat_inbox_records_total", "Kafka records.", ("consumer", "result"))
 BATCHES = Family("concordat_inbox_batches_total", "Transactions that the inbox has committed.", ("consumer",))
@@ -44,7 +47,7 @@ SERVICE_SERIES: dict[Family, tuple[str, ...]] = {
     OUTCOMES: ("committed", "aborted"),
     NOT_DONE: ("refused", "later", "unknown", "overloaded"),
     RECOVERED: ("coordinator", "peers", "ballot"),
-    **dict.fromkeys((INQUIRIES, BALLOTS, ALARMS, IN_DOUBT, OLDEST), ()),
+    **dict.fromkeys((INQUIRIES, BALLOTS, ALARMS, IN_DOUBT, OLDEST, _CLEAN_UP_BEHIND), ()),
 }
 
 Listener = Callable[[Family, tuple[str, ...], float], None]

@@ -1,14 +1,13 @@
-"""The regular tasks of a service: it ends branches in doubt, registers its participants and deletes old records."""
+"""The regular tasks of a service: it ends branches in doubt, registers its participants and starts clean-up."""
 
 from __future__ import annotations
 
 import logging
-import time
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import forks, poolers
+from concordat_sdk._internal import clean_up, forks, poolers
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
 from concordat_sdk.inquiry import Inquiry
@@ -21,7 +20,7 @@ PAUSE = 1.0  # seconds between polls
 PAUSE_WHILE_STOPPING = 0.2
 _PART_SECONDS = 0.25  # the age at which a part asks for its decision, and the pause until it asks again
 JOIN_SECONDS = 1.0
-HOUR = 3600
+HOUR = clean_up.HOUR  # a released name
 REPORT_AFTER_MS = 60_000
 _TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute"
 _FULL_LIST = 100  # such a list may leave out branches that are still in doubt
@@ -44,7 +43,6 @@ class Recovery:
         self._add_registrations()
         self._ages_ms: dict[str, list[int]] = {}  # of the branches in doubt, by their kind
         self._troubles: dict[str, dict[str, str]] = {}  # that have been logged, by kind and subject
-        self._forgotten_at = -float("inf")
         self._stopped = runtime.scheduler.event()
         self._jobs: list[Any] = []
 
@@ -92,6 +90,7 @@ class Recovery:
         self._runtime.connections.keeps_idle = False
         for job in self._jobs:
             await self._runtime.scheduler.join(job, JOIN_SECONDS)
+        await self._runtime._clean_up.join()
         await self._runtime.connections.close_idle()
 
     def problem(self) -> str | None:
@@ -105,6 +104,7 @@ class Recovery:
         self._add_registrations()
         identity = self._runtime.database._identity
         if self._serves:
+            self._runtime._clean_up.watch()
             await self._attempt("tasks", "the database's id", identity.poll())
         for name, registration in self._registrations.items():
             # A registration without the ids would clear them.
@@ -163,16 +163,8 @@ class Recovery:
         found = await database.in_doubt(0 if branches.is_stopping else grace_ms)
         due = [one for one in found if one["age_ms"] >= grace_ms or (one["xid"], one["branch"]) in own]
         await self._end_all("prepared", due, inquiry, self._runtime.protocol.end_prepared)
-        if self._serves and time.monotonic() - self._forgotten_at >= HOUR and not await self._forget():
-            self._forgotten_at = time.monotonic()
-
-    async def _forget(self) -> bool:
-        """Deletes old records for half a pause. Returns whether there are more."""
-        end = time.monotonic() + PAUSE / 2
-        while has_more := await self._runtime.database.forget():
-            if time.monotonic() >= end:
-                break
-        return has_more
+        if self._serves:
+            self._runtime._clean_up.start_if_due(self._stopped.is_set)
 
     async def _end_reservations(self) -> None:
         names, grace_ms = list(self._runtime.functions.reservations), int(self._runtime.settings.grace * 1000)

@@ -7,6 +7,7 @@ import threading
 
 from concordat_sdk._internal.admissions import Admissions
 from concordat_sdk._internal.blockers import Answer
+from concordat_sdk._internal.clean_up import CleanUp
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.facts import Facts
 from concordat_sdk._internal.open_parts.registry import OpenParts
@@ -44,7 +45,8 @@ class Runtime:
         self.max_queued = default_queued if settings.max_queued is None else settings.max_queued
         self.branches = OpenBranches(store, self.scheduler, settings.max_prepares, self.max_queued)
         self.branches._blockers.read = self._read_blockers
-        self._facts = Facts(settings, self.scheduler, self._read_facts)
+        self._clean_up = CleanUp(self.scheduler, metrics, self._delete_batch)
+        self._facts = Facts(settings, self.scheduler, self._read_facts, self._clean_up)
         self._open_parts = OpenParts(self.scheduler)
         default_parts = MAX_ASYNC_PARTS if store.is_async else 3 * settings.max_prepares
         self.parts = threading.Semaphore(settings.max_parts or default_parts)  # it is only tried, so it never blocks
@@ -80,6 +82,12 @@ class Runtime:
     async def _read_facts(self) -> str:
         try:
             return await self.database._facts()
+        finally:
+            self._store.release_thread()
+
+    async def _delete_batch(self) -> bool:
+        try:
+            return await self.database.forget()
         finally:
             self._store.release_thread()
 

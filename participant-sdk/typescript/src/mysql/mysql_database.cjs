@@ -119,6 +119,11 @@ class MysqlDatabase {
     return this.#inspect("facts");
   }
 
+  /** @param {number} days */
+  forget(days) {
+    return this.call("forget", [days]);
+  }
+
   async #refresh() {
     const { log } = this.#settings;
     const problem = this.store.check?.().problem;

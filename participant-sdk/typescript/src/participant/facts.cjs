@@ -46,9 +46,10 @@ class Facts {
    * Never rejects.
    * @param {string} probes the header Concordat-Probe: the URLs of nodes and peers, separated by spaces
    * @param {object[]} failedRegistrations
+   * @param {object} cleanUp
    * @returns {Promise<Reply>}
    */
-  async answer(probes, failedRegistrations) {
+  async answer(probes, failedRegistrations, cleanUp) {
     const unreachable = outsideBranch(() => untraced(() => this.#probe(probes)));
     const read = (this.#open ??= outsideBranch(() => untraced(this.#read)).finally(() => (this.#open = undefined)));
     const found = (await settlesWithin(read, LONGEST_WAIT)) ? await read : LATE;
@@ -58,7 +59,10 @@ class Facts {
       unreachable: await unreachable,
       shares_pooler: this.sharesPooler,
     };
-    return { status: 200, body: JSON.stringify({ status: 200, service: this.#service, ...connections, ...found }) };
+    return {
+      status: 200,
+      body: JSON.stringify({ status: 200, service: this.#service, ...connections, clean_up: cleanUp, ...found }),
+    };
   }
 
   /** Returns the errors by URL. @param {string} urls */

@@ -179,6 +179,13 @@ class PgDatabase {
     }
   }
 
+  /** Deletes a batch of expired rows. A given pool for decisions may have only one connection. @param {number} days */
+  forget(days) {
+    /** @type {Query} */
+    const onStore = (sql, values) => inTime(Promise.resolve(this.store.query(sql, values)));
+    return this.call("forget", [days], this.#pool ? this.#decide : onStore);
+  }
+
   /** Returns the result of concordat_facts(). */
   facts() {
     return this.call("facts", [], this.#decideWithoutValues);

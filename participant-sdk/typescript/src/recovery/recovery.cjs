@@ -4,10 +4,10 @@ const { Reservations } = require("../participant/reservations.cjs");
 const { outsideBranch } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
 const { baseUrls } = require("../shared/http_calls.cjs");
-const { allowSlow } = require("../shared/stores/silence.cjs");
 const { Token } = require("../shared/token.cjs");
 const { untraced } = require("../shared/tracing.cjs");
 const { repeat } = require("../shared/waiting.cjs");
+const { CleanUp } = require("./clean_up.cjs");
 const { Inquiry } = require("./inquiry.cjs");
 const { Registration, checkUrl } = require("./registration.cjs");
 
@@ -17,12 +17,10 @@ const { Registration, checkUrl } = require("./registration.cjs");
 
 const PAUSE = 1000;
 const PART_PAUSE = 250;
-const HOUR = 3_600_000;
 const REPORTED_AFTER = 60_000;
 const TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute";
 const FULL_LIST = 100; // such a list may leave out branches that are still in doubt
 const MOST_LOGGED = 100_000;
-const KEPT_DAYS = 30;
 
 class Recovery {
   /** The service has begun to stop. */
@@ -35,7 +33,6 @@ class Recovery {
   #logged = new Map();
   /** @type {(() => Promise<void>)[]} */
   #loops = [];
-  #forgottenAt = -HOUR;
   #protocol;
   #options;
   #settings;
@@ -49,6 +46,7 @@ class Recovery {
    */
   constructor(protocol, options, groups) {
     const { tls, grace = 5000 } = options;
+    this.cleanUp = new CleanUp(protocol);
     this.#protocol = protocol;
     this.#options = options;
     this.#settings = { token: new Token(options), tls, grace, coordinators: baseUrls(options.coordinators ?? []) };
@@ -73,7 +71,7 @@ class Recovery {
   }
 
   async stop() {
-    await Promise.all(this.#loops.splice(0).map((stop) => stop()));
+    await Promise.all([this.cleanUp.stop(), ...this.#loops.splice(0).map((stop) => stop())]);
   }
 
   /** Ends a caller's branch when the loops may have ended and the port may be closed. */
@@ -136,12 +134,11 @@ class Recovery {
   }
 
   async #endPrepared() {
+    this.cleanUp.warnIfBehind();
     const { database } = this.#protocol;
     const doubts = JSON.parse(await database.inDoubt(this.#settings.grace));
     await this.#endAll("prepared", doubts, (operation, doubt) => this.#protocol.finish(operation, doubt));
-    if (performance.now() - this.#forgottenAt < HOUR) return;
-    if (Number(await allowSlow(() => database.call("forget", [KEPT_DAYS]))) < 1000)
-      this.#forgottenAt = performance.now();
+    this.cleanUp.startIfDue();
   }
 
   /** Requests that wait for the rows of a part can keep the coordinator's call from being served. */

@@ -24,6 +24,7 @@ const DEFINITIONS = /** @type {const} */ ({
   doubts: ["doubts_total", "Doubts that work does what it would do alone.", ["kind"], []],
   inDoubt: ["branches_in_doubt", "Prepared branches that wait for their outcome.", [], []],
   oldestInDoubt: ["branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.", [], []],
+  cleanUpBehind: ["clean_up_behind_seconds", "How long clean-up has been failing or working off a backlog.", [], []],
   records: ["inbox_records_total", "Kafka records.", ["consumer", "result"], []],
   rewinds: ["inbox_rewinds_total", "Partitions that were read again after lost commits.", ["consumer"], []],
   idConflicts: [

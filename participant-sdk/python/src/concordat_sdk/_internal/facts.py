@@ -10,6 +10,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from concordat_sdk._internal.clean_up import CleanUp
 from concordat_sdk.calls import Reply
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import error_code, message
@@ -34,7 +35,9 @@ def asks_for_facts(method: str, path: str) -> bool:
 class Facts:
     """Requests share the read that is under way, so a silent database costs one connection. Any thread may call it."""
 
-    def __init__(self, settings: Settings, scheduler: Scheduler, read: Callable[[], Awaitable[str]]) -> None:
+    def __init__(
+        self, settings: Settings, scheduler: Scheduler, read: Callable[[], Awaitable[str]], clean_up: CleanUp
+    ) -> None:
         self._service = {
             "library": "python",
             "strict": settings.strict,
@@ -46,6 +49,7 @@ class Facts:
         self._tls = settings.tls
         self._scheduler = scheduler
         self._read = read
+        self._clean_up = clean_up
         self._lock = threading.Lock()
         self._asked: Any = None
         self._job: Any = None  # a loop keeps only weak references
@@ -70,7 +74,7 @@ class Facts:
             await asyncio.wait([asyncio.wrap_future(one) for one in awaited], timeout=SECONDS)
         else:
             await self._scheduler.wait_for_all(awaited, SECONDS)
-        found = asked.result() if asked.done() else LATE
+        found = {"clean_up": self._clean_up.status(), **(asked.result() if asked.done() else LATE)}
         connections = {
             "registers": bool(self.registrations),
             "failed_registrations": [failure for one in list(self.registrations.values()) if (failure := one._failure)],

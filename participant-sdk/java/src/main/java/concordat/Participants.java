@@ -17,6 +17,7 @@ import concordat.internal.joining.Voter;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Batches;
 import concordat.internal.participant.Blockers;
+import concordat.internal.participant.CleanUp;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
@@ -196,10 +197,12 @@ public final class Participants implements AutoCloseable {
                         groups == null ? List.of() : groups.all(),
                         options.url == null ? null : options.url + path,
                         options.grace);
+        CleanUp cleanUp = new CleanUp(database);
+        metrics.watch(cleanUp);
         recovery =
                 new Recovery(
-                        settings, protocol, database, identity, functions, hooks, ownParts,
-                        metrics);
+                        settings, protocol, database, identity, functions, hooks, ownParts, metrics,
+                        cleanUp);
         readiness = new Readiness(secrets, database, store, functions);
         routes =
                 new Routes(
@@ -213,7 +216,8 @@ public final class Participants implements AutoCloseable {
                                 group.requests(),
                                 recovery.registers(),
                                 recovery::failedRegistrations,
-                                readiness::sharesPooler),
+                                readiness::sharesPooler,
+                                cleanUp),
                         dispatcher,
                         options.takesBatches ? new Batches(dispatcher, blockers) : null);
     }

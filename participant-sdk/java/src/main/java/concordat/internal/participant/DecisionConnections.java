@@ -8,6 +8,7 @@ import concordat.internal.adapters.SilenceLimit;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Reflection;
+import concordat.internal.shared.SlowStatements;
 
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
@@ -50,9 +51,15 @@ public final class DecisionConnections {
 
     /**
      * Runs statements in autocommit mode. They must be idempotent, because they are repeated after
-     * a lost connection. A silent server fails them after 10 seconds.
+     * a lost connection. A silent server fails them after 10 seconds. {@link SlowStatements} run
+     * once, and in the application's pool if decisions have only one connection.
      */
     public <T> T use(Database.Use<T> use) throws Exception {
+        if (SlowStatements.areExpected()) {
+            DataSource pool = source;
+            boolean hasSeveral = pool != null && Pools.size(Pools.unwrap(pool)).orElse(0) != 1;
+            return useOneOf(hasSeveral ? pool : Pools.unwrap(application), use);
+        }
         for (int attempt = 1; ; attempt++) {
             try {
                 return useOnce(use);

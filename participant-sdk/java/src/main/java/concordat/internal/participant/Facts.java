@@ -41,6 +41,7 @@ public final class Facts {
     private final boolean registers;
     private final Supplier<List<FailedRegistration>> failedRegistrations;
     private final BooleanSupplier sharesPooler;
+    private final CleanUp cleanUp;
     private final ObjectNode service = Json.object().put("library", "java");
     private CompletableFuture<ObjectNode> read = CompletableFuture.completedFuture(null);
 
@@ -52,13 +53,15 @@ public final class Facts {
             Requests requests,
             boolean registers,
             Supplier<List<FailedRegistration>> failedRegistrations,
-            BooleanSupplier sharesPooler) {
+            BooleanSupplier sharesPooler,
+            CleanUp cleanUp) {
         this.database = database;
         this.hasSecret = secrets.file() != null;
         this.requests = requests;
         this.registers = registers;
         this.failedRegistrations = failedRegistrations;
         this.sharesPooler = sharesPooler;
+        this.cleanUp = cleanUp;
         service.put("strict", isStrict).put("has_secret", hasSecret).put("groups", groups);
     }
 
@@ -81,6 +84,9 @@ public final class Facts {
             failures.addObject().put("status", one.status()).put("error", one.error());
         }
         body.setAll(found.join());
+        body.putObject("clean_up")
+                .put("behind_seconds", cleanUp.behindSeconds())
+                .put("error", cleanUp.error());
         return new Reply(200, body.toString());
     }
 

@@ -87,6 +87,15 @@ public final class Metrics {
                         () -> oldestInDoubtMs / 1000.0));
     }
 
+    public void watch(CleanUp cleanUp) {
+        add(
+                new Metric(
+                        "concordat_clean_up_behind_seconds",
+                        "How long clean-up has been failing or working off a backlog.",
+                        Map.of(),
+                        cleanUp::behindSeconds));
+    }
+
     private Map<String, LongAdder> counters(
             String name, String help, String label, String... values) {
         Map<String, LongAdder> counters = new HashMap<>();

@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.Group;
 import concordat.Reply;
+import concordat.internal.participant.CleanUp;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Facts;
@@ -17,7 +18,6 @@ import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
-import concordat.internal.shared.SlowStatements;
 import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
@@ -37,11 +37,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * The background thread of a service. Each second it ends branches in doubt, runs the hooks of
- * branches that other replicas have ended, and renews the registrations. Each hour it removes old
- * rows.
+ * branches that other replicas have ended, and renews the registrations. It also starts clean-up.
  */
 public final class Recovery {
-    private static final long HOUR = Duration.ofHours(1).toNanos();
     private static final Duration LONGEST_JOIN = Duration.ofSeconds(5);
     private static final int LONG_IN_DOUBT_MS = 60_000;
     private static final int MOST_RESERVATIONS = 100;
@@ -75,6 +73,7 @@ public final class Recovery {
     private final Hooks hooks;
     private final OwnParts ownParts;
     private final Metrics metrics;
+    private final CleanUp cleanUp;
     private final Thread thread = Threads.named("concordat").newThread(this::pollUntilStopped);
     private final AtomicBoolean isStarted = new AtomicBoolean();
     private final CountDownLatch stopped = new CountDownLatch(1);
@@ -88,7 +87,6 @@ public final class Recovery {
     private final Map<String, String> troubles =
             new ConcurrentHashMap<>(); // the last one of each task
     private volatile boolean isRegistering;
-    private long forgottenAt = System.nanoTime() - HOUR;
 
     public Recovery(
             Settings settings,
@@ -98,7 +96,8 @@ public final class Recovery {
             Functions functions,
             Hooks hooks,
             OwnParts ownParts,
-            Metrics metrics) {
+            Metrics metrics,
+            CleanUp cleanUp) {
         Registration.checkUrl(settings.url, settings.coordinators);
         settings.groups.forEach(group -> Registration.checkUrl(settings.url, group.coordinators()));
         this.settings = settings;
@@ -109,6 +108,7 @@ public final class Recovery {
         this.hooks = hooks;
         this.ownParts = ownParts;
         this.metrics = metrics;
+        this.cleanUp = cleanUp;
     }
 
     public void start() {
@@ -119,6 +119,7 @@ public final class Recovery {
 
     public void stop() {
         stopped.countDown();
+        cleanUp.stop();
         thread.interrupt();
         try {
             thread.join(LONGEST_JOIN.toMillis());
@@ -205,7 +206,7 @@ public final class Recovery {
             attempt("revisions of procedures", () -> dialects.connect().pollRevisions());
             attempt("hooks of branches", () -> hooks.poll(dialects.connect()));
             attempt("branches in doubt", () -> endAll(inquiries));
-            attempt("old branches", this::forget);
+            cleanUp.poll();
         }
     }
 
@@ -314,19 +315,6 @@ public final class Recovery {
         metrics.countAlarm(call, reply);
         if (reply.status() == 200) {
             metrics.countRecovery(decision.source());
-        }
-    }
-
-    /** Deletes old rows for at most a second in each poll, until none is left. */
-    private void forget() throws Exception {
-        if (System.nanoTime() - forgottenAt >= HOUR) {
-            long until = System.nanoTime() + Duration.ofSeconds(1).toNanos();
-            while (SlowStatements.run(dialects.connect()::forget)) {
-                if (until - System.nanoTime() < 0) {
-                    return;
-                }
-            }
-            forgottenAt = System.nanoTime();
         }
     }
 }
