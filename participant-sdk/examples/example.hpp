@@ -11,7 +11,11 @@
 
 #include <nlohmann/json.hpp>
 
+#include <array>
+#include <chrono>
 #include <cstdint>
+#include <cstdio>
+#include <random>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -58,6 +62,19 @@ using Json = nlohmann::json;
 [[nodiscard]] inline std::string after(std::string_view target, std::string_view prefix) {
     target = target.substr(0, target.find('?'));
     return target.starts_with(prefix) ? std::string(target.substr(prefix.size())) : std::string{};
+}
+
+/// A UUID that begins with the time, so that new rows share the last pages of their indexes.
+[[nodiscard]] inline std::string uuid_v7() {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    const auto time = static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
+    std::random_device random;
+    std::array<char, 37> text{};
+    static_cast<void>(std::snprintf(text.data(), text.size(), "%08x-%04x-7%03x-%04x-%04x%08x",
+                                    static_cast<unsigned>(time >> 16U),
+                                    static_cast<unsigned>(time & 0xFFFFU), random() & 0xFFFU,
+                                    0x8000U | (random() & 0x3FFFU), random() & 0xFFFFU, random()));
+    return text.data();
 }
 
 /// Service::run(), with all lines of the SDK on stdout, and spans for OpenTelemetry.

@@ -150,7 +150,7 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
                 const Respond& respond) {
     auto order = concordat::parse_as<Order>(request.body);
     const auto key = request.header("Idempotency-Key");
-    order.id = (key ? xid_for(*key) : concordat::Xid::random()).value();
+    order.id = key ? xid_for(*key).value() : example::uuid_v7();
     const auto is_too_small = [](const example::Goods& line) { return line.quantity < 1; };
     if (std::ranges::any_of(order.cart.lines, is_too_small) || order.amount < 0) {
         throw std::invalid_argument("quantity or amount is too small");
