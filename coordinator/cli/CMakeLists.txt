@@ -14,7 +14,7 @@ configure_file(check/contract_vectors.cpp.in contract_vectors.cpp @ONLY)
 concordat_add_library(
     concordat_cli
     SOURCES access_command.cpp
- age_indexes.cpp
+            age_indexes.cpp
             arguments.cpp
             audit_command.cpp
             check_command.cpp

@@ -59,7 +59,8 @@ class AgedShop(Bench):
         self.databases = [partial(postgres.execute, name) for name in (Shop.ORDERS, Shop.INVENTORY)]
 
     def start_events(self, stack, folder):
-        events = stack.enter_context(closing(Events(self.shop, stack.enter_context(KafkaBroker()).bootstrap, folder)))
+        broker = stack.enter_context(KafkaBroker(properties={"group.min.session.timeout.ms": "500"}))
+        events = stack.enter_context(closing(Events(self.shop, broker.bootstrap, folder)))
         events.start()
         return events
 

@@ -113,7 +113,7 @@ BEGIN
                          (SELECT max(age(s.xmin)) FROM pg_replication_slots s));
     EXCEPTION WHEN insufficient_privilege THEN NULL;
     END;
-    IF held > 32 * 128 THEN
+    IF held > 32 * 128 AND pg_relation_size('concordat_outbox') > 1e6 THEN
         RETURN (SELECT min(first.created_at)
                   FROM (SELECT latest - held * n / 32, 128 FROM generate_series(1, 32) AS n
                         UNION ALL VALUES (0, latest - held), (latest - 128, 1::bigint << 62)) AS sample (low, width), LATERAL (

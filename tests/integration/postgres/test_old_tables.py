@@ -92,6 +92,13 @@ def test_a_promise_that_arrives_during_clean_up_stays(database, pool):
     assert expired_rows(sql) == [1, 0, 0]
 
 
+def test_a_replica_leaves_the_backlog_to_a_slow_one(database):
+    with psycopg.connect(database.url) as slow, psycopg.connect(database.url, options="-c lock_timeout=10") as other:
+        slow.execute(FORGET)
+        database.execute(f"{MIDDLE_AGED}; {OLD_OUTCOMES}")
+        assert other.execute(FORGET).fetchall() == [(0,)]
+
+
 def test_no_retention_keeps_all_outcomes_and_zero_days_keep_none(database):
     sql = database.execute
     sql(MIDDLE_AGED)

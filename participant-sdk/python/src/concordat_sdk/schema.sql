@@ -4548,19 +4548,24 @@ END $$;
 
 CREATE OR REPLACE FUNCTION concordat_clean_up(retention interval, gid_prefix text, OUT deleted integer)
 LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = off SET enable_bitmapscan = on SET jit = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
+<<batch>>
 DECLARE
     branches_before timestamptz := now() - interval '1 day';
     outcomes_before timestamptz := now() - retention;
     newest          timestamptz;
     outcomes        integer;
 BEGIN
-    -- Replicas take turns, so that they do not choose the same rows.
-    PERFORM pg_advisory_xact_lock(hashtextextended('concordat clean-up', 'concordat_outcome'::regclass::oid::bigint));
+    BEGIN -- Replicas take turns, so that they do not choose the same rows.
+        PERFORM pg_advisory_xact_lock(hashtextextended('concordat clean-up', 'concordat_outcome'::regclass::oid::bigint));
+    EXCEPTION WHEN lock_not_available THEN -- The other replica is slow, and reports that itself.
+        deleted := 0;
+        EXIT batch;
+    END;
     IF has_function_privilege(to_regprocedure('concordat_has_age_indexes()'), 'EXECUTE') THEN
         IF concordat_has_age_indexes() THEN
             SET LOCAL enable_bitmapscan = off;
             IF (retention > '0') IS NOT FALSE
-               AND concordat_dead_rows('concordat_branch', 'created_at', branches_before - interval '1 day', 1)
+               AND concordat_dead_rows('concordat_branch', 'created_at', branches_before - interval '1 day', 100)
                  + concordat_dead_rows('concordat_outcome', 'decided_at', outcomes_before - interval '1 day', 1) > 100000 THEN
                 branches_before := branches_before - interval '1 day';
                 outcomes_before := outcomes_before - interval '1 day';
@@ -4583,7 +4588,7 @@ BEGIN
     SELECT count(*), max(created_at) INTO deleted, newest FROM gone;
 
     IF retention <= '0' OR EXISTS (SELECT FROM concordat_outcome WHERE decided_at BETWEEN now() - retention / 2 AND now() - retention / 4) THEN
-        IF deleted = 1000 THEN -- A promise that outlived its outcome would stay for ever.
+        IF deleted = 1000 THEN -- A promise that outlived its outcome would stay for ever. Only B-trees rule that out.
             outcomes_before := least(outcomes_before, newest);
         END IF;
         WITH gone AS (
@@ -4686,7 +4691,7 @@ BEGIN
                          (SELECT max(age(s.xmin)) FROM pg_replication_slots s));
     EXCEPTION WHEN insufficient_privilege THEN NULL;
     END;
-    IF held > 32 * 128 THEN
+    IF held > 32 * 128 AND pg_relation_size('concordat_outbox') > 1e6 THEN
         RETURN (SELECT min(first.created_at)
                   FROM (SELECT latest - held * n / 32, 128 FROM generate_series(1, 32) AS n
                         UNION ALL VALUES (0, latest - held), (latest - 128, 1::bigint << 62)) AS sample (low, width), LATERAL (

@@ -419,7 +419,7 @@ std::map<BranchKey, Outcome> BranchStore::outcomes(std::span<const BranchKey> ke
 }
 
 std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
-    auto lease = pool_.acquire(ConnectionPool::Use::work);
+    auto lease = connect_for_work();
     if (!lease) {
         return std::unexpected(nothing_done(lease.error()));
     }

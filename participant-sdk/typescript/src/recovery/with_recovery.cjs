@@ -14,6 +14,7 @@ async function withRecovery(store, task, options = {}) {
   const warn = (/** @type {string} */ line) => void isQuick.then((quick) => quick || log.warn(line));
   const protocol = new Protocol(store, { ...options, log: { warn, error: ignore } }, 0);
   const recovery = new Recovery(protocol, options);
+  void recovery.cleanUp.stop(); // a backlog would compete with the migrations
   recovery.start();
   try {
     return await finished;
