@@ -134,11 +134,12 @@ std::expected<void, PostgresError> build_age_indexes(const postgres::SchemaPlace
         return {};
     }
     constexpr std::string_view undefined_table = "42P01";
-    const postgres::SqlError& error = done.error();
-    return std::unexpected(
-        PostgresError{error.sqlstate, error.message + (error.sqlstate == undefined_table
-                                                           ? ". Run `concordat schema apply` first"
-                                                           : "")});
+    const std::string& text = done.error().message;
+    PostgresError error{done.error().sqlstate, text.substr(0, text.find('\n'))};
+    if (error.sqlstate == undefined_table) {
+        error.detail += ". Run `concordat schema apply` first";
+    }
+    return std::unexpected(std::move(error));
 }
 
 } // namespace concordat::cli
