@@ -24,7 +24,7 @@ MINUTES = int(os.environ.get("CONCORDAT_MINUTES", "30"))
 RATE = int(os.environ.get("CONCORDAT_RATE", "30"))
 SECONDS = float(os.environ.get("CONCORDAT_SECONDS", "4"))
 # With these limits a node is full after minutes instead of hours.
-SMALL_NODE = {"log.snapshot_after": "2MiB", "transactions.finished_size": "2MiB", "transactions.remembered": "5000"}
+SMALL_NODE = {"log.snapshot_after": "2MiB", "transactions.finished_retained": "2000", "transactions.remembered": "2000"}
 
 
 @pytest.fixture
