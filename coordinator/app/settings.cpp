@@ -282,7 +282,9 @@ constexpr Setting other_settings[] = {
      size<1024, &Configuration::participants, &CallerOptions::max_answer_bytes>},
     {"participants.connect_timeout", "1s", "Time limit for connecting to a participant.",
      duration<&Configuration::participants, &CallerOptions::connect_timeout>},
-    {"participants.max_batch", "64", "Maximum number of operations in one batched call.",
+    {"participants.max_batch", "64",
+     "Maximum number of operations in one batched call; at most 16 with "
+     "transactions.prepare_in_order.",
      count<1, 256, &Configuration::participants, &CallerOptions::max_batch>},
     {"participants.recheck_after", "1s",
      "When a participant commits again after a pause of this length, the leader resends its last "

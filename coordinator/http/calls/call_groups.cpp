@@ -12,11 +12,11 @@
 namespace concordat::http {
 namespace {
 
-/// Only calls of one side share a batch. In a batch of operations, a header tells of all whether
-/// they belong to sagas. In a batch of requests, decisions would end while steps are still
-/// queued, and the participant would take that for a wait on a lock.
-bool side_of(const core::ParticipantCall& call, BatchForm form) {
-    return form == BatchForm::operations ? is_of_saga(call) : !may_wait(call.key);
+/// Only calls of one side share a batch. Decisions would end while work is still queued. Their
+/// answers would wait for that work, and the participant would take it for a wait on a lock. In a
+/// batch of operations, a header also tells of all whether they belong to sagas.
+std::pair<bool, bool> side_of(const core::ParticipantCall& call, BatchForm form) {
+    return {may_wait(call.key), form == BatchForm::operations && is_of_saga(call)};
 }
 
 } // namespace
@@ -54,8 +54,10 @@ std::size_t sort_for_batches(CallGroup& group, BatchForm form, bool is_contended
         group.calls.begin(), group.calls.end(), [&](const core::ParticipantCall* call) {
             return travels_alone(*call, form) || (is_contended && may_wait(call->key));
         });
-    std::partition(rest, group.calls.end(),
-                   [form](const core::ParticipantCall* call) { return side_of(*call, form); });
+    // The calls lie in one vector, so their addresses keep the oldest first.
+    std::ranges::sort(rest, group.calls.end(), {}, [form](const core::ParticipantCall* call) {
+        return std::pair(side_of(*call, form), call);
+    });
     return static_cast<std::size_t>(rest - group.calls.begin());
 }
 
@@ -64,7 +66,7 @@ std::size_t batch_size(CallSpan calls, BatchForm form, std::size_t most_calls,
     const std::size_t most = std::min({most_calls, wire::max_batch, calls.size()});
     std::size_t count = 0;
     std::size_t payload_bytes = 0;
-    const bool side = side_of(*calls.front(), form);
+    const auto side = side_of(*calls.front(), form);
     for (; count < most && side_of(*calls[count], form) == side; ++count) {
         payload_bytes += calls[count]->payload ? calls[count]->payload->size() : 0;
         if (payload_bytes > most_payload_bytes) {

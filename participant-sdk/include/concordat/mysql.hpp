@@ -126,7 +126,7 @@ struct MysqlOptions {
     std::string url{};
     /// A file whose first line is the password. Read for each new connection.
     std::string password_file{};
-    /// Of this pool. Twice the participant's workers and two more serve all its threads at once.
+    /// Of this pool. Twice the participant's workers and two more serve its prepares and commits.
     /// XA needs at least two, and keeps a third of them for XA COMMIT and XA ROLLBACK.
     /// The clean-up opens one more while it runs.
     std::size_t max_connections = 18;

@@ -66,8 +66,8 @@ struct RecoveryOptions {
 
 struct ParticipantOptions {
     /// Threads for prepare. They may wait for locks that prepared branches hold, so commit and
-    /// abort, which release those locks, have `workers` / 2 + 1 threads of their own. So do
-    /// prepares for whose transactions all workers wait, unless there is only one worker.
+    /// abort, which release those locks, have as many threads of their own. Prepares for whose
+    /// transactions all workers wait have `workers` / 2 + 1, unless there is only one worker.
     std::size_t workers = 8;
     std::size_t max_queued = 1024; ///< operations of either kind that wait; beyond: 503
     std::chrono::milliseconds retry_after{100}; ///< told with a 503
@@ -75,6 +75,7 @@ struct ParticipantOptions {
     /// latest after 25 times as long. Operations that still run (a prepare may
     /// wait for a lock that another branch of the same batch holds) are answered with "later" and
     /// go on; their repetition finds the result. Those that no worker has begun are dropped.
+    /// A batch of commits usually waits only for the disk, so it gets the longer time.
     std::chrono::milliseconds batch_patience{50};
     RecoveryOptions recovery{};
     /// Called from the SDK's threads; must not block long. What it throws is dropped. Without it

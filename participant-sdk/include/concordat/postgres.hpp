@@ -45,7 +45,7 @@ struct PostgresOptions {
     /// `connect_timeout`, and `lock_timeout` and `statement_timeout` in its `options`, win over
     /// those below.
     std::string url{};
-    /// Of this pool. Twice the participant's workers and two more serve all its threads at once.
+    /// Of this pool. Twice the participant's workers and two more serve its prepares and commits.
     std::size_t max_connections = 18;
     std::chrono::milliseconds connect_timeout{5000};
     std::chrono::milliseconds acquire_timeout{5000};    ///< waiting for a free connection

@@ -42,6 +42,11 @@ void PendingBatch::close() {
     }
 }
 
+bool PendingBatch::is_answered() {
+    const std::lock_guard lock(mutex_);
+    return sent_;
+}
+
 bool PendingBatch::close_if_stalled() {
     std::unique_lock lock(mutex_);
     if (sent_) {
@@ -75,13 +80,14 @@ BatchPatience::~BatchPatience() {
     stop();
 }
 
-void BatchPatience::watch(std::shared_ptr<PendingBatch> batch) {
+void BatchPatience::watch(std::shared_ptr<PendingBatch> batch, bool may_wait_for_lock) {
     bool is_first = false;
     {
         const std::lock_guard lock(mutex_);
         is_first = watched_.empty(); // the thread sleeps until the first one is due
         if (!stopping_) {
-            watched_.push_back({std::chrono::steady_clock::now() + patience_, std::move(batch)});
+            watched_.push_back({std::chrono::steady_clock::now() + patience_, std::move(batch),
+                                may_wait_for_lock});
         }
     }
     if (batch) {
@@ -121,7 +127,8 @@ void BatchPatience::run() {
         watched_.pop_front();
         const bool last_look = stopping_ || ++watched.looks >= most_looks;
         lock.unlock();
-        bool answered = watched.batch->close_if_stalled();
+        bool answered = watched.may_wait_for_lock ? watched.batch->close_if_stalled()
+                                                  : watched.batch->is_answered();
         if (!answered && last_look) {
             watched.batch->close();
             answered = true;

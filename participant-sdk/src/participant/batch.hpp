@@ -44,6 +44,7 @@ public:
     void set(std::size_t index, wire::BranchAnswer&& answer);
     /// Answers now. No effect when it is answered already.
     void close();
+    [[nodiscard]] bool is_answered();
     /// Answers when an operation has ended, but none since the last call. True: it is answered.
     [[nodiscard]] bool close_if_stalled();
 
@@ -68,7 +69,9 @@ public:
 
     explicit BatchPatience(std::chrono::milliseconds patience);
     ~BatchPatience();
-    void watch(std::shared_ptr<PendingBatch> batch);
+    /// A batch of commits gets all that time. They usually wait only for the disk, and their
+    /// repetitions would take more of it.
+    void watch(std::shared_ptr<PendingBatch> batch, bool may_wait_for_lock);
     /// Closes what is left and joins.
     void stop();
 
@@ -76,6 +79,7 @@ private:
     struct Watched {
         std::chrono::steady_clock::time_point due;
         std::shared_ptr<PendingBatch> batch;
+        bool may_wait_for_lock = true;
         int looks = 0;
     };
     void run();

@@ -39,9 +39,8 @@ std::expected<std::vector<std::string>, std::string> DatabaseCheck::read() {
     if (has_changed && ids.empty()) {
         wire::log({LogLevel::warning, "database_without_id",
                    "concordat_identity or concordat_use is missing or not granted, so coordinators "
-                   "cannot tell this "
-                   "database from another: run `concordat schema apply --database URL --grant "
-                   "service=ROLE`"});
+                   "cannot tell this database from another: run `concordat schema apply --database "
+                   "URL --grant service=ROLE`"});
     }
     return ids;
 }

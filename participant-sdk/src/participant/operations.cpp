@@ -48,7 +48,7 @@ Operations::Operations(Resource& resource, Delivery& delivery, Counters& counter
       counters_(counters),
       retry_after_(options.retry_after),
       preparers_(resource, std::max<std::size_t>(1, options.workers), options.max_queued),
-      finishers_("finish", options.workers / 2 + 1, options.max_queued),
+      finishers_("finish", std::max<std::size_t>(1, options.workers), options.max_queued),
       voters_("vote", std::max<std::size_t>(1, options.workers / 2), options.max_queued),
       repetitions_(options.max_queued),
       patience_(options.batch_patience) {}
@@ -176,10 +176,12 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
             submit(batch, std::move(job));
         }
     }
+    // An abort may wait too: for its branch's prepare, which waits for a row.
+    const bool may_wait_for_lock = commits.size() + pre_commits.size() < orders.size();
     submit_prepares(batch, std::move(prepares));
     submit_together(batch, std::move(commits), commits_at_a_time);
     submit_together(batch, std::move(pre_commits), pre_commits_at_a_time);
-    patience_.watch(batch);
+    patience_.watch(batch, may_wait_for_lock);
 }
 
 void Operations::submit(const BatchPointer& batch, Job&& job, bool is_announced) {

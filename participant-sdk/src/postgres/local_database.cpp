@@ -59,10 +59,11 @@ LocalDatabase::LocalDatabase(PostgresOptions options, std::size_t connections)
     : options_(std::move(options)),
       pool_(libpq_sessions(options_), connections, options_.acquire_timeout) {}
 
-// The server may have closed an idle connection, and a commit must not be sent twice. If the empty
-// round trip fails, the pool drops all its idle connections.
+// The server may have closed an idle connection, and a commit must not be sent twice. If one is
+// dead, the pool drops all its idle connections.
 std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
-    if (auto lease = pool_.acquire(); !lease || (*lease)->execute({})) {
+    if (auto lease = pool_.acquire();
+        !lease || dynamic_cast<LibpqConnection&>(**lease).is_alive()) {
         return lease;
     }
     return pool_.acquire();

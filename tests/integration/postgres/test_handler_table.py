@@ -187,6 +187,13 @@ def test_a_query_stores_values_as_the_table_has_them_now(served):
     assert served.query("DELETE FROM visit RETURNING *") == ["2026-01-05 14:30:00"]
 
 
+def test_a_query_replaces_the_connection_that_the_server_has_just_closed(served):
+    for _ in range(10):
+        [process] = served.query("SELECT pg_backend_pid()")
+        served.database.execute(f"DO $$ BEGIN WHILE pg_terminate_backend({process}) LOOP END LOOP; END $$")
+        assert served.query("SELECT pg_backend_pid()") != [process]
+
+
 def test_the_log_has_the_reason_of_a_refusal(served):
     served.submit("single branch", "require plain desk")
     wait_until(lambda: "out of stock" in served.process.log_tail(), "the reason", explain=served.process.log_tail)

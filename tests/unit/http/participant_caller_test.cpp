@@ -230,7 +230,7 @@ TEST_F(ParticipantCallerTest, batches_after_the_participant_offered_it) {
     answer_ = [](const transport::Request& request) {
         transport::Response response = yes(true);
         if (request.target.ends_with(":batch")) {
-            response.body = R"({"answers":[{"status":200,"vote":"no"},{"status":200}]})";
+            response.body = R"({"answers":[{"status":200,"vote":"no"},{"status":409}]})";
         }
         return response;
     };
@@ -238,7 +238,7 @@ TEST_F(ParticipantCallerTest, batches_after_the_participant_offered_it) {
     caller_->call({call("x-1"), call("x-2")});
     static_cast<void>(wait_for(2));
     EXPECT_EQ(asked_.size(), 2U) << "nothing was offered yet";
-    core::ParticipantCall untraced = call("x-4", core::Operation::commit);
+    core::ParticipantCall untraced = call("x-4");
     untraced.traceparent.clear();
     caller_->call({call("x-3"), untraced});
     const auto results = wait_for(2);
@@ -248,8 +248,12 @@ TEST_F(ParticipantCallerTest, batches_after_the_participant_offered_it) {
     ASSERT_EQ(results.size(), 2U);
     EXPECT_EQ(results[0].key.xid.value(), "x-3");
     EXPECT_TRUE(std::holds_alternative<CallResult::Voted>(results[0].answer));
-    EXPECT_TRUE(std::holds_alternative<CallResult::Done>(results[1].answer));
+    EXPECT_TRUE(std::holds_alternative<CallResult::Refused>(results[1].answer));
     EXPECT_EQ(caller_->figures().batched_operations, 2U);
+
+    caller_->call({call("x-5"), call("x-6", core::Operation::commit)});
+    static_cast<void>(wait_for(2));
+    EXPECT_EQ(caller_->figures().batched_operations, 2U) << "a commit's answer waits for no work";
 }
 
 // Steps of many sagas may end together, each with the longest result.

@@ -41,7 +41,7 @@ TEST(BatchPatience, answers_for_operations_that_still_run) {
         [&](std::string text) { promise.set_value(std::move(text)); });
     batch->set(0, with_status(200));
     EXPECT_TRUE(batch->begin(1));
-    patience.watch(batch);
+    patience.watch(batch, true);
     ASSERT_EQ(body.wait_for(5s), std::future_status::ready);
     const auto answers = wire::decode_answer_batch(body.get());
     ASSERT_TRUE(answers);
@@ -87,7 +87,8 @@ TEST(BatchPatience, is_not_endless) {
     BatchPatience patience(1ms);
     patience.watch(
         std::make_shared<PendingBatch>(std::vector{with_status(500)}, with_status(503),
-                                       [&](const std::string&) { answered.set_value(); }));
+                                       [&](const std::string&) { answered.set_value(); }),
+        true);
     EXPECT_EQ(answered.get_future().wait_for(5s), std::future_status::ready);
 }
 
@@ -99,10 +100,10 @@ TEST(BatchPatience, answers_what_is_left_when_it_stops) {
         return std::make_shared<PendingBatch>(std::vector{with_status(503)}, with_status(429),
                                               [&](const std::string&) { ++answered; });
     };
-    patience.watch(make());
+    patience.watch(make(), true);
     patience.stop();
     EXPECT_EQ(answered, 1);
-    patience.watch(make());
+    patience.watch(make(), true);
     EXPECT_EQ(answered, 2);
 }
 

@@ -47,6 +47,7 @@ public:
     bool reset() override;
     [[nodiscard]] bool is_usable() const override { return pipeline_.is_usable(); }
     [[nodiscard]] bool is_in_transaction() const override;
+    [[nodiscard]] bool is_alive() { return pipeline_.is_alive(); }
 
     /// Queues a statement of the service. With a `refusal`, it fails unless it changes a row.
     void queue(Command statement, std::optional<std::string> refusal = {});

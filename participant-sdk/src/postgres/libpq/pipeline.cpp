@@ -206,6 +206,7 @@ bool Pipeline::blame_cache(const Sent& sent, const PGresult* error) {
 }
 
 Answers Pipeline::checked(Answers answers) {
+    answered_at_ = std::chrono::steady_clock::now();
     if (!is_usable()) {
         answers.error = give_up(answers.error ? answers.error->message : std::string());
     } else if (standby_may_lack_it_) {
@@ -261,6 +262,14 @@ bool Pipeline::wait_readable(Deadline deadline) const {
 
 bool Pipeline::is_usable() const {
     return !is_lost_ && PQstatus(handle()) == CONNECTION_OK;
+}
+
+bool Pipeline::is_alive() {
+    constexpr std::chrono::milliseconds a_moment{10};
+    pollfd socket{.fd = PQsocket(handle()), .events = POLLIN, .revents = 0};
+    const bool is_fresh =
+        std::chrono::steady_clock::now() - answered_at_ < a_moment && ::poll(&socket, 1, 0) == 0;
+    return is_fresh || !exchange(Requests()).error;
 }
 
 SqlError Pipeline::give_up(std::string message) {

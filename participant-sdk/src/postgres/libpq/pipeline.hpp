@@ -62,6 +62,9 @@ public:
     [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
     [[nodiscard]] StatementCache& cache() noexcept { return cache_; }
     [[nodiscard]] bool is_usable() const;
+    /// Whether the server still has the session. That takes a round trip, unless the server has
+    /// answered a moment ago and has sent nothing since, as it does when it ends a session.
+    [[nodiscard]] bool is_alive();
     /// Makes the connection unusable. The default message is libpq's.
     SqlError give_up(std::string message = {});
     /// Whether an error since the last call says that another server may have replaced this one.
@@ -83,6 +86,7 @@ private:
     std::chrono::milliseconds statement_timeout_{30'000};
     StatementCache cache_;
     PQnoticeReceiver pass_on_; ///< libpq's own, which calls the notice processor
+    std::chrono::steady_clock::time_point answered_at_;
     bool is_lost_ = false;
     bool server_is_doubtful_ = false;
     bool standby_may_lack_it_ = false; ///< what the present round trip has committed
