@@ -122,6 +122,12 @@ _PARTS = (
         needs=("pytest", "postgres", "proxies", "networks", "http", "go"),
     ),
     _part("age", _tests("bench/campaign_age.py")),
+    _part(
+        "tpcc",
+        _tests("bench/campaign_tpcc.py"),
+        targets=("bin/concordatd", "bin/tpcc_service", "bin/tpcc_terminals"),
+        needs=("pytest", "postgres"),
+    ),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
     _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),

@@ -44,11 +44,11 @@ def programs_of(build: Path | None) -> Iterator[None]:
         yield
 
 
-def compared(pairs: list[tuple[float, float]]) -> str:
+def compared(pairs: list[tuple[float, float]], other: str = "before") -> str:
     """Rates of this build and of the other one, a pair for each round."""
     ratios = [now / before for now, before in pairs]
     now, before = map(median, zip(*pairs, strict=True))
-    return f"{now:.0f}/s, before {before:.0f}/s: {median(ratios):.2f} times ({min(ratios):.2f} to {max(ratios):.2f})"
+    return f"{now:.0f}/s, {other} {before:.0f}/s: {median(ratios):.2f} times ({min(ratios):.2f} to {max(ratios):.2f})"
 
 
 @dataclass
@@ -227,13 +227,15 @@ def text_of(value: float | None) -> str:
     return "?" if value is None else f"{value:.3f}"
 
 
-def machine() -> str:
-    model = "unknown CPU"
+def processor() -> str:
     for line in Path("/proc/cpuinfo").read_text(encoding="utf-8").splitlines():
         if line.startswith("model name"):
-            model = line.split(":", 1)[1].strip()
-            break
-    return f"{os.cpu_count()} cores of {model}, Linux {os.uname().release.partition('-')[0]}"
+            return line.split(":", 1)[1].strip()
+    return "unknown CPU"
+
+
+def machine() -> str:
+    return f"{os.cpu_count()} cores of {processor()}, Linux {os.uname().release.partition('-')[0]}"
 
 
 def main() -> int:

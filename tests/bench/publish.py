@@ -2,7 +2,7 @@
 
     build/venv/bin/python tests/bench/publish.py [--only orders sagas] [--seconds 1] [--rounds 3] [--events 500000]
 
-It takes about eight minutes. Build the programs first: see README.md.
+It takes about a quarter of an hour. Build the programs first: see README.md.
 """
 
 import argparse
@@ -21,10 +21,12 @@ HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE / "languages"), str(HERE.parent / "house")]
 
 import cuts
+import distances
 import hot_rows
 import load_generator_runs as coordinator
 import orders
 import run as languages
+import tpcc_runs
 from kafka import VERSION as KAFKA_VERSION
 from language import Language
 from postgres import PostgresCluster
@@ -35,6 +37,7 @@ from test_manual import mark
 PROGRAMS = (
     *("concordatd", "concordat", "concordat-relay", "order-service", "inventory-service", "kafka_probe"),
     *("concordat_load", "concordat_http_ceiling", "orders_ceiling", "relay_ceiling"),
+    *("tpcc_service", "tpcc_terminals", "shipping-consumer", "delay_line", "slow_syncs.so"),
 )
 README, TRANSLATION = "README.md", "docs/zh/README.md"
 PAGES = (README, TRANSLATION, "docs/performance.md", "docs/guides/locks.md")
@@ -42,30 +45,23 @@ MEASURED = re.compile(r"(<!-- measured: (\w+) -->).*?(<!-- end -->)", re.DOTALL)
 PROTOCOLS = {"2pc": "two-phase", "3pc": "three-phase"}
 CLIENTS = 32  # of services with a database
 WARM_UP_SECONDS = 0.5
+PAIRS = 5  # of the two leading measurements
 
 SUMMARY = """\
-All processes share one machine with {cores} cores ([measurements](docs/performance.md)):
+Three nodes, two C++ services and PostgreSQL share {cores} cores of {processor} ([measurements](docs/performance.md)).
+Each percentage compares with the same SQL and prepared transactions by hand, without services, a coordinator or a log.
 
-- With three nodes, TLS and tokens, two C++ services on PostgreSQL place {production_rate} orders a second. That is
-  {production_share} of what their databases reach with prepared transactions and no coordinator.
-  With one node and without TLS, that share is {orders_share}.
-- If the services do no work, three nodes commit {transaction_rate} transactions a second for 64 clients, or
-  {saga_rate} sagas that call two external HTTP APIs.
-- A separate test runs the same inventory service in each language.
-  In Go it reaches {go} of the C++ version's rate, in Java {java}, in TypeScript {typescript},
-  and in Python {python}.
-- From a backlog, the relay publishes {event_rate} events a second from PostgreSQL to Kafka."""
+- A workload derived from TPC-C reaches {tpcc_share}. That is no TPC-C result.
+- The example shop reaches {tenfold_share} with 15 ms between the machines and 30 ms for a disk sync.
+- With a tenth of those delays, TLS and a standby, the coordinator commits a single order in {zone_latency} ms."""
 
 CHINESE = """\
-所有进程运行在同一台 {cores} 核机器上（[测量结果](../performance.md)）：
+三个节点、两个 C++ 服务和 PostgreSQL 共用 {processor} 的 {cores} 个核（[测量结果](../performance.md)）。
+各百分比的基准是手工使用预备事务执行相同的 SQL，不经过服务、协调器和日志。
 
-- 使用三个节点、TLS 和令牌时，两个使用 PostgreSQL 的 C++ 服务每秒完成 {production_rate} 笔订单，\
-为数据库仅使用预备事务、不经协调器时的 {production_share}。使用单个节点且不启用 TLS 时为 {orders_share}。
-- 参与者不做任何工作时，三个节点每秒为 64 个客户端提交 {transaction_rate} 个事务，\
-或完成 {saga_rate} 个调用两个外部 HTTP API 的 Saga。
-- 另一项测试用各语言运行同一个库存服务。
-  与 C++ 服务相比，Go 服务的吞吐量为其 {go}，Java 为 {java}，TypeScript 为 {typescript}，Python 为 {python}。
-- 处理积压时，中继（relay）每秒从 PostgreSQL 向 Kafka 发布 {event_rate} 个事件。"""
+- 源自 TPC-C 的负载达到基准的 {tpcc_share}。这不是 TPC-C 测试结果。
+- 机器间往返 15 ms、磁盘同步 30 ms 时，示例商店达到基准的 {tenfold_share}。
+- 延迟为上述的十分之一并使用 TLS 和备库时，协调器提交单笔订单耗时 {zone_latency} ms。"""
 
 Figures = languages.Figures
 Row = dict[str, object]  # the cell under each heading
@@ -110,6 +106,57 @@ def describe_machine(_: argparse.Namespace, __: Path) -> Texts:
         "machine": f"The machine has {coordinator.machine()},\n"
         f"{system}, with PostgreSQL {version} and Kafka {KAFKA_VERSION}.",
         "cores": str(os.cpu_count()),
+        "processor": coordinator.processor(),
+    }
+
+
+def measure_tpcc(chosen: argparse.Namespace, _: Path) -> Texts:
+    titles = {
+        "2pc": "two-phase commit",
+        "by-hand": "prepared transactions by hand",
+        "saga": "a held step and a pivot",
+        "single": "one database",
+    }
+    rows: list[Row] = []
+    with tpcc_runs.Wholesaler() as shop:
+        shop.start()
+        for only_orders in (False, True):
+            rounds = [{way: shop.measure(way, 2 * chosen.seconds, only_orders) for way in titles} for _ in range(PAIRS)]
+            for way in ("2pc", "saga", "by-hand", "single"):
+                share = median(one[way]["per_second"] / one["by-hand"]["per_second"] for one in rounds)
+                load = sorted((one[way] for one in rounds), key=lambda one: one["per_second"])[PAIRS // 2]
+                names = {"load": "New-Order" if only_orders else "mix", "New-Order uses": titles[way]}
+                rows.append({**names, "requests/s": rate(load), "relative rate": f"{share:.0%}", **latencies(load)})
+        assert shop.violations() == []
+    return {"tpcc": table(rows), "tpcc_share": str(rows[0]["relative rate"])}
+
+
+def measure_distances(chosen: argparse.Namespace, folder: Path) -> Texts:
+    cases = [(place, load) for place in ("zones", "regions") for load in ("alone", "hot")]
+    runs = distances.measure(folder, [*cases, ("zones", "full"), ("tenfold", "full")], 6 * chosen.seconds, PAIRS)
+
+    def delays(place: str) -> Row:
+        return dict(zip(("round trip, ms", "sync, ms"), distances.PLACES[place], strict=True))
+
+    waits = [
+        {"machines in different": place}
+        | delays(place)
+        | {"one client's order, ms": f"{runs[place, 'alone']['latency_ms']['p50']:.0f}"}
+        | {"orders/s on one hot row": rate(runs[place, "hot"])}
+        for place in ("zones", "regions")
+    ]
+    loads = [
+        delays(place)
+        | {"orders/s": rate(run), "baseline": f"{run['baseline']:.0f}"}
+        | {"relative rate": f"{run['per_second'] / run['baseline']:.0%}"}
+        for (place, load), run in runs.items()
+        if load == "full"
+    ]
+    return {
+        "waits": table(waits),
+        "delays": table(loads),
+        "tenfold_share": str(loads[-1]["relative rate"]),
+        "zone_latency": str(waits[0]["one client's order, ms"]),
     }
 
 
@@ -128,11 +175,7 @@ def order_rows(bench: orders.Bench, clients: int, rounds: int) -> list[Row]:
 def measure_production(chosen: argparse.Namespace, _: Path) -> Texts:
     with orders.started_for_production(2 * chosen.seconds) as bench:
         rows = order_rows(bench, CLIENTS, chosen.rounds)
-    return {
-        "production": table(rows),
-        "production_rate": str(rows[0]["orders/s"]),
-        "production_share": str(rows[0]["relative rate"]),
-    }
+    return {"production": table(rows)}
 
 
 def measure_orders(chosen: argparse.Namespace, _: Path) -> Texts:
@@ -140,7 +183,7 @@ def measure_orders(chosen: argparse.Namespace, _: Path) -> Texts:
         rows = order_rows(bench, CLIENTS, chosen.rounds)
         bench.seconds = chosen.seconds
         rows += order_rows(bench, 1, chosen.rounds)
-    return {"orders": table(rows), "orders_share": str(rows[0]["relative rate"])}
+    return {"orders": table(rows)}
 
 
 def measure_throughput(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -159,8 +202,7 @@ def measure_throughput(chosen: argparse.Namespace, folder: Path) -> Texts:
         }
         for row in runs.rows
     ]
-    (headline,) = (row.load for row in runs.rows if (row.nodes, row.clients, row.batch) == (3, 64, True))
-    return {"throughput": table(rows), "transaction_rate": rate(headline)}
+    return {"throughput": table(rows)}
 
 
 def measure_sagas(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -172,7 +214,7 @@ def measure_sagas(chosen: argparse.Namespace, folder: Path) -> Texts:
         rows.append(
             {"nodes": nodes, "clients": clients, "sagas/s": rate(load)} | latencies(load) | costs_of_leader(load)
         )
-    return {"sagas": table(rows), "saga_rate": str(rows[-1]["sagas/s"])}
+    return {"sagas": table(rows)}
 
 
 def measure_libraries(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -189,10 +231,7 @@ def measure_libraries(chosen: argparse.Namespace, folder: Path) -> Texts:
         cells = {"library": languages.TITLES[name], "clients": CLIENTS, "transactions/s": rate(middle[name])}
         return cells | compared(middle[name], middle["cpp"], "C++")
 
-    rows = {name: row(name) for name in loads if name != "cpp"}
-    return {"libraries": table(list(rows.values()))} | {
-        name: str(cells["relative rate"]) for name, cells in rows.items()
-    }
+    return {"libraries": table([row(name) for name in loads if name != "cpp"])}
 
 
 def measure_sale(chosen: argparse.Namespace, _: Path) -> Texts:
@@ -243,11 +282,13 @@ def measure_relay(chosen: argparse.Namespace, folder: Path) -> Texts:
         | {f"{name}, ms": f"{noted[f'{name} ms at {events}']['value']:.1f}" for name in ("p50", "p99")}
         for events in relay.LATENCY_TARGETS_MS
     ]
-    return {"backlog": table([backlog]), "latency": table(steady), "event_rate": backlog["events/s"]}
+    return {"backlog": table([backlog]), "latency": table(steady)}
 
 
 PARTS: dict[str, Callable[[argparse.Namespace, Path], Texts]] = {
     "machine": describe_machine,
+    "distances": measure_distances,
+    "tpcc": measure_tpcc,
     "production": measure_production,
     "orders": measure_orders,
     "throughput": measure_throughput,

@@ -67,7 +67,6 @@ DriverResult Driver::run(const std::function<void()>& at_start,
                          const std::function<void()>& at_end) {
     const Clock::time_point origin = Clock::now();
     const Clock::time_point window_start = origin + from_seconds(options_.warm_up_seconds);
-    const Clock::time_point window_end = window_start + from_seconds(options_.seconds);
     double due_seconds = 0;
     if (options_.rate > 0) {
         pace_until(window_start, due_seconds, origin);
@@ -77,6 +76,7 @@ DriverResult Driver::run(const std::function<void()>& at_start,
     }
     at_start();
     begin_window();
+    const Clock::time_point window_end = Clock::now() + from_seconds(options_.seconds);
     if (options_.rate > 0) {
         pace_until(window_end, due_seconds, origin);
     } else {
