@@ -134,12 +134,7 @@ void distribute(Configuration& c) {
     c.participants.coordinators = coordinator_urls(c, c.api_listen.port);
     c.log.tls = c.has_tls_peers() ? c.tls : nullptr;
     c.log.accepts_plain_peers = c.tls_accepts_plain;
-    if (c.transactions.prepares_in_order) {
-        // A batch is answered as a whole. If it could fill a participant's room, all transactions
-        // would take each step together, and only one service would work at a time.
-        const std::size_t quarter_of_room = core::ParticipantDefinition().max_concurrent_calls / 4;
-        c.participants.max_batch = std::min(c.participants.max_batch, quarter_of_room);
-    }
+    c.participants.has_waiting_room = c.transactions.prepares_in_order;
     c.participants.tls = c.tls;
     c.participants.cluster_name = c.cluster_name;
     c.transactions.plain_reading = &http::plain::reading;

@@ -283,8 +283,8 @@ constexpr Setting other_settings[] = {
     {"participants.connect_timeout", "1s", "Time limit for connecting to a participant.",
      duration<&Configuration::participants, &CallerOptions::connect_timeout>},
     {"participants.max_batch", "64",
-     "Maximum number of operations in one batched call; at most 16 with "
-     "transactions.prepare_in_order.",
+     "Maximum number of operations in one batched call. With transactions.prepare_in_order, also "
+     "at most a quarter of the participant's max_concurrent_calls.",
      count<1, 256, &Configuration::participants, &CallerOptions::max_batch>},
     {"participants.recheck_after", "1s",
      "When a participant commits again after a pause of this length, the leader resends its last "

@@ -137,7 +137,7 @@ participants:
   answer_limit: "64KiB"
   # Time limit for connecting to a participant.
   connect_timeout: "1s"
-  # Maximum number of operations in one batched call; at most 16 with transactions.prepare_in_order.
+  # Maximum number of operations in one batched call. With transactions.prepare_in_order, also at most a quarter of the participant's max_concurrent_calls.
   max_batch: "64"
   # When a participant commits again after a pause of this length, the leader resends its last commits, to detect a database that has lost them; 0s: never. (a reload takes it)
   recheck_after: "1s"

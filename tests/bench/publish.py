@@ -52,16 +52,16 @@ Three nodes, two C++ services and PostgreSQL share {cores} cores of {processor} 
 Each percentage compares with the same SQL and prepared transactions by hand, without services, a coordinator or a log.
 
 - A workload derived from TPC-C reaches {tpcc_share}. That is no TPC-C result.
-- The example shop reaches {tenfold_share} with 15 ms between the machines and 30 ms for a disk sync.
-- With a tenth of those delays, TLS and a standby, the coordinator commits a single order in {zone_latency} ms."""
+- The example shop reaches {zone_share} with TLS, a standby, round trips of 1.5 ms and disk syncs of 3 ms.
+- With those delays, the coordinator commits a single order in {zone_latency} ms."""
 
 CHINESE = """\
 三个节点、两个 C++ 服务和 PostgreSQL 共用 {processor} 的 {cores} 个核（[测量结果](../performance.md)）。
 各百分比的基准是手工使用预备事务执行相同的 SQL，不经过服务、协调器和日志。
 
 - 源自 TPC-C 的负载达到基准的 {tpcc_share}。这不是 TPC-C 测试结果。
-- 机器间往返 15 ms、磁盘同步 30 ms 时，示例商店达到基准的 {tenfold_share}。
-- 延迟为上述的十分之一并使用 TLS 和备库时，协调器提交单笔订单耗时 {zone_latency} ms。"""
+- 使用 TLS 和备库、机器间往返 1.5 ms、磁盘同步 3 ms 时，示例商店达到基准的 {zone_share}。
+- 在上述延迟下，协调器提交单笔订单耗时 {zone_latency} ms。"""
 
 Figures = languages.Figures
 Row = dict[str, object]  # the cell under each heading
@@ -155,7 +155,7 @@ def measure_distances(chosen: argparse.Namespace, folder: Path) -> Texts:
     return {
         "waits": table(waits),
         "delays": table(loads),
-        "tenfold_share": str(loads[-1]["relative rate"]),
+        "zone_share": str(loads[0]["relative rate"]),
         "zone_latency": str(waits[0]["one client's order, ms"]),
     }
 

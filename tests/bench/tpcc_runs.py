@@ -122,6 +122,7 @@ def main():
             pairs = [(rate(now, system), rate(other, base)) for _ in range(chosen.rounds)]
             print(f"{system}: {compared(pairs, 'before' if chosen.before else 'by hand')}", flush=True)
         assert now.violations() == []
+        print("All consistency conditions hold.")
 
 
 if __name__ == "__main__":

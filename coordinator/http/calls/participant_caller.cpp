@@ -37,6 +37,14 @@ std::size_t body_limit(const CallerOptions& options) {
     return options.max_answer_bytes + options.max_batch * longest_answer;
 }
 
+// A batch is answered as a whole. If it could fill a participant's room, all transactions would
+// take each step together, and only one service would work at a time.
+std::size_t batch_limit(const CallerOptions& options, const core::ParticipantDefinition& target) {
+    const std::size_t quarter_of_room = target.max_concurrent_calls / 4;
+    return options.has_waiting_room ? std::min(options.max_batch, quarter_of_room)
+                                    : options.max_batch;
+}
+
 transport::ClientOptions client_options(const CallerOptions& options, bool keeps_connections) {
     transport::ClientOptions out;
     out.keeps_connections = keeps_connections;
@@ -250,6 +258,7 @@ void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
         fail(group.calls, "the participant's base_url cannot be used", false);
         return;
     }
+    const std::size_t most = batch_limit(options_, *group.calls.front()->target);
     const BatchForm form = target->batch_form.load(std::memory_order_relaxed);
     const auto now = BatchPause::Clock::now();
     if (may_gather && (form == BatchForm::requests || form == BatchForm::requests_with_prepares) &&
@@ -268,10 +277,9 @@ void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
     }
     std::size_t sent = 0;
     while (sent < calls.size()) {
-        const std::size_t count = sent < alone
-                                      ? 1
-                                      : batch_size(calls.subspan(sent), form, options_.max_batch,
-                                                   options_.max_batch_payload_bytes);
+        const std::size_t count = sent < alone ? 1
+                                               : batch_size(calls.subspan(sent), form, most,
+                                                            options_.max_batch_payload_bytes);
         const CallSpan part = calls.subspan(sent, count);
         sent += count;
         if (std::ranges::none_of(part, passes_breaker) &&

@@ -71,19 +71,6 @@ TEST(Configuration, gives_a_small_container_smaller_defaults) {
     EXPECT_THAT(complaint_about_memory(small, 192U << 20), HasSubstr("transactions.remembered"));
 }
 
-TEST(Configuration, keeps_batches_below_a_participants_room) {
-    // Purpose: with ordered prepares, full batches would let only one service work at a time.
-    const auto batch_with = [](const char* in_order, const char* most) {
-        const auto values =
-            collect(with_data({.flags = {{"transactions.prepare_in_order", in_order},
-                                         {"participants.max_batch", most}}}));
-        return resolve(values.value()).value().participants.max_batch;
-    };
-    EXPECT_EQ(batch_with("false", "64"), 64U);
-    EXPECT_EQ(batch_with("true", "64"), 16U);
-    EXPECT_EQ(batch_with("true", "1"), 1U);
-}
-
 TEST(Configuration, has_threads_for_http_as_it_has_processors) {
     // Purpose: one thread for HTTP would be the limit of a large machine.
     EXPECT_EQ(io_threads_for(1), 1U);

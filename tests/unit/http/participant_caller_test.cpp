@@ -473,6 +473,18 @@ TEST_F(ParticipantCallerTest, sends_steps_alone_after_one_of_a_batch_was_still_r
 }
 
 // A batch never outgrows what participants take as a body.
+TEST_F(ParticipantCallerTest, gives_a_batch_a_quarter_of_the_participants_room) {
+    answer_ = [](const transport::Request&) { return yes(true); };
+    CallerOptions options;
+    options.has_waiting_room = true;
+    make_caller(options);
+    caller_->call({call("x-0")});
+    static_cast<void>(wait_for(1));
+    caller_->call(std::vector(17, call("x-1")));
+    static_cast<void>(wait_for(17));
+    EXPECT_EQ(caller_->figures().batched_operations, 16U);
+}
+
 TEST_F(ParticipantCallerTest, splits_batches_by_payload) {
     answer_ = [](const transport::Request&) { return yes(true); };
     CallerOptions options;
