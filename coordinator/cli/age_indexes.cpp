@@ -137,7 +137,7 @@ std::expected<void, PostgresError> build_age_indexes(const postgres::SchemaPlace
     const std::string& text = done.error().message;
     PostgresError error{done.error().sqlstate, text.substr(0, text.find('\n'))};
     if (error.sqlstate == undefined_table) {
-        error.detail += ". Run `concordat schema apply` first";
+        error.detail += ". Run `concordat schema apply --database URL` first";
     }
     return std::unexpected(std::move(error));
 }
