@@ -75,7 +75,7 @@ def test_participants_end_what_dead_coordinators_left_and_agree_with_them_later(
     workers = [threading.Thread(target=stream, args=(worker,)) for worker in range(6)]
     for worker in workers:
         worker.start()
-    wait_until(lambda: sum(outcome is not None for outcome in told.values()) > 30, "a stream of transactions")
+    wait_until(lambda: sum(outcome is not None for outcome in told.copy().values()) > 30, "a stream of transactions")
     coordinators.nodes[0].kill()
     stop.set()
     for worker in workers:
