@@ -83,9 +83,12 @@ BEGIN
         IF outcomes = 1000 THEN -- Later uses still have their outcomes, so reading them would be in vain.
             outcomes_before := newest;
         END IF;
-        IF has_function_privilege(to_regprocedure('concordat_forget_uses(interval)'), 'EXECUTE') THEN
-            deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
-        END IF;
+    ELSE -- Likewise while all outcomes stay.
+        outcomes_before := coalesce((SELECT decided_at FROM concordat_outcome WHERE decided_at < outcomes_before LIMIT 1), outcomes_before);
+    END IF;
+
+    IF has_function_privilege(to_regprocedure('concordat_forget_uses(interval)'), 'EXECUTE') THEN
+        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
     END IF;
 END $$;
 
