@@ -16,7 +16,7 @@ METRICS_DOCUMENT = "docs/reference/metrics.md"
 ROUTES = "coordinator/http/"  # each of its ..._routes.cpp has a table
 OPENAPI = "openapi.yaml"
 SETUP = "scripts/setup"
-DEPENDENCIES = "cmake/ConcordatDependencies.cmake"
+RAFT = "cmake/ConcordatRaft.cmake"
 PUBLIC_HEADERS = "participant-sdk/include/"
 LOG_EVENTS_DOCUMENT = "docs/reference/log-events.md"
 PROGRAMS = ("coordinator/", "participant-sdk/base/", "participant-sdk/relay/", "participant-sdk/src/")
@@ -42,10 +42,10 @@ def readme_is_short(tree: SourceTree) -> list[Violation]:
 
 def setup_installs_the_libraft_that_the_build_wants(tree: SourceTree) -> list[Violation]:
     """Debian 12 offers an older one as well: a version that is forgotten here shows on new machines only."""
-    wanted = re.search(r'"raft=([0-9.]+)"', tree.text(DEPENDENCIES) or "")
+    wanted = re.search(r"set\(raft_version ([0-9.]+)", tree.text(RAFT) or "")
     installed = re.search(r"^libraft_version=([0-9.]+)", tree.text(SETUP) or "", re.MULTILINE)
     agreed = wanted and installed and wanted[1] == installed[1]
-    return [] if agreed else [Violation(SETUP, 1, f"libraft_version is not the version of {DEPENDENCIES}")]
+    return [] if agreed else [Violation(SETUP, 1, f"libraft_version is not the version of {RAFT}")]
 
 
 def changelog_has_unreleased_section(tree: SourceTree) -> list[Violation]:
@@ -232,8 +232,8 @@ def openapi_is_valid(tree: SourceTree) -> list[Violation]:
 CHECKS = {
     readme_is_short: [{}, {"README.md": "x\n" * 151}],
     setup_installs_the_libraft_that_the_build_wants: [
-        {SETUP: "libraft_version=0.21\n", DEPENDENCIES: 'f(raft "raft=0.22")\n'},
-        {SETUP: "libraft-dev\n", DEPENDENCIES: 'f(raft "raft=0.22")\n'},
+        {SETUP: "libraft_version=0.21\n", RAFT: "set(raft_version 0.22)\n"},
+        {SETUP: "libraft-dev\n", RAFT: "set(raft_version 0.22)\n"},
     ],
     changelog_has_unreleased_section: [{}, {"CHANGELOG.md": "# Changelog\n"}],
     version_is_the_same_everywhere: [
