@@ -1,4 +1,5 @@
-# Part of scripts/demo and scripts/test: decides whether they need a container. It also runs in the bash 3.2 of macOS.
+# Part of scripts/demo, scripts/test and scripts/setup: chooses between Debian's packages, a container and conda-forge.
+# It also runs in the bash 3.2 of macOS.
 # shellcheck shell=bash
 
 is_supported_debian() { # os-release
@@ -13,3 +14,20 @@ runs_without_container() {
         *) false ;;
     esac
 }
+
+# Prints the path of micromamba, mamba or conda. Where one is a function of the user's shell, only a variable names it.
+conda_program() {
+    local name
+    for name in micromamba mamba "${MAMBA_EXE:-}" conda "${CONDA_EXE:-}"; do
+        ! type -P "$name" || return 0
+    done
+    return 1
+}
+
+# Never asks for a password.
+may_become_root() {
+    local answer
+    [[ "$(id -u)" == 0 ]] || answer="$(LC_ALL=C sudo -nv 2>&1)" || [[ "$answer" == *"password is required"* ]]
+}
+
+an_engine_answers() { docker ps --quiet &>/dev/null || podman ps --quiet &>/dev/null; }

@@ -1,4 +1,5 @@
-# Part of scripts/setup: Go, Node.js and MySQL, which Debian lacks or has in older versions.
+# Part of scripts/setup: Go, Node.js and MySQL, which Debian lacks or has in older versions, and the environments of
+# scripts/conda-forge.
 #
 # The machine's own Go and Node.js are used if they are recent enough. Otherwise micromamba installs them from conda-forge
 # into the user's cache, or pip does where the machine has no micromamba. MySQL exists on conda-forge only.
@@ -117,8 +118,23 @@ install_unless_complete() { # folder source package
     touch "$1.complete"
 }
 
-from_conda_forge() { # folder package
-    download micromamba micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "$2"
+# Installs an environment of conda-forge.txt, and prints its folder. Another list of packages makes a new environment.
+install_conda_environment() { # name
+    local wanted name
+    wanted="$(sed -n "s/^$1  *//p" "$root/scripts/install/conda-forge.txt" | paste -s -d ' ')"
+    [[ -n "$wanted" ]] || fail "scripts/install/conda-forge.txt has no environment '$1'"
+    name="conda-$1-$(sha256sum <<<"$wanted" | cut -c 1-8)"
+    [[ "$(id -u)" != 0 ]] || cache=/var/cache/concordat # PostgreSQL runs as another user, who cannot enter root's home
+    install_once "$name" from_conda_forge "$wanted"
+    printf '%s\n' "$cache/$name"
+}
+
+from_conda_forge() { # folder packages
+    local program wanted
+    program="$(conda_program)" || fail "put micromamba, mamba or conda on the PATH"
+    read -ra wanted <<<"$2"
+    download "${program##*/}" env -u LD_LIBRARY_PATH "$program" create --yes --quiet --prefix "$1" \
+        --override-channels --channel conda-forge "${wanted[@]}"
 }
 
 from_go_module() { download go env PATH="$links:$PATH" GOBIN="$1/bin" go install "$2"; } # folder package

@@ -62,7 +62,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(("migrations/tables/", "scripts/sql_generator/"), ("postgres", "mysql")),
     "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades", "inbox", "consumers"),
     **dict.fromkeys(("scripts/story/", "scripts/demo"), ("demo", "package")),
-    **dict.fromkeys(("scripts/container", ".devcontainer/"), ("demo",)),
+    **dict.fromkeys(("scripts/container", "scripts/conda-forge", ".devcontainer/"), ("demo",)),
     "scripts/package": ("languages", "package"),
     **dict.fromkeys(("scripts/release", "scripts/reference", "scripts/versions.py"), ("package",)),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),

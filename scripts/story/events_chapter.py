@@ -32,14 +32,14 @@ class EventChapter:
         self.events: Events | None = None
         self.committed: set[str] = set()
 
-    def play(self, mariadb: MysqlServer) -> set[str]:
+    def play(self, server: MysqlServer) -> set[str]:
         """Returns the ids of the orders that it placed and that committed. Closes the warehouse's server."""
         chapter("Orders become events: an outbox, Kafka, and a service that ships every order once")
         self._start()
         self._commit_and_abort()
         self._kill_the_relay()
         self._compare()
-        self._relay_the_warehouse(mariadb)
+        self._relay_the_warehouse(server)
         return self.committed
 
     # --------------------------------------------------------------------------------------------- scenes
@@ -108,22 +108,22 @@ class EventChapter:
                "each order that exists has one event and one shipment"
                + (f"; {repeats} arrived twice, and shipping skipped the duplicates" if repeats else ""))
 
-    def _relay_the_warehouse(self, mariadb: MysqlServer) -> None:
+    def _relay_the_warehouse(self, server: MysqlServer) -> None:
         topic = "outbox.event.stock"
         self.events.create_topic(topic)
-        command = [program("concordat-relay"), f"--database.conninfo={mariadb.url(WAREHOUSE)}",
+        command = [program("concordat-relay"), f"--database.conninfo={server.url(WAREHOUSE)}",
                    f"--kafka.bootstrap_servers={self.broker.bootstrap}", "--http.port=0"]
         relay = Program("the warehouse's relay", command, self.folder / "warehouse-relay.log")
         relay.start()
         try:
-            wait_until(lambda: not mariadb.execute(WAREHOUSE, "SELECT 1 FROM concordat_outbox"),
+            wait_until(lambda: not server.execute(WAREHOUSE, "SELECT 1 FROM concordat_outbox"),
                        "the warehouse's events are published", explain=relay.log_tail)
         finally:
             relay.kill()
-            mariadb.close()
+            server.close()
         events = map(json.loads, dict.fromkeys(record["value"] for record in self.events.records(topic)))
         expect([(one["type"], one["quantity"]) for one in events] == [("stock.counted", PAPER), ("stock.taken", 1)],
-               f"a second relay publishes the warehouse's outbox in MariaDB: {PAPER} sheets counted, 1 taken for hana")
+               f"a second relay publishes the warehouse's outbox in {server.title}: {PAPER} sheets counted, 1 taken for hana")
 
     # -------------------------------------------------------------------------------------------- helpers
 

@@ -13,27 +13,26 @@ from pathlib import Path
 from voice import DemoFailure, say
 
 SOURCE = Path(__file__).resolve().parents[2]
-BUILD = SOURCE / "build" / "demo"
 FIRST = ("concordatd", "order-service", "inventory-service")
 LATER = ("concordat", "trip-service", "concordat-relay", "shipping-service", "kafka_probe")
 PROGRESS_SECONDS = 30.0
 
 
-def configure() -> None:
-    command = (SOURCE / "scripts/configure", "demo")
+def configure(preset: str) -> None:
+    command = (SOURCE / "scripts/configure", preset)
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         raise DemoFailure(f"cmake failed\n{done.stdout}")
 
 
-def build_command(names: tuple[str, ...]) -> tuple[str, ...]:
+def build_command(preset: str, names: tuple[str, ...]) -> tuple[str, ...]:
     jobs = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
-    return ("ninja", "-C", str(BUILD), "-j", jobs, *(f"bin/{name}" for name in names))
+    return ("ninja", "-C", str(SOURCE / "build" / preset), "-j", jobs, *(f"bin/{name}" for name in names))
 
 
-def compile_programs(names: tuple[str, ...]) -> None:
+def compile_programs(preset: str, names: tuple[str, ...]) -> None:
     """Says nothing if they are up to date. A terminal shows each step, and a log gets a line each half minute."""
-    command = build_command(names)
+    command = build_command(preset, names)
     began = time.monotonic()
     output: list[str] = []
     progress = ""

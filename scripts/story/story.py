@@ -48,10 +48,11 @@ ORDERS_PER_CUSTOMER = 5
 class Story:
     """The chapters, in order; each leaves the installation whole for the next."""
 
-    def __init__(self, folder: Path, keep: bool, inventory: Language | None = None) -> None:
+    def __init__(self, folder: Path, keep: bool, inventory: Language | None = None, conda: bool = False) -> None:
         self.folder = folder
         self.inventory = inventory  # in another language than C++
         self.keep = keep
+        self.conda = conda  # scripts/conda-forge has installed everything
         self.postgres: PostgresCluster | None = None
         self.cluster: Cluster | None = None
         self.shop: Shop | None = None
@@ -150,7 +151,7 @@ class Story:
         done(f"{leader.name} is started again and catches up")
 
     def coordinators_die(self) -> None:
-        self.termination = TerminationChapter(self.shop, self.folder)
+        self.termination = TerminationChapter(self.shop, self.folder, "mysql" if self.conda else "mariadb")
         self.committed |= self.termination.play()
 
     def trip_is_undone(self) -> None:
@@ -159,16 +160,18 @@ class Story:
 
     def orders_become_events(self) -> None:
         self.events = EventChapter(self.shop, self.folder, self.keep)
-        self.committed |= self.events.play(self.termination.mariadb)
+        self.committed |= self.events.play(self.termination.server)
 
     def play(self, compiles: bool) -> None:
         install = (SOURCE / "scripts/setup", "--debian", "mariadb", "kafka")
-        with in_background("the installation of MariaDB and Java", *install, may_stop=False) as wait_for_servers:
+        installation = in_background("the installation of MariaDB and Java", *install, may_stop=False)
+        with nullcontext(lambda: None) if self.conda else installation as wait_for_servers:
             later = nullcontext(lambda: None)
             if compiles:
-                configure()
-                compile_programs((*FIRST, "concordat") if self.inventory else FIRST)  # it makes the tables of other languages
-                later = in_background("the build of the remaining programs", "nice", *build_command(LATER), may_stop=True)
+                preset = "portable" if self.conda else "demo"
+                configure(preset)
+                compile_programs(preset, (*FIRST, "concordat") if self.inventory else FIRST)  # it makes the tables of other languages
+                later = in_background("the build of the remaining programs", "nice", *build_command(preset, LATER), may_stop=True)
             with later as wait_for_programs:
                 self.start()
                 self.commit()
@@ -209,7 +212,8 @@ class Story:
         say(f"   {cli} --server {leader.url} txn list")
         say(f"   {cli} --server {leader.url} txn get order-cleo-1")
         say(f"   {cli} --server {leader.url} cluster status")
-        say(f"   psql {self.postgres.url(Shop.ORDERS)} -c 'SELECT * FROM customer_order'")
+        psql = shlex.quote(str(self.postgres.binaries / "psql")) if self.conda else "psql"
+        say(f"   {psql} {self.postgres.url(Shop.ORDERS)} -c 'SELECT * FROM customer_order'")
         self.events.explain_where_to_look()
         say(f"   logs and data: {self.folder}")
         say("   scripts/demo --stop ends it all")
@@ -217,6 +221,7 @@ class Story:
     def remember(self) -> None:
         pids = [one.pid for one in (*self.cluster.nodes, *self.shop.services)] + self.events.pids
         KEPT.write_text(json.dumps({
+            "conda": self.conda,  # scripts/demo --stop chooses its Python by this
             "folders": [str(self.folder), *self.events.folders],
             "postgres": {"pid": self.postgres.pid(), "directory": str(self.postgres.directory)},
             "programs": [{"pid": pid, "started": start_time(pid)} for pid in pids],
@@ -303,6 +308,7 @@ def main() -> int:
     parser.add_argument("--stop", action="store_true", help="stop what --keep left running")
     parser.add_argument("--inventory", choices=LANGUAGES, help="with the inventory in this language")
     parser.add_argument("--programs", help="compile nothing; scripts/demo has set CONCORDAT_BUILD_DIR to this folder")
+    parser.add_argument("--conda", action="store_true", help="scripts/conda-forge has started this program")
     options = parser.parse_args()
     stopped = (options.stop or options.keep) and stop_kept()
     if options.stop:
@@ -314,7 +320,7 @@ def main() -> int:
     inventory = Language(options.inventory) if options.inventory else None
     if inventory is not None:
         inventory.install()
-    story = Story(Path(tempfile.mkdtemp(prefix="concordat-demo-")), options.keep, inventory)
+    story = Story(Path(tempfile.mkdtemp(prefix="concordat-demo-")), options.keep, inventory, options.conda)
     kept = False
     try:
         story.play(compiles=options.programs is None)

@@ -1,6 +1,6 @@
 """The demo's chapter on quorum three-phase commit: the coordinators die, and the participants finish without them.
 
-A third service joins for it, so that two of three participants are a majority. Its database is MariaDB. Nothing is staged but who is stopped
+A third service joins for it, so that two of three participants are a majority. Its database is MariaDB or MySQL. Nothing is staged but who is stopped
 when: services are stopped (SIGSTOP) so that the story stands still at the moment that matters, the coordinators are
 killed, and everything goes on.
 """
@@ -24,15 +24,15 @@ PAPER = 50
 class TerminationChapter:
     """Owns the third service. close() also after a play() that failed."""
 
-    def __init__(self, shop: Shop, folder: Path) -> None:
+    def __init__(self, shop: Shop, folder: Path, kind: str = "mariadb") -> None:
         self.shop = shop
         self.order = Order("order-hana-gift", "hana", "lamp", 2)
-        self.mariadb = MysqlServer("mariadb")
+        self.server = MysqlServer(kind)
         port, = free_ports(1)
         self.url = f"https://127.0.0.1:{port}"
         command = ["env", "INVENTORY_TOPIC=stock",
                    program("inventory-service"), "--listen", f"127.0.0.1:{port}", "--name", WAREHOUSE,
-                   "--database", self.mariadb.url(WAREHOUSE), "--recovery-interval-ms", 200,
+                   "--database", self.server.url(WAREHOUSE), "--recovery-interval-ms", 200,
                    "--recovery-grace-ms", 1000, *shop.certificates.options()]
         for node in shop.cluster.urls:
             command += ["--coordinator", node]
@@ -53,19 +53,19 @@ class TerminationChapter:
     def close(self) -> None:
         self.warehouse.resume()
         self.warehouse.kill()
-        self.mariadb.close()
+        self.server.close()
 
     # --------------------------------------------------------------------------------------------- scenes
 
     def _join(self) -> None:
-        self.mariadb.create_database(WAREHOUSE)
+        self.server.create_database(WAREHOUSE)
         self.warehouse.start()
         self.warehouse.wait_for_url(f"{self.url}/readyz")
         leader = self.shop.cluster.wait_for_leader()
         wait_until(lambda: call("GET", f"{leader.url}/v1/participants/{WAREHOUSE}").status == 200,
                    "the warehouse has registered itself", explain=self._logs)
         call("PUT", f"{self.url}/stock/wrapping-paper", {"quantity": PAPER})
-        done(f"a third service joins: the warehouse, with {PAPER} sheets of wrapping paper in MariaDB")
+        done(f"a third service joins: the warehouse, with {PAPER} sheets of wrapping paper in {self.server.title}")
 
     def _stand_still_after_pre_commit(self, customer: threading.Thread) -> None:
         # After a lock timeout, the leader prepares branches in the order of their services' names.
@@ -85,7 +85,7 @@ class TerminationChapter:
         for node in self.shop.cluster.nodes:
             node.kill()
         done("kill -9 node 1, node 2, node 3: no coordinator is left")
-        expect(len(self._prepared()) == 3, "two branches are prepared in PostgreSQL, and one is reserved in MariaDB")
+        expect(len(self._prepared()) == 3, f"two branches are prepared in PostgreSQL, and one is reserved in {self.server.title}")
 
     def _decide_alone(self) -> None:
         for one in self.shop.services:
@@ -95,8 +95,8 @@ class TerminationChapter:
         done(f"the stopped services go on; {1000 * (time.monotonic() - began):.0f} ms later nothing is prepared any more: "
              "they agreed on the outcome among themselves")
         expect(self.order.order_id in self.shop.orders_placed(), "they committed: the order is recorded")
-        paper = self.mariadb.execute(WAREHOUSE, "SELECT quantity FROM stock WHERE sku = 'wrapping-paper'")
-        expect(paper == [(PAPER - 1,)], f"the warehouse has {PAPER - 1} sheets left in MariaDB; no coordinator took part")
+        paper = self.server.execute(WAREHOUSE, "SELECT quantity FROM stock WHERE sku = 'wrapping-paper'")
+        expect(paper == [(PAPER - 1,)], f"the warehouse has {PAPER - 1} sheets left in {self.server.title}; no coordinator took part")
 
     def _coordinators_return(self, customer: threading.Thread) -> None:
         self.shop.cluster.restart_the_dead()
@@ -111,7 +111,7 @@ class TerminationChapter:
         expect(self.outcome == "committed", "hana, who has been asking all the time, is told: committed")
 
     def _leave(self) -> None:
-        """The books of the last chapter are those of two services. MariaDB stays for the chapter on events."""
+        """The books of the last chapter are those of two services. The database stays for the chapter on events."""
         removed = call("DELETE", f"{self.shop.cluster.wait_for_leader().url}/v1/participants/{WAREHOUSE}")
         if removed.status not in (200, 204):
             raise StackFailure(f"the warehouse cannot leave: {removed}")
@@ -140,7 +140,7 @@ class TerminationChapter:
         return {}
 
     def _prepared(self) -> list[str]:
-        undecided = self.shop.postgres.prepared_transactions() + self.mariadb.undecided(WAREHOUSE)
+        undecided = self.shop.postgres.prepared_transactions() + self.server.undecided(WAREHOUSE)
         return [gid for gid in undecided if self.order.order_id in gid]
 
     def _logs(self) -> str:

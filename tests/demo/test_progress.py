@@ -8,7 +8,7 @@ import sys
 import pytest
 from needs import SOURCE
 
-SCRIPT = "import programs; programs.PROGRESS_SECONDS = 0.05; programs.compile_programs(('concordatd',))"
+SCRIPT = "import programs; programs.PROGRESS_SECONDS = 0.05; programs.compile_programs('demo', ('concordatd',))"
 
 
 @pytest.mark.timeout(120)

@@ -95,6 +95,7 @@ class MysqlServer(Program):
             raise StackFailure(f"the server is not installed; run scripts/setup {kind}")
         empty = _empty_data(kind, program)
         self.kind = kind
+        self.title = "MariaDB" if kind == "mariadb" else "MySQL"
         self.directory = Path(tempfile.mkdtemp(prefix=f"concordat-{kind}-"))
         self.socket = self.directory / "socket"
         self.port, = free_ports(1)

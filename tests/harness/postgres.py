@@ -68,6 +68,13 @@ def _bin_directory():
     return (exact or candidates)[0]
 
 
+def _server_account():
+    try:
+        return pwd.getpwnam("postgres")
+    except KeyError:  # conda-forge's package creates no user
+        return pwd.getpwnam("nobody")
+
+
 def _relocate(program, folder):
     """conda writes the folder of the installation into a program, with room for 255 bytes. This writes another one."""
     content = program.read_bytes()
@@ -106,7 +113,7 @@ class PostgresCluster:
         self.user = "concordat"
         self.sessions = Sessions()
         self.watch = Watch(f"PostgreSQL on port {self.port}", self._log_tail)
-        self._account = pwd.getpwnam("postgres") if os.geteuid() == 0 else None
+        self._account = _server_account() if os.geteuid() == 0 else None
         if self._account:
             os.chown(self.directory, self._account.pw_uid, self._account.pw_gid)
         self.settings = {
