@@ -170,6 +170,12 @@ _PARTS = (
     _part("console", shell("build/venv/bin/python tests/bench/console.py")),
     _part("bare", shell("tests/package/readme_on_bare_debian bookworm bookworm+tools trixie"), build=None),
     _part(
+        "portable",
+        shell("tests/package/on_conda_forge"),
+        targets=("coordinator/all", "participant-sdk/all", "bin/kafka_probe", "bin/concordat_launcher"),
+        needs=("archive", "packaging", "history", "kafka"),
+    ),
+    _part(
         "image",
         shell(
             'tool="$(command -v docker || command -v podman || command -v buildah)" || '

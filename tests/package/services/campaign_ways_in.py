@@ -11,6 +11,7 @@ import snippets
 from stack import SOURCE, build_directory, free_ports
 
 PAGE = SOURCE / "docs/sdk/cpp.md"
+COMPILERS = [os.environ["CXX"]] if "CXX" in os.environ else ["g++", "clang++-19"]  # scripts/conda-forge sets it
 
 
 def shell(script: str, folder: Path, **variables: str) -> str:
@@ -50,7 +51,7 @@ def commit_a_transaction(service: Path, postgres, cluster, **variables: str) -> 
     assert postgres.execute("inventory", "SELECT quantity FROM stock") == [(1,)]
 
 
-@pytest.mark.parametrize("compiler", ["g++", "clang++-19"])
+@pytest.mark.parametrize("compiler", COMPILERS)
 def test_an_empty_folder_becomes_a_committed_transaction(compiler, installed, service, postgres, cluster):
     began = time.monotonic()
     commit_a_transaction(service, postgres, cluster, CXX=compiler, CMAKE_PREFIX_PATH=str(installed))
