@@ -210,9 +210,6 @@ bool Consensus::has_lost(const LogStanding& other) const {
 
 /// An entry that is committed stands otherwise in its log.
 bool Consensus::misses_committed(Peer leader, const AppendEntries& message, Obligations& out) {
-    if (message.term < hard_state_.term) {
-        return false;
-    }
     Index lost = 0;
     if (contradicts_committed({message.previous_term, message.previous_index})) {
         lost = message.previous_index;

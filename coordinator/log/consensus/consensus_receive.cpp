@@ -36,10 +36,14 @@ Obligations Consensus::receive(Milliseconds now, Message message) {
         return out; // the vote is for a term that it has left out
     }
     if (auto* append = std::get_if<AppendEntries>(&message.body)) {
-        if (misses_committed(message.from, *append, out)) {
-            return out;
+        if (append->term < hard_state_.term) {
+            // The core would answer with a position that it never set. The sender may lead the
+            // newer term by now, so this answer neither confirms nor rejects an entry.
+            out.emplace_back(
+                Send{{options_.id, message.from, AppendEntriesResult{hard_state_.term, 0, 0}}});
+        } else if (!misses_committed(message.from, *append, out)) {
+            step_append_entries(message.from, std::move(*append), out);
         }
-        step_append_entries(message.from, std::move(*append), out);
         return out;
     }
     if (auto* install = std::get_if<InstallSnapshot>(&message.body)) {
@@ -217,7 +221,7 @@ void Consensus::skip_compacted_entries(AppendEntries& message) const {
     const bool is_known =
         message.previous_index > base_ ||
         (message.previous_index == base_ && (base_ == 0 || base_ == snapshot_.index));
-    if (installing_ || is_known || message.term < hard_state_.term) {
+    if (installing_ || is_known) {
         return;
     }
     const Index committed = commit_index();

@@ -383,6 +383,23 @@ TEST(ConsensusTrap, a_snapshot_of_an_older_term_is_not_answered) {
     EXPECT_EQ(rig.engine().last_rejection(), "InstallSnapshot of an older term");
 }
 
+TEST(ConsensusTrap, entries_of_an_older_term_are_answered_with_the_term_alone) {
+    // The core answers with a position that it never set. If the sender leads the newer term by
+    // then, it takes that position for progress.
+    for (const Index previous : {0U, 1U}) {
+        SCOPED_TRACE(previous);
+        Rig rig;
+        rig.persist(rig.append(2, 1, 1, {command(2, 2)}, 1));
+        rig.receive(2, RequestVote{5, 2, 2, true, false});
+        const auto results =
+            sent<AppendEntriesResult>(rig.receive(2, AppendEntries{2, previous, previous, 1, {}}));
+        ASSERT_EQ(results.size(), 1U);
+        EXPECT_EQ(results[0].term, 5U);
+        EXPECT_EQ(results[0].rejected, 0U);
+        EXPECT_EQ(results[0].last_log_index, 0U);
+    }
+}
+
 TEST(ConsensusTrap, who_refuses_a_pre_vote_tells_the_term_that_it_knows) {
     // A node with the best log and a lower term would be refused again and again without learning
     // why; nobody else could win either.
