@@ -166,6 +166,13 @@ _PARTS = (
     _part("upgrades", _tests("integration/upgrades", UPGRADE_FROM="all", UPGRADES=20)),
     _part("packages", shell("tests/package/on_bare_debian")),
     _part("archive", _tests("package/campaign_archive.py")),
+    _part("libraft", _tests("package/campaign_libraft.py"), build=None, targets=(), needs=("pytest", "gtest")),
+    _part(
+        "arm64",
+        _tests("package/campaign_arm64.py"),
+        targets=("bin/concordatd", "bin/order-service", "bin/inventory-service"),
+        needs=("pytest", "postgres", "arm64"),
+    ),
     _part("release", _tests("package/campaign_release.py")),
     _part("console", shell("build/venv/bin/python tests/bench/console.py")),
     _part("bare", shell("tests/package/readme_on_bare_debian bookworm bookworm+tools trixie"), build=None),
