@@ -66,8 +66,11 @@ void Lifecycle::begun(VolatileTransaction& transaction, const TransactionRecord&
     transaction.begin.metadata.clear();
     ++figures_.started[static_cast<std::size_t>(transaction.begin.protocol)];
     if (is_decided(record.state)) {
-        // An inquiry came first and its tombstone stands: this BEGIN had no effect.
+        // An inquiry came first and its tombstone stands, or a lock of the transaction was lost.
+        // Either way the record is finished, and its retention runs already.
         transaction.driver->decided(transaction, record);
+        clients_.settle(transaction);
+        finished_at_begin_.push_back(&transaction);
     } else {
         transaction.driver->begun(transaction, record);
     }
@@ -236,7 +239,17 @@ std::optional<Instant> Lifecycle::next_timer() const {
     return late_ends_.empty() ? std::nullopt : std::optional{late_ends_since_ + options_.end_delay};
 }
 
+void Lifecycle::end_forgotten() {
+    for (VolatileTransaction* transaction : std::vector(finished_at_begin_)) {
+        if (state_.find(transaction->xid) == nullptr) {
+            std::erase(late_ends_, transaction);
+            ended(*transaction);
+        }
+    }
+}
+
 void Lifecycle::ended(VolatileTransaction& transaction) {
+    std::erase(finished_at_begin_, &transaction);
     live_.note(transaction, EventKind::ended);
     clients_.settle(transaction); // nothing in this entry can change it any more
     CONCORDAT_ASSERT(transaction.waiters.empty());

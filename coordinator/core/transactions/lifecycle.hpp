@@ -51,10 +51,15 @@ public:
     /// END travels with whatever else is appended; alone only when it has waited long enough.
     void propose_late_ends();
     void ended(VolatileTransaction& transaction);
+    /// A transaction that was aborted at its BEGIN may still be calling participants when its
+    /// record is forgotten. It ends then, because the drivers rely on a record for each that has
+    /// begun.
+    void end_forgotten();
 
     [[nodiscard]] std::optional<Instant> next_timer() const;
     void end_leadership() {
         late_ends_.clear();
+        finished_at_begin_.clear();
         held_commits_.clear();
     }
     [[nodiscard]] std::vector<Abort> take_aborts() { return std::exchange(aborts_, {}); }
@@ -72,6 +77,7 @@ private:
     WaitingClients& clients_;
     std::vector<VolatileTransaction*> late_ends_;
     Instant late_ends_since_{};
+    std::vector<VolatileTransaction*> finished_at_begin_;
     std::vector<std::pair<Xid, Command>> held_commits_;
     std::vector<Abort> aborts_;
     std::vector<SagaAlarm> alarms_;
