@@ -26,6 +26,7 @@ set(CONCORDAT_SANITIZER none CACHE STRING "address (with undefined behaviour), t
 set_property(CACHE CONCORDAT_SANITIZER PROPERTY STRINGS none address thread)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
+include(ConcordatRequirements)
 include(ConcordatBuildType)
 include(ConcordatTargets)
 if(CONCORDAT_SDK_ALONE)

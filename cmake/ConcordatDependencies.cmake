@@ -1,13 +1,13 @@
-# Third-party libraries, all of them from the distribution; nothing is downloaded.
+# Third-party libraries, all of them from the system. Only a missing libraft is downloaded.
 #
 # Target                      Library                                   Use it for
 # concordat_dep::threads      POSIX threads
 # concordat_dep::boost        Boost >= 1.81, headers only                Asio, Beast
 # concordat_dep::openssl      OpenSSL 3 (ssl and crypto)                TLS, SHA-256
 # concordat_dep::raft         libraft 0.22.1, static                    consensus; only coordinator/log
-# concordat_dep::jemalloc     jemalloc 5                                the allocator of concordatd
+# concordat_dep::jemalloc     jemalloc 5, optional                      the allocator of concordatd
 # concordat_dep::zlib         zlib                                      compressed answers; only coordinator/http
-# concordat_dep::pqxx         libpqxx 6.4 or newer                      PostgreSQL, C++
+# concordat_dep::pqxx         libpqxx 6.4, or >= 7.7.1                  PostgreSQL, C++
 # concordat_dep::pq           libpq                                     PostgreSQL, binary results
 # concordat_dep::mariadb      MariaDB Connector/C                       MySQL and MariaDB; only participant-sdk/src/mysql
 # concordat_dep::rdkafka      librdkafka C API                          Kafka
@@ -25,14 +25,33 @@
 
 include("${CMAKE_CURRENT_LIST_DIR}/ConcordatSdkDependencies.cmake")
 
-find_package(Protobuf 3.21 REQUIRED)
+# From version 22 on, protobuf needs Abseil's libraries, and only its own package names them. Debian has no such package.
+find_package(Protobuf CONFIG QUIET)
+if(NOT Protobuf_FOUND OR Protobuf_VERSION VERSION_LESS 3.21)
+    find_package(Protobuf 3.21 REQUIRED)
+endif()
 find_package(spdlog 1.10 REQUIRED)
 find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core)
 find_package(CLI11 2 REQUIRED)
 find_package(yaml-cpp REQUIRED)
 
 include(ConcordatRaft)
-concordat_pkg_config_dependency(jemalloc "jemalloc>=5")
+
+# jemalloc must replace all functions that allocate, or its free() gets memory of the C library and crashes.
+# The build of conda-forge lacks aligned_alloc.
+pkg_check_modules(CONCORDAT_PKG_jemalloc QUIET IMPORTED_TARGET GLOBAL "jemalloc>=5")
+set(jemalloc_symbols "")
+if(CONCORDAT_PKG_jemalloc_FOUND)
+    list(GET CONCORDAT_PKG_jemalloc_LINK_LIBRARIES 0 jemalloc_file)
+    execute_process(COMMAND "${CMAKE_NM}" --dynamic --defined-only "${jemalloc_file}" OUTPUT_VARIABLE jemalloc_symbols ERROR_QUIET)
+endif()
+if(jemalloc_symbols MATCHES " aligned_alloc[\n@]")
+    concordat_dependency(jemalloc PkgConfig::CONCORDAT_PKG_jemalloc)
+else()
+    message(STATUS "There is no shared jemalloc 5 with aligned_alloc, so concordatd uses the system's slower allocator.")
+    concordat_dependency(jemalloc)
+endif()
+
 concordat_pkg_config_dependency(zlib "zlib>=1.2")
 # Its lite runtime would do, but the exporter of spans loads the whole, and two in one process disagree.
 concordat_dependency(protobuf protobuf::libprotobuf)
@@ -47,7 +66,11 @@ concordat_dependency(otlp concordat_dep::opentelemetry ${otlp_libraries})
 concordat_dependency(spdlog spdlog::spdlog)
 concordat_dependency(prometheus prometheus-cpp::core)
 concordat_dependency(cli11 CLI11::CLI11)
-concordat_dependency(yaml yaml-cpp)
+if(TARGET yaml-cpp::yaml-cpp) # its name since version 0.8
+    concordat_dependency(yaml yaml-cpp::yaml-cpp)
+else()
+    concordat_dependency(yaml yaml-cpp)
+endif()
 
 if(CONCORDAT_PKG_pqxx_VERSION VERSION_GREATER_EQUAL 7)
     # It deprecates what both it and libpqxx 6 have.

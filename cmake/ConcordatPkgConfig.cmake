@@ -8,13 +8,17 @@
 # Modules of pkg-config that stand for the libraries of ConcordatSdkDependencies.cmake. Those without one are named here
 # by their flags.
 set(CONCORDAT_MODULE_OF_openssl openssl)
-set(CONCORDAT_MODULE_OF_fmt fmt)
+set(CONCORDAT_MODULE_OF_fmt fmt) # any version will do; a service written for 0.7 may rely on getting it here
 set(CONCORDAT_MODULE_OF_pqxx libpqxx)
 set(CONCORDAT_MODULE_OF_pq libpq)
 set(CONCORDAT_MODULE_OF_mariadb libmariadb)
 set(CONCORDAT_MODULE_OF_rdkafka rdkafka)
-set(CONCORDAT_MODULE_OF_opentelemetry absl_variant)
-set(CONCORDAT_FLAGS_OF_opentelemetry "-DHAVE_ABSEIL -DOPENTELEMETRY_ABI_VERSION_NO=1")
+if(TARGET opentelemetry-cpp::api)
+    set(CONCORDAT_MODULE_OF_opentelemetry opentelemetry_api)
+else()
+    set(CONCORDAT_MODULE_OF_opentelemetry absl_variant)
+    set(CONCORDAT_FLAGS_OF_opentelemetry "-DHAVE_ABSEIL -DOPENTELEMETRY_ABI_VERSION_NO=1")
+endif()
 
 # Prepends to the variable `archives` what the target stands on, and the target itself before that; adds to `modules` and
 # `flags` what those need.

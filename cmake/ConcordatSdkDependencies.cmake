@@ -25,9 +25,12 @@ function(concordat_dependency name)
     endif()
 endfunction()
 
-# OpenTelemetry's headers: those of the project, or else those of Debian's opentelemetry-cpp-dev, whose own CMake
-# package asks for gRPC's headers and whose pkg-config files name folders that do not exist.
+# OpenTelemetry's headers: those of the project, or else those of the system. Before version 1.21, its CMake package asks
+# for gRPC's headers. Debian has such a version, whose pkg-config files also name folders that do not exist.
 function(concordat_opentelemetry_dependency)
+    if(NOT TARGET opentelemetry-cpp::api)
+        find_package(opentelemetry-cpp 1.21 CONFIG QUIET COMPONENTS api)
+    endif()
     if(TARGET opentelemetry-cpp::api)
         concordat_dependency(opentelemetry opentelemetry-cpp::api)
         return()
@@ -56,14 +59,23 @@ if(NOT CONCORDAT_IS_INSTALLED)
         concordat_dep::boost
         PROPERTIES INTERFACE_COMPILE_DEFINITIONS
                    "BOOST_ASIO_NO_DEPRECATED;boost=concordat_boost;BOOST_NO_USER_CONFIG;BOOST_ASIO_DISABLE_BOOST_DATE_TIME")
+    # This function has C linkage, and so no namespace. Boost's versions disagree on who frees its argument.
+    target_compile_definitions(
+        concordat_dep::boost INTERFACE boost_asio_detail_posix_thread_function=concordat_asio_thread_function)
 endif()
-if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "participant|postgres|outbox|inbox|service")
+if(CONCORDAT_IS_INSTALLED)
+    # The archives have their own copy. A project written for 0.7 may rely on the SDK to link the system's.
+    concordat_dependency(fmt "$<TARGET_NAME_IF_EXISTS:fmt::fmt>")
+elseif(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "participant|postgres|outbox|inbox|service|mysql")
     find_package(fmt 9 REQUIRED)
     concordat_dependency(fmt fmt::fmt)
 endif()
 if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "postgres|outbox|(^|;)inbox|service")
     concordat_pkg_config_dependency(pqxx "libpqxx>=6.4")
     concordat_pkg_config_dependency(pq "libpq")
+    if(NOT CONCORDAT_IS_INSTALLED)
+        concordat_require_usable_pqxx("${CONCORDAT_PKG_pqxx_VERSION}")
+    endif()
 endif()
 if(NOT CONCORDAT_IS_INSTALLED AND (NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "outbox|inbox|mysql"))
     find_package(nlohmann_json 3.11 REQUIRED)
@@ -76,7 +88,5 @@ if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "inbox")
     concordat_pkg_config_dependency(rdkafka "rdkafka>=2.0")
 endif()
 if(CONCORDAT_COMPONENTS MATCHES "mysql" OR concordat_FIND_COMPONENTS MATCHES "mysql")
-    find_package(fmt 9 REQUIRED)
-    concordat_dependency(fmt fmt::fmt)
     concordat_pkg_config_dependency(mariadb "libmariadb>=3.1")
 endif()

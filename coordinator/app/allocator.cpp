@@ -1,11 +1,10 @@
 #include "coordinator/app/allocator.hpp"
 
-#include <jemalloc/jemalloc.h>
-
 #include <cstddef>
 
-// Null in programs without jemalloc, such as tests.
-#pragma weak mallctl
+// This function of jemalloc is null in programs without it. Their build may also lack its header.
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
+                                     void* new_value, std::size_t new_size);
 
 // Freed pages count against a container's limit until they are returned. A thread of jemalloc
 // returns them within a second, also while the node is idle. MALLOC_CONF overrides this.

@@ -2,7 +2,8 @@
 
 // The node's memory allocator. concordatd is linked with jemalloc: records live long and are freed
 // by another thread than the one that made them, and glibc's malloc becomes slower with each.
-// Builds with a sanitizer keep the sanitizer's allocator.
+// Builds with a sanitizer keep the sanitizer's allocator, and those without a suitable jemalloc
+// keep the system's.
 //
 // Threading: any thread.
 

@@ -179,8 +179,9 @@ _PARTS = (
     _part(
         "portable",
         shell("tests/package/on_conda_forge"),
+        _tests("package/campaign_other_libraries.py"),
         targets=("coordinator/all", "participant-sdk/all", "bin/kafka_probe", "bin/concordat_launcher"),
-        needs=("archive", "packaging", "history", "kafka"),
+        needs=("pytest", "archive", "packaging", "history", "kafka"),
     ),
     _part(
         "image",

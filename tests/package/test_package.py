@@ -64,12 +64,13 @@ def test_the_wallet_of_the_documentation_is_short():
     assert len(wallet[wallet.index("int main("):].splitlines()) <= 6
 
 
-def test_the_boost_of_the_sdk_is_its_own(installed):
-    """A linker takes one function of each name, so a service with another Boost would run the SDK's, or the SDK the service's."""
+@pytest.mark.parametrize("library", ["boost", "fmt"])
+def test_the_sdk_has_its_own_copy(library, installed):
+    """A linker takes one function of each name, so a service with another version would run the SDK's, or the SDK the service's."""
     archives = sorted((installed / "lib").glob("*.a"))
     symbols = run("nm", "--format=posix", *archives, cwd=installed)
-    assert "15concordat_boost" in symbols
-    assert re.findall(r"^\S*5boost\S*", symbols, re.MULTILINE) == []
+    assert f"concordat_{library}" in symbols
+    assert re.findall(rf"^(?:\S*{len(library)})?{library}\S*", symbols, re.MULTILINE) == []  # names of C++, and of C
 
 
 @pytest.fixture(scope="module")
@@ -150,13 +151,13 @@ def test_a_project_with_another_libpqxx_is_refused(installed, tmp_path):
 
 
 def test_a_project_of_version_0_3_finds_what_it_took_for_granted(installed, tmp_path):
-    """Boost and nlohmann-json, which the SDK's package once looked for; one with a Boost of its own keeps that."""
+    """Boost, fmt and nlohmann-json, which the SDK's package once looked for; one with a Boost of its own keeps that."""
     for own, expected in (("", "/usr/"), ("add_library(Boost::headers INTERFACE IMPORTED)\n", "NOTFOUND")):
         (tmp_path / "CMakeLists.txt").write_text(
             "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
             "find_package(concordat 0.3 CONFIG REQUIRED COMPONENTS client)\n"
             f"{own}add_library(service OBJECT main.cpp)\n"
-            "target_link_libraries(service PRIVATE concordat::client Boost::headers nlohmann_json::nlohmann_json)\n"
+            "target_link_libraries(service PRIVATE concordat::client Boost::headers nlohmann_json::nlohmann_json fmt::fmt)\n"
             "function(tell)\n  get_target_property(found Boost::headers INTERFACE_INCLUDE_DIRECTORIES)\n"
             '  message(STATUS "Boost: ${found}")\nendfunction()\ncmake_language(DEFER CALL tell)\n', encoding="utf-8")
         (tmp_path / "main.cpp").touch()

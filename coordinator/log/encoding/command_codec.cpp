@@ -246,7 +246,7 @@ std::string encode_commands(std::span<const core::Command> commands) {
     bytes.reserve(round_up_to_8(most_bytes));
     // Entries of one command each, one after the other, are the bytes of one entry with all.
     google::protobuf::Arena arena;
-    auto* entry = google::protobuf::Arena::CreateMessage<wire::Entry>(&arena);
+    auto* entry = wire::Entry::default_instance().New(&arena);
     wire::Command& out = *entry->add_commands();
     for (const core::Command& command : commands) {
         clear_for(command, out);
@@ -262,7 +262,7 @@ std::expected<std::vector<core::Command>, std::string> decode_commands(std::stri
         return std::unexpected(content.error());
     }
     google::protobuf::Arena arena;
-    auto* entry = google::protobuf::Arena::CreateMessage<wire::Entry>(&arena);
+    auto* entry = wire::Entry::default_instance().New(&arena);
     if (!entry->ParseFromArray(content->data(), static_cast<int>(content->size()))) {
         return std::unexpected("the entry is not valid protobuf");
     }

@@ -10,6 +10,7 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 
 #include <algorithm>
 #include <string>
@@ -55,6 +56,9 @@ private:
             headers_.add({name.data(), name.size()}, {value.data(), value.size()});
         }
     }
+#if BOOST_VERSION >= 109000 // older versions give trailers to on_field_impl(), which drops them too
+    void on_trailer_field_impl(boost::beast::http::field, View, View, ParseError&) final {}
+#endif
     void on_header_impl(ParseError&) final { head_done_ = true; }
     void on_body_init_impl(const boost::optional<std::uint64_t>& length, ParseError&) final {
         if (length) {

@@ -15,6 +15,7 @@
 // Errors: ClientError, with its effect. Nothing throws.
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/identifiers.hpp>
 #include <concordat/tls.hpp>
 #include <concordat/transaction.hpp>
@@ -22,7 +23,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <map>
 #include <memory>

@@ -10,8 +10,8 @@
 // process. Threading: every member from any thread.
 
 #include <concordat/client.hpp>
+#include <concordat/cxx23.hpp>
 
-#include <expected>
 #include <map>
 #include <memory>
 #include <string>

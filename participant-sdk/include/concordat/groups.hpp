@@ -11,8 +11,8 @@
 // Threading: every member from any thread; calls block. Errors: ClientError, with its effect.
 
 #include <concordat/client.hpp>
+#include <concordat/cxx23.hpp>
 
-#include <expected>
 #include <memory>
 #include <string>
 #include <string_view>

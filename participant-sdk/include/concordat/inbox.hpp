@@ -31,12 +31,12 @@
 #pragma once
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/strict.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <map>
 #include <memory>

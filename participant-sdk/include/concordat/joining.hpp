@@ -18,6 +18,7 @@
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/groups.hpp>
 #include <concordat/http_message.hpp>
 #include <concordat/postgres.hpp>
@@ -28,7 +29,6 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>

@@ -17,6 +17,7 @@
 // Threading: see Resource; a call holds one connection of the pool while it runs.
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/identifiers.hpp>
 #include <concordat/resource.hpp>
 #include <concordat/votes.hpp>
@@ -25,7 +26,6 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>

@@ -9,10 +9,10 @@
 // can go on. The INSERT travels with the next round trip; if it fails, the transaction fails. Like
 // add(), publish() throws MysqlException if an earlier statement has failed.
 
+#include <concordat/cxx23.hpp>
 #include <concordat/mysql.hpp>
 #include <concordat/outbox_message.hpp>
 
-#include <expected>
 #include <string>
 
 namespace concordat::outbox {

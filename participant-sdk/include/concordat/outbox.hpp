@@ -17,13 +17,12 @@
 #pragma once
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/outbox_message.hpp>
+#include <concordat/pqxx.hpp>
 #include <concordat/statement.hpp>
 #include <concordat/strict.hpp>
 
-#include <pqxx/pqxx> // connection_base is a class of its own in libpqxx 6, another name in 7
-
-#include <expected>
 #include <string>
 
 namespace concordat::outbox {
@@ -43,6 +42,6 @@ statement(const Message& message);
 // that publishes rarely. Call it after the commit, on a connection without an open transaction; at
 // most one call in 20 ms per process reaches the database. Never inside the publishing transaction:
 // NOTIFY makes commits wait for each other. False: not sent, which does no harm.
-bool wake(pqxx::connection_base& connection) noexcept;
+bool wake(PqxxConnection& connection) noexcept;
 
 } // namespace concordat::outbox

@@ -15,6 +15,7 @@
 // Lamport 2006. The contract on the wire: openapi.yaml, webhooks.
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/http_message.hpp>
 #include <concordat/identifiers.hpp>
 #include <concordat/resource.hpp>
@@ -23,7 +24,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <string>

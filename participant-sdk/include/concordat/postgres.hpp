@@ -19,17 +19,16 @@
 // Threading: see Resource; a call holds one connection of the pool while it runs.
 
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/identifiers.hpp>
+#include <concordat/pqxx.hpp>
 #include <concordat/resource.hpp>
 #include <concordat/statement.hpp>
 #include <concordat/votes.hpp>
 
-#include <pqxx/pqxx>
-
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <string>
@@ -65,7 +64,7 @@ struct PostgresOptions {
     /// the database was lost; what it throws is ignored. Settings and locks that it leaves in the
     /// session stay there. For services with an outbox:
     /// `concordat::outbox::wake`, so that an idle relay does not sleep on.
-    std::function<void(pqxx::connection_base&)> after_commit{};
+    std::function<void(PqxxConnection&)> after_commit{};
     /// A file whose first line is the password, for `url`, which then names none. Read for each new
     /// connection: a password or token that is replaced there needs no restart.
     std::string password_file{};

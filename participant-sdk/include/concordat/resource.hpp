@@ -15,12 +15,12 @@
 // Threading: called from several threads at once, also for the same branch.
 
 #include <concordat/branch.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/identifiers.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <optional>
 #include <span>

@@ -16,13 +16,13 @@
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>
+#include <concordat/cxx23.hpp>
 #include <concordat/joining.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
 
 #include <chrono>
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>

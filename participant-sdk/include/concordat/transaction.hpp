@@ -5,9 +5,10 @@
 //
 // Threading: values.
 
+#include <concordat/cxx23.hpp>
+
 #include <chrono>
 #include <cstdint>
-#include <expected>
 #include <map>
 #include <optional>
 #include <string>

@@ -4,8 +4,7 @@
 #include "participant-sdk/src/outbox/message_checks.hpp"
 
 #include <concordat/outbox.hpp>
-
-#include <pqxx/pqxx>
+#include <concordat/pqxx.hpp>
 
 #include <atomic>
 #include <chrono>
@@ -18,11 +17,18 @@ constexpr const char* commits_alone =
     "publish() got a connection in autocommit mode, so the event would commit alone: begin a "
     "transaction";
 
-std::optional<pqxx::binarystring> as_binary(const std::optional<std::string>& bytes) {
-    if (!bytes) {
-        return std::nullopt;
-    }
-    return pqxx::binarystring(bytes->data(), bytes->size());
+// The result may refer to `bytes`.
+auto as_binary(std::string_view bytes) {
+#if PQXX_VERSION_MAJOR < 7
+    return pqxx::binarystring(bytes.data(), bytes.size());
+#else
+    return pqxx::binary_cast(bytes);
+#endif
+}
+
+// A null pointer would mean NULL to libpq, so a missing value becomes a literal.
+std::string_view or_empty(const std::optional<std::string>& bytes) {
+    return bytes ? std::string_view(*bytes) : std::string_view("");
 }
 
 // As PostgreSQL reads a bytea.
@@ -65,11 +71,6 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
                 return invalid(std::move(passed.error()));
             }
         }
-        const auto key = as_binary(message.key);
-        const auto payload = as_binary(message.payload);
-        const pqxx::binarystring none("");
-        const auto type = as_binary(message.type);
-        const auto headers_text = as_binary(headers->value_or(""));
         // A missing bytea is told by a flag: libpqxx 6 has no optional binary parameter. Text that
         // may hold any character goes as bytes too: its meaning must not depend on client_encoding.
         const pqxx::result result = transaction.exec_params(
@@ -78,8 +79,9 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
             "END, convert_from($5::bytea, 'UTF8'), nullif(convert_from($6::bytea, 'UTF8'), "
             "'')::jsonb, "
             "CASE WHEN $8 THEN $7::bytea END) RETURNING event_id",
-            message.event_id, message.topic, key ? *key : none, key.has_value(), *type,
-            *headers_text, payload ? *payload : none, payload.has_value());
+            message.event_id, message.topic, as_binary(or_empty(message.key)),
+            message.key.has_value(), as_binary(message.type), as_binary(or_empty(*headers)),
+            as_binary(or_empty(message.payload)), message.payload.has_value());
         return result.at(0).at(0).as<std::string>();
     } catch (const std::exception& error) {
         return std::unexpected(
@@ -102,7 +104,7 @@ std::expected<Statement, PublishError> statement(const Message& message) {
          as_text(message.key), message.type, std::move(*headers), as_text(message.payload)}};
 }
 
-bool wake(pqxx::connection_base& connection) noexcept {
+bool wake(PqxxConnection& connection) noexcept {
     static std::atomic<std::chrono::steady_clock::rep> last_wake{0};
     try {
         const auto now = std::chrono::steady_clock::now().time_since_epoch();

@@ -66,7 +66,7 @@ std::expected<void, PostgresError> make_own_tables(const PostgresOptions& databa
         return std::unexpected(
             PostgresError{std::string(postgres::sqlstate::insufficient_privilege), error.what()});
     } catch (const pqxx::sql_error& error) {
-        return std::unexpected(PostgresError{error.sqlstate(), error.what()});
+        return std::unexpected(PostgresError{std::string(error.sqlstate()), error.what()});
     } catch (const std::exception& error) {
         return std::unexpected(PostgresError{{}, wire::without_passwords(error.what())});
     }

@@ -10,9 +10,9 @@
 #include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
 
 #include <concordat/inbox.hpp>
+#include <concordat/pqxx.hpp>
 
 #include <libpq-fe.h>
-#include <pqxx/pqxx>
 
 #include <expected>
 #include <functional>
@@ -30,7 +30,7 @@ public:
     [[nodiscard]] bool is_open() const noexcept { return session_ != nullptr; }
     void close() noexcept { session_.reset(); }
     // Only after open().
-    [[nodiscard]] pqxx::connection_base& connection() { return session_->view->connection(); }
+    [[nodiscard]] PqxxConnection& connection() { return session_->view->connection(); }
 
     // Commits unless `work` throws. Throws as libpqxx does.
     void transact(const std::function<void()>& work);

@@ -27,7 +27,7 @@ constexpr const char* sql_is_ready =
 
 } // namespace
 
-Maintenance look_after_partitions(pqxx::connection_base& connection, std::chrono::hours keep,
+Maintenance look_after_partitions(PqxxConnection& connection, std::chrono::hours keep,
                                   bool has_retention) {
     const auto holds = [](const pqxx::result& rows) { return rows.at(0).at(0).as<bool>(); };
     pqxx::work work(connection);

@@ -5,7 +5,7 @@
 
 #include "participant-sdk/src/inbox/store.hpp"
 
-#include <pqxx/pqxx>
+#include <concordat/pqxx.hpp>
 
 #include <chrono>
 
@@ -14,7 +14,7 @@ namespace concordat::inbox {
 // If the role owns the tables, expires one slice of old ids. After the last slice it makes the
 // partitions of the coming days, and drops the old ones. Complains if tomorrow has none, unless a
 // stored retention bounds the table without partitions.
-[[nodiscard]] Maintenance look_after_partitions(pqxx::connection_base& connection,
-                                                std::chrono::hours keep, bool has_retention);
+[[nodiscard]] Maintenance look_after_partitions(PqxxConnection& connection, std::chrono::hours keep,
+                                                bool has_retention);
 
 } // namespace concordat::inbox

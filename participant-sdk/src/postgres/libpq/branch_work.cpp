@@ -56,7 +56,7 @@ public:
     ~PqxxLoan() { session_.take_back(); }
     PqxxLoan(const PqxxLoan&) = delete;
     PqxxLoan& operator=(const PqxxLoan&) = delete;
-    [[nodiscard]] pqxx::connection_base& connection() { return view_.connection(); }
+    [[nodiscard]] PqxxConnection& connection() { return view_.connection(); }
 
 private:
     LibpqConnection& session_;
@@ -117,7 +117,7 @@ public:
             session_.lend();
             loan_.emplace(session_);
         }
-        pqxx::connection_base& connection = loan_->connection();
+        PqxxConnection& connection = loan_->connection();
         if (transaction_ && has_open_transaction(connection)) {
             return *transaction_;
         }
@@ -155,7 +155,7 @@ private:
     }
 
     // libpqxx shows it only by refusing a second one.
-    static bool has_open_transaction(pqxx::connection_base& connection) {
+    static bool has_open_transaction(PqxxConnection& connection) {
         try {
             const pqxx::nontransaction second(connection);
             return false;
@@ -308,7 +308,7 @@ BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors, PutO
     };
 }
 
-AfterCommit on_libpq(std::function<void(pqxx::connection_base&)> act) {
+AfterCommit on_libpq(std::function<void(PqxxConnection&)> act) {
     return [act = std::move(act)](Connection& connection) {
         if (!act) {
             return;
@@ -340,12 +340,18 @@ StatementResult PostgresBranch::run(const Statement& statement) const {
     if (session_ != nullptr) {
         return session_->run(statement);
     }
+#if PQXX_VERSION_MAJOR < 7
     std::vector<const char*> values;
     for (const auto& value : statement.values) {
         values.push_back(value ? value->c_str() : nullptr);
     }
     const pqxx::result done = transaction_->exec_params(
         statement.sql, pqxx::prepare::make_dynamic_params(values.begin(), values.end()));
+#else
+    pqxx::params values;
+    values.append_multi(statement.values);
+    const pqxx::result done = transaction_->exec_params(statement.sql, values);
+#endif
     StatementResult result{.affected_rows = static_cast<std::uint64_t>(done.affected_rows())};
     for (const auto& row : done) {
         auto& cells = result.rows.emplace_back();

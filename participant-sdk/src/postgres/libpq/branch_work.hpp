@@ -21,7 +21,7 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
                                   PutOff rest = PutOff::waits_for_the_end);
 
 /// `act`, which may be empty, on sessions of libpq_sessions().
-[[nodiscard]] AfterCommit on_libpq(std::function<void(pqxx::connection_base&)> act);
+[[nodiscard]] AfterCommit on_libpq(std::function<void(PqxxConnection&)> act);
 
 /// What the callback throws becomes a no, unless it means "later". `errors` gets all of its text,
 /// the reason what others may read.

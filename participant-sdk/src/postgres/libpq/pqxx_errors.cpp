@@ -1,6 +1,6 @@
 #include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
 
-#include <pqxx/except>
+#include <concordat/pqxx.hpp>
 
 #include <array>
 #include <concepts>
@@ -43,7 +43,11 @@ constexpr auto error_classes = std::to_array<ErrorClass>({
     {"42883", throw_as<pqxx::undefined_function>},
     {"42P01", throw_as<pqxx::undefined_table>},
     {"53100", throw_as<pqxx::disk_full>},
+#if PQXX_VERSION_MAJOR < 8
     {"53200", throw_as<pqxx::out_of_memory>},
+#else
+    {"53200", throw_as<pqxx::server_out_of_memory>},
+#endif
     {"53", throw_as<pqxx::insufficient_resources>},
     {"P0001", throw_as<pqxx::plpgsql_raise>},
     {"P0002", throw_as<pqxx::plpgsql_no_data_found>},

@@ -4,8 +4,9 @@
 //
 // Threading and errors: as libpqxx. Ownership: none; the session must outlive the view.
 
+#include <concordat/pqxx.hpp>
+
 #include <libpq-fe.h>
-#include <pqxx/pqxx>
 
 #include <string>
 #include <tuple>
@@ -36,7 +37,7 @@ public:
     PqxxView(const PqxxView&) = delete;
     PqxxView& operator=(const PqxxView&) = delete;
     ~PqxxView() { close(); }
-    [[nodiscard]] pqxx::connection_base& connection() { return *this; }
+    [[nodiscard]] PqxxConnection& connection() { return *this; }
 };
 #else
 class PqxxView final {
@@ -45,7 +46,7 @@ public:
     PqxxView(const PqxxView&) = delete;
     PqxxView& operator=(const PqxxView&) = delete;
     ~PqxxView() { std::ignore = std::move(lent_).release_raw_connection(); }
-    [[nodiscard]] pqxx::connection_base& connection() { return lent_; }
+    [[nodiscard]] PqxxConnection& connection() { return lent_; }
 
 private:
     pqxx::connection lent_;

@@ -252,7 +252,7 @@ open_resource(const Arguments& arguments) {
     if (arguments.after_commit == "wake") {
         options.after_commit = concordat::outbox::wake;
     } else if (arguments.after_commit == "throw") {
-        options.after_commit = [](pqxx::connection_base&) {
+        options.after_commit = [](concordat::PqxxConnection&) {
             fmt::print("after commit\n");
             throw std::runtime_error("told to");
         };

@@ -82,7 +82,7 @@ constexpr const char* sql_may_write_identities =
 
 } // namespace
 
-std::string Ledger::examine(pqxx::connection_base& connection) {
+std::string Ledger::examine(PqxxConnection& connection) {
     has_positions_ = false;
     pqxx::nontransaction work(connection);
     auto missing = work.exec_params(postgres::sql_missing_rights, rights_on_positions,
@@ -100,7 +100,7 @@ std::string Ledger::examine(pqxx::connection_base& connection) {
     return {};
 }
 
-std::optional<Positions> Ledger::positions(pqxx::connection_base& connection) const {
+std::optional<Positions> Ledger::positions(PqxxConnection& connection) const {
     if (!has_positions_) {
         return std::nullopt;
     }

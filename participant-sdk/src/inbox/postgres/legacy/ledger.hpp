@@ -21,8 +21,7 @@
 #include "participant-sdk/src/inbox/record.hpp"
 
 #include <concordat/inbox.hpp>
-
-#include <pqxx/pqxx>
+#include <concordat/pqxx.hpp>
 
 #include <cstdint>
 #include <map>
@@ -44,9 +43,9 @@ public:
     explicit Ledger(const Options& options) noexcept : options_(options) {}
 
     // Looks for what migration 000010 makes. What is missing, in words; nothing else changes then.
-    [[nodiscard]] std::string examine(pqxx::connection_base& connection);
+    [[nodiscard]] std::string examine(PqxxConnection& connection);
     // All positions of the consumer, if the database keeps positions.
-    [[nodiscard]] std::optional<Positions> positions(pqxx::connection_base& connection) const;
+    [[nodiscard]] std::optional<Positions> positions(PqxxConnection& connection) const;
     // Enters the records as acted on. Those of a partition come in the
     // order of their offsets.
     [[nodiscard]] Entered enter(pqxx::work& work, std::span<const Message> batch,
