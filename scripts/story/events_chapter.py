@@ -160,7 +160,8 @@ class EventChapter:
             say(f"   {shlex.quote(str(program('concordat')))} --relay {self.events.relay_url} outbox status")
             say(f"   {shlex.quote(str(program('concordat')))} inbox status --database {self.shop.postgres.url(Events.SHIPPING)}")
             say(f"   {shlex.quote(str(program('kafka_probe')))} dump {self.broker.bootstrap} {Events.TOPIC}")
-            say(f"   psql {self.shop.postgres.url(Events.SHIPPING)} -c 'SELECT * FROM shipment'")
+            psql = shlex.quote(str(self.shop.postgres.binaries / "psql"))
+            say(f"   {psql} {self.shop.postgres.url(Events.SHIPPING)} -c 'SELECT * FROM shipment'")
 
     def close(self) -> None:
         for part in (self.events, self.broker):

@@ -212,7 +212,7 @@ class Story:
         say(f"   {cli} --server {leader.url} txn list")
         say(f"   {cli} --server {leader.url} txn get order-cleo-1")
         say(f"   {cli} --server {leader.url} cluster status")
-        psql = shlex.quote(str(self.postgres.binaries / "psql")) if self.conda else "psql"
+        psql = shlex.quote(str(self.postgres.binaries / "psql"))
         say(f"   {psql} {self.postgres.url(Shop.ORDERS)} -c 'SELECT * FROM customer_order'")
         self.events.explain_where_to_look()
         say(f"   logs and data: {self.folder}")
