@@ -60,8 +60,10 @@ if(NOT CONCORDAT_IS_INSTALLED)
         PROPERTIES INTERFACE_COMPILE_DEFINITIONS
                    "BOOST_ASIO_NO_DEPRECATED;boost=concordat_boost;BOOST_NO_USER_CONFIG;BOOST_ASIO_DISABLE_BOOST_DATE_TIME")
     # This function has C linkage, and so no namespace. Boost's versions disagree on who frees its argument.
+    # Boost 1.91 has the second name.
     target_compile_definitions(
-        concordat_dep::boost INTERFACE boost_asio_detail_posix_thread_function=concordat_asio_thread_function)
+        concordat_dep::boost INTERFACE boost_asio_detail_posix_thread_function=concordat_asio_thread_function
+                                       asio_detail_posix_thread_function=concordat_asio_thread_function)
 endif()
 if(CONCORDAT_IS_INSTALLED)
     # The archives have their own copy. A project written for 0.7 may rely on the SDK to link the system's.
