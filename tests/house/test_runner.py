@@ -183,7 +183,7 @@ def test_the_manual_describes_every_job():
     first_cells = re.findall(
         r"^\| ([^|]+) \|", (SOURCE / "docs/internals/testing.md").read_text(encoding="utf-8"), re.MULTILINE
     )
-    assert {*NAMES, *CAMPAIGNS} <= set(re.findall(r"`([a-z-]+)`", " ".join(first_cells)))
+    assert {*NAMES, *CAMPAIGNS} <= set(re.findall(r"`([a-z0-9-]+)`", " ".join(first_cells)))
 
 
 # --------------------------------------------------------------------------------------------------- needs
