@@ -2,7 +2,7 @@
 #
 # 1. the source archive that CONCORDAT_RAFT_SOURCE names, as a variable of CMake or of the environment;
 # 2. the system's static library, if it is the right release;
-# 3. the same source archive, downloaded into the build directory.
+# 3. upstream's archive of that release, downloaded into the build directory.
 #
 # coordinator/log/consensus writes libraft's own fields, so only the release that it was read against will do.
 # It must be built without assertions, because the engine starts without its term.
@@ -11,18 +11,22 @@
 set(CONCORDAT_RAFT_SOURCE "" CACHE FILEPATH "libraft's source archive, instead of the system's library or a download")
 
 set(raft_version 0.22.1)
-# These are the hashes of the archive in Debian's source package, and of the raft.h that it installs by default.
-set(raft_source_sha256 7e45b6f24f3671c9bfd5b146814493f87cb2e560712bd469c1f5969a4b94291a)
+# The first hash covers the files below src/ and include/, because the archives of upstream and of Debian pack them
+# differently. The second is that of the raft.h which the release installs by default.
+set(raft_source_sha256 8843388337190e4fa4d55dbc342a8baedf68f1c0f9360c3e046c69cd92b3372b)
 set(raft_header_sha256 32d5863b81c05160f890e5b6e0d2c10f95de1b01de5b2f0ea9c0d61e8ea83975)
-set(raft_urls "https://github.com/cowsql/raft/archive/refs/tags/v${raft_version}.tar.gz")
+set(raft_url "https://github.com/cowsql/raft/archive/refs/tags/v${raft_version}.tar.gz")
 set(raft_directory "${PROJECT_BINARY_DIR}/libraft")
 
-function(concordat_has_sha256 result path wanted)
-    set(found "")
-    if(EXISTS "${path}" AND NOT IS_DIRECTORY "${path}")
-        file(SHA256 "${path}" found)
-    endif()
-    string(COMPARE EQUAL "${found}" "${wanted}" ${result})
+# Returns the hash of what sha256sum prints for the sorted files.
+function(concordat_hash_raft_sources result root)
+    file(GLOB_RECURSE names RELATIVE "${root}" "${root}/include/*" "${root}/src/*")
+    set(lines "")
+    foreach(name IN LISTS names)
+        file(SHA256 "${root}/${name}" hash)
+        string(APPEND lines "${hash}  ${name}\n")
+    endforeach()
+    string(SHA256 ${result} "${lines}")
     return(PROPAGATE ${result})
 endfunction()
 
@@ -41,9 +45,9 @@ function(concordat_use_system_raft)
     endif()
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${raft_headers}/raft.h")
     # Upstream's main branch has the same version number but frees memory differently. Its header differs too.
-    concordat_has_sha256(is_release "${raft_headers}/raft.h" ${raft_header_sha256})
+    file(SHA256 "${raft_headers}/raft.h" hash)
     file(STRINGS "${raft_library}" assertions REGEX "__assert_fail" LIMIT_COUNT 1)
-    if(NOT is_release OR assertions)
+    if(NOT hash STREQUAL raft_header_sha256 OR assertions)
         message(STATUS "${raft_library} is not used, because it is not release ${raft_version} without assertions.")
         return()
     endif()
@@ -52,37 +56,35 @@ function(concordat_use_system_raft)
 endfunction()
 
 function(concordat_download_raft archive)
-    concordat_has_sha256(complete "${archive}" ${raft_source_sha256})
-    foreach(url IN LISTS raft_urls)
-        if(NOT complete AND NOT FETCHCONTENT_FULLY_DISCONNECTED)
-            message(CHECK_START "Downloading ${url}")
-            file(DOWNLOAD "${url}" "${archive}" STATUS status INACTIVITY_TIMEOUT 30 TIMEOUT 300)
-            concordat_has_sha256(complete "${archive}" ${raft_source_sha256})
-            if(complete)
-                message(CHECK_PASS "done")
-            else()
-                message(CHECK_FAIL "the expected archive did not arrive (${status})")
-            endif()
-        endif()
-    endforeach()
-    if(NOT complete)
-        list(GET raft_urls 0 url)
-        message(FATAL_ERROR "libraft ${raft_version} is not installed and was not downloaded. "
-                            "Get ${url}, and set CONCORDAT_RAFT_SOURCE to its path.")
+    if(EXISTS "${archive}")
+        return()
     endif()
+    set(status "FETCHCONTENT_FULLY_DISCONNECTED is set")
+    if(NOT FETCHCONTENT_FULLY_DISCONNECTED)
+        message(STATUS "Downloading ${raft_url}")
+        file(DOWNLOAD "${raft_url}" "${archive}.part" STATUS status TLS_VERIFY ON INACTIVITY_TIMEOUT 30 TIMEOUT 300)
+    endif()
+    if(NOT status MATCHES "^0;")
+        message(FATAL_ERROR "libraft ${raft_version} is not installed and was not downloaded (${status}). "
+                            "Get ${raft_url}, and set CONCORDAT_RAFT_SOURCE to its path.")
+    endif()
+    file(RENAME "${archive}.part" "${archive}")
 endfunction()
 
 function(concordat_compile_raft archive)
-    concordat_has_sha256(is_release "${archive}" ${raft_source_sha256})
-    if(NOT is_release)
-        message(FATAL_ERROR "${archive} is missing or is not the source archive of libraft ${raft_version}, "
-                            "whose SHA-256 is ${raft_source_sha256}.")
-    endif()
-    # The files keep their dates, so unpacking them again compiles nothing again.
-    file(ARCHIVE_EXTRACT INPUT "${archive}" DESTINATION "${raft_directory}")
     set(root "${raft_directory}/raft-${raft_version}")
+    # The files keep their dates, so unpacking them again compiles nothing again.
+    file(REMOVE_RECURSE "${root}")
+    if(EXISTS "${archive}" AND NOT IS_DIRECTORY "${archive}")
+        file(ARCHIVE_EXTRACT INPUT "${archive}" DESTINATION "${raft_directory}")
+    endif()
+    concordat_hash_raft_sources(hash "${root}")
+    if(NOT hash STREQUAL raft_source_sha256)
+        message(FATAL_ERROR "${archive} is missing or is not the source archive of libraft ${raft_version}.")
+    endif()
     set(enable_v0 "") # This default gives the structures the same fields as in Debian's build.
-    configure_file("${root}/include/raft.h.in" "${root}/include/raft.h" @ONLY)
+    configure_file("${root}/include/raft.h.in" "${raft_directory}/raft.h" @ONLY)
+    file(COPY "${raft_directory}/raft.h" DESTINATION "${root}/include") # with its date
     # Concordat has its own disk and network code.
     file(GLOB sources "${root}/src/*.c")
     list(FILTER sources EXCLUDE REGEX "/(uv[a-z_]*|compress|fixture|syscall)\\.c$")

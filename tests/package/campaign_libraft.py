@@ -56,9 +56,15 @@ def test_the_archive_gives_a_library_like_that_of_debian(tmp_path: Path) -> None
     assert next(build.glob("libraft/*/include/raft.h")).read_bytes() == Path("/usr/include/raft.h").read_bytes()
 
 
-def test_another_archive_is_refused(tmp_path: Path) -> None:
+def test_an_archive_is_judged_by_its_sources(tmp_path: Path) -> None:
     other = tmp_path / "other.tar.gz"
-    other.write_bytes(raft_source().read_bytes() + b"\0")
+    subprocess.run(["tar", "-xf", raft_source()], cwd=tmp_path, check=True)
+    pack = ["tar", "-czf", other, "raft-0.22.1"]
+    subprocess.run(pack, cwd=tmp_path, check=True)
+    assert "links concordat_raft" in configure(tmp_path, archive=other)
+    with open(tmp_path / "raft-0.22.1/src/raft.c", "a") as source:
+        source.write("/* A later change, under the same version number. */\n")
+    subprocess.run(pack, cwd=tmp_path, check=True)
     assert "is not the source archive" in configure(tmp_path, f"-DCONCORDAT_RAFT_SOURCE={other}", succeeds=False)
 
 
