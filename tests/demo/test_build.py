@@ -71,7 +71,7 @@ def test_demo_and_tests_compile_alike_whatever_test_libraries_there_are(clone, t
 def test_other_libraries_and_a_stale_folder_do_not_reach_the_build(clone, foreign, foreign_variables):
     for name in ("Boost", "fmt", "GTest", "benchmark", "CURL"):
         package(foreign / "lib/cmake" / name, name, DAMAGED)
-    write(foreign / "lib/pkgconfig/raft.pc", "Name: raft\nDescription: too old\nVersion: 0.15\n")
+    write(foreign / "lib/pkgconfig/rdkafka.pc", "Name: rdkafka\nDescription: too old\nVersion: 0.15\n")
     write(foreign / "lib/libfmt.so.9", "not a library")
     stale = "CMAKE_HOME_DIRECTORY:INTERNAL=/moved\nCMAKE_GENERATOR:INTERNAL=Unix Makefiles\n"
     write(clone / "build/release/CMakeCache.txt", stale)

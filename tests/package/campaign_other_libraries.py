@@ -1,10 +1,9 @@
-"""The SDK that was built with Debian's Boost and fmt, in one program with the newest ones of conda-forge."""
+"""The SDK that was built with Debian's Boost and fmt, in one program with newer ones of conda-forge."""
 
 import os
 import subprocess
-from pathlib import Path
 
-SOURCE = Path(os.environ["CONCORDAT_SOURCE_DIR"])
+import pytest
 
 APPLICATION = """
 #include <boost/asio/post.hpp>
@@ -34,13 +33,16 @@ int main(int argc, char** argv) {
 """
 
 
-def test_the_sdk_lives_beside_newer_boost_and_fmt_in_either_link_order(installed, tmp_path, monkeypatch):
+# Boost 1.90 has a thread function of the same name as Debian's, but with other behaviour.
+@pytest.mark.parametrize("boost", ["libboost-headers=1.90", "libboost-headers"])
+def test_the_sdk_lives_beside_newer_boost_and_fmt_in_either_link_order(boost, installed, tmp_path, monkeypatch):
     def run(*command):
         return subprocess.check_output(command, cwd=tmp_path, text=True).strip()
 
     monkeypatch.setenv("PKG_CONFIG_PATH", str(installed / "lib/pkgconfig"))
     monkeypatch.setenv("PATH", f"{os.environ['CONCORDAT_BUILD_DIR']}/bin", prepend=":")
-    newest = run(SOURCE / "scripts/setup", "--conda", "build")
+    newest = tmp_path / "environment"
+    run("micromamba", "create", "-qy", "-p", newest, "--override-channels", "-c", "conda-forge", boost, "fmt")
     (tmp_path / "application.cpp").write_text(APPLICATION)
     (tmp_path / "main.cpp").write_text(MAIN)
     run("g++", "-c", "-std=c++20", "-DFMT_HEADER_ONLY", f"-I{newest}/include", "application.cpp")

@@ -71,6 +71,7 @@ def test_the_sdk_has_its_own_copy(library, installed):
     symbols = run("nm", "--format=posix", *archives, cwd=installed)
     assert f"concordat_{library}" in symbols
     assert re.findall(rf"^(?:\S*{len(library)})?{library}\S*", symbols, re.MULTILINE) == []  # names of C++, and of C
+    assert "\nasio_" not in symbols
 
 
 @pytest.fixture(scope="module")

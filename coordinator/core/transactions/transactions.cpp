@@ -101,7 +101,9 @@ std::optional<Instant> Transactions::next_timer() const {
 // -------------------------------------------------------------------------------------- the log
 
 void Transactions::applied(std::size_t kind, const Applied& effect) {
-    life_.end_forgotten();
+    if (effect.transaction == nullptr || is_finished(effect.transaction->state)) {
+        life_.end_forgotten();
+    }
     VolatileTransaction* transaction =
         effect.transaction == nullptr ? nullptr : live_.find(effect.transaction->begin.xid);
     if (transaction == nullptr) {

@@ -472,7 +472,6 @@ TEST_F(ParticipantCallerTest, sends_steps_alone_after_one_of_a_batch_was_still_r
     EXPECT_TRUE(travel_alone_after_a_batch(core::Operation::commit_one_phase));
 }
 
-// A batch never outgrows what participants take as a body.
 TEST_F(ParticipantCallerTest, gives_a_batch_a_quarter_of_the_participants_room) {
     answer_ = [](const transport::Request&) { return yes(true); };
     CallerOptions options;
@@ -485,6 +484,7 @@ TEST_F(ParticipantCallerTest, gives_a_batch_a_quarter_of_the_participants_room) 
     EXPECT_EQ(caller_->figures().batched_operations, 16U);
 }
 
+// A batch never outgrows what participants take as a body.
 TEST_F(ParticipantCallerTest, splits_batches_by_payload) {
     answer_ = [](const transport::Request&) { return yes(true); };
     CallerOptions options;
