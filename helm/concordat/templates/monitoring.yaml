@@ -1,6 +1,8 @@
 {{- if .Values.metrics.prometheusRule.enabled }}
 {{- $job := printf "{namespace=%q,service=%q}" .Release.Namespace (include "concordat.name" .) }}
-{{- $services := printf "{namespace=%q}" .Release.Namespace }}
+{{- $namespaces := list .Release.Namespace }}
+{{- range .Values.metrics.services }}{{ with (.).namespace }}{{ $namespaces = append $namespaces . }}{{ end }}{{ end }}
+{{- $services := printf "{namespace=~%q}" (uniq $namespaces | join "|") }}
 {{- $runbook := .Values.metrics.prometheusRule.runbookUrl }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
