@@ -7,6 +7,7 @@ memory order and the page size of this machine, so it finds nothing that depends
 from __future__ import annotations
 
 import json
+import os
 import platform
 import subprocess
 from contextlib import closing
@@ -19,6 +20,7 @@ from shop import Order, Shop
 from stack import SOURCE, Cluster, Node, call, register_participant, wait_until
 
 BUILD = SOURCE / "build/arm64"
+NOT_EMULATED = ("CpuTime.*",)  # qemu-user makes up the program's own /proc/PID/stat, with no processor time.
 
 
 def libraries() -> list[str]:
@@ -41,21 +43,6 @@ def emulator() -> list[str]:
 def build(*targets: str) -> None:
     jobs = subprocess.check_output([SOURCE / "scripts/compile-jobs"], text=True).strip()
     subprocess.run(["ninja", "-C", BUILD, "-j", jobs, *targets], check=True)
-
-
-@pytest.mark.parametrize("layer", ["unit", "golden"])
-def test_the_cpp_tests_pass(emulator: list[str], layer: str, tmp_path: Path) -> None:
-    build(f"concordat_layer_{layer}")
-    listed = subprocess.check_output(["ctest", "--show-only=json-v1", "-L", f"^{layer}$"], cwd=BUILD)
-    tests = json.loads(listed)["tests"]
-    assert tests
-    failed = []
-    for test in tests:
-        print(test["name"], flush=True)
-        command = [*emulator, *test["command"], "--gtest_brief=1"]
-        if subprocess.run(command, cwd=tmp_path, timeout=3600, check=False).returncode != 0:
-            failed.append(test["name"])
-    assert failed == []
 
 
 def fill_until_a_snapshot(cluster: Cluster, node: Node) -> None:
@@ -97,3 +84,19 @@ def test_an_order_commits_on_the_log_of_an_x86_node(emulator: list[str], tmp_pat
         shop.wait_until_settled()
         assert shop.stock() == {"lamp": 7}
         assert shop.imbalances() == []
+
+
+@pytest.mark.parametrize("layer", ["golden", "unit"])
+def test_the_cpp_tests_pass(emulator: list[str], layer: str, tmp_path: Path) -> None:
+    build(f"concordat_layer_{layer}")
+    listed = subprocess.check_output(["ctest", "--show-only=json-v1", "-L", f"^{layer}$"], cwd=BUILD)
+    tests = json.loads(listed)["tests"]
+    assert tests
+    environment = os.environ | {"CONCORDAT_SANITIZED": "1"}  # The emulator is as slow: see unit/sample_size.hpp.
+    failed = []
+    for test in tests:
+        print(test["name"], flush=True)
+        command = [*emulator, *test["command"], f"--gtest_filter=-{':'.join(NOT_EMULATED)}"]
+        if subprocess.run(command, cwd=tmp_path, env=environment, timeout=3600, check=False).returncode != 0:
+            failed.append(test["name"])
+    assert failed == []
