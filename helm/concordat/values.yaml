@@ -163,7 +163,7 @@ resize:
   # How long those jobs keep trying.
   waitSeconds: 300
 
-# Service databases in which `concordat schema apply` creates Concordat's tables, and updates them after each upgrade. Each entry has a
+# Service databases in which `concordat schema apply` creates Concordat's tables, and updates them in each upgrade. Each entry has a
 # `name`, a libpq connection string for the tables' owner as `database`, and a Secret with the key `password` as `existingSecret`. The
 # optional `grants` names the roles for `--grant`, e.g. {service: shop, relay: relay}.
 migrations: []
@@ -272,6 +272,9 @@ networkPolicy:
   egress: []
 
 metrics:
+  # Your services and consumers by name, which the monitors then scrape and the alerts watch. Each has `podLabels`, the name of its `port`,
+  # and optionally `tlsHost`, `namespace` and `endpoint`. See docs/operating/kubernetes-operations.md.
+  services: {}
   # For the Prometheus Operator.
   serviceMonitor:
     enabled: false

@@ -83,6 +83,19 @@ concordat:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {cpu: "2"}
+  metrics:
+    services:
+      order:
+        podLabels: {app.kubernetes.io/name: shop, app.kubernetes.io/component: order}
+        port: https
+        tlsHost: "shop-order.{{ .Release.Namespace }}.svc"
+      inventory:
+        podLabels: {app.kubernetes.io/name: shop, app.kubernetes.io/component: inventory}
+        port: https
+        tlsHost: "shop-inventory.{{ .Release.Namespace }}.svc"
+      shipping:
+        podLabels: {app.kubernetes.io/name: shop, app.kubernetes.io/component: shipping}
+        port: metrics
   backup:
     enabled: true
   relay:

@@ -1,8 +1,9 @@
-{{- /* The tables that services need for their transactions. An upgrade makes newer ones last: branches in doubt may keep the old
-ones, and need working coordinators to end.
+{{- /* The tables that services need for their transactions.
 
-Helm makes extraObjects after the hook pre-install, and a job may need them. An ordinary job then makes the tables, because pods that
-wait for them would hold up a later hook. The hook post-install runs as well, so that the installation waits and reports a failure. */}}
+A hook cannot create them before an upgrade, because branches in doubt may lock the old tables, and need working coordinators to end.
+Nor can it run before extraObjects, which the job may need. But with --wait, a later hook waits for pods that wait for the tables.
+So an ordinary job runs in both cases, with enough retries to outlast the nodes' restart. The later hook runs as well, so that Helm
+waits for the tables and reports a failure. */}}
 {{- $first := ternary "post-install" "pre-install" (not (not .Values.extraObjects)) }}
 {{- $hook := dict "helm.sh/hook" (printf "%s,post-upgrade" $first) "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- range .Values.migrations }}
@@ -17,9 +18,9 @@ wait for them would hold up a later hook. The hook post-install runs as well, so
 {{- $metadata := include "concordat.podMetadata" (dict "root" $ "pod" ($.Values.jobs | default dict) "component" "schema") }}
 {{- $spec := include "concordat.commandPod" (dict "root" $ "name" "schema" "command" $command "env" (list $database) "secrets" (list $owner)) }}
 {{- $jobs := dict $name $hook }}
-{{- if and $.Values.extraObjects $.Release.IsInstall }}
-{{- /* A job cannot be changed, and every sync of Argo CD is an installation: another pod gets another name. */}}
-{{- $_ := set $jobs (printf "%s-%s" (trunc 54 $name) (print $name $metadata $spec | sha256sum | trunc 8)) dict }}
+{{- if or $.Values.extraObjects $.Release.IsUpgrade }}
+{{- /* A job can be neither changed nor repeated, so each revision gets a new name. So does each changed pod, because Argo CD has no revisions. */}}
+{{- $_ := set $jobs (printf "%s-%s" (trunc 54 $name) (print $name $.Release.Revision $metadata $spec | sha256sum | trunc 8)) dict }}
 {{- end }}
 {{- range $job, $annotations := $jobs }}
 ---
@@ -27,7 +28,7 @@ apiVersion: batch/v1
 kind: Job
 metadata: {{- include "concordat.metadata" (dict "root" $ "name" $job "annotations" $annotations) | nindent 2 }}
 spec:
-  backoffLimit: 3
+  backoffLimit: {{ if $annotations }}3{{ else }}6{{ end }}
   template:
     metadata: {{- $metadata | nindent 6 }}
     spec:

@@ -45,4 +45,25 @@ spec:
   podMetricsEndpoints:
     - {{- mergeOverwrite $relays (deepCopy ($monitor.relayEndpoint | default dict)) | toYaml | nindent 6 }}
 {{- end }}
+{{- range $service, $given := .Values.metrics.services }}
+{{- if $given }}
+{{- $endpoint := merge (dict "port" .port) $usual }}
+{{- with .tlsHost }}
+{{- $_ := set $endpoint "scheme" "https" }}
+{{- $_ = set $endpoint "tlsConfig" (dict "serverName" (tpl . $)) }}
+{{- if $authority.secret.name }}{{ $_ = set $endpoint.tlsConfig "ca" (deepCopy $authority) }}{{ end }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" (print $name "-service-" $service) "labels" $monitor.labels) | nindent 2 }}
+spec:
+  namespaceSelector:
+    matchNames: [{{ .namespace | default $.Release.Namespace | quote }}]
+  selector:
+    matchLabels: {{- toYaml .podLabels | nindent 6 }}
+  podMetricsEndpoints:
+    - {{- mergeOverwrite $endpoint (.endpoint | default dict) | toYaml | nindent 6 }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -49,13 +49,20 @@ spec:
             - name: http
               containerPort: {{ .relay.port }}
           {{- $scheme := include "concordat.relayScheme" . | upper }}
+          startupProbe:
+            httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 150
           livenessProbe:
             httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
+            timeoutSeconds: 5
           volumeMounts:
             - name: config
               mountPath: /etc/concordat/relay.yaml

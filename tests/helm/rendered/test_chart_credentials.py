@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import os
 from pathlib import Path
 
@@ -92,6 +93,14 @@ def test_a_resize_keeps_all_credentials(cluster: Cluster, generated: list[dict])
     cluster.hold(without(generated))
     assert not changed(generated, cluster.upgrade({**values(), "replicas": 5}))
     assert "DNS:shop-5.shop.svc" in hosts_of(secrets(generated)["shop-certificates"])
+
+
+def test_a_certificate_is_renewed_without_its_token(cluster: Cluster, generated: list[dict]) -> None:
+    stored = copy.deepcopy(without(generated))
+    del named(stored, "Secret", "shop-service-order")["metadata"]["annotations"]["concordat/hosts"]
+    cluster.hold(stored)
+    old, new = (secrets(items)["shop-service-order"] for items in (generated, cluster.upgrade(values())))
+    assert {key for key in old if old[key] != new[key]} == {"tls.crt", "tls.key"}
 
 
 def test_a_new_service_fits_the_running_nodes(cluster: Cluster, generated: list[dict], tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ def made(values: dict) -> dict[str, dict]:
     """An upgrade has them all: nodes, relays, the jobs for members and tables, and the test."""
     found = dict(pods(render(values, "--is-upgrade")))
     assert {name.split()[0] for name in found} == {"StatefulSet", "Deployment", "Job", "Pod"}
-    assert len(found) == 6
+    assert len(found) == 7
     return found
 
 
@@ -133,8 +133,17 @@ def test_tables_are_not_made_before_the_objects_that_their_job_needs():
     own = {**ALL, "extraObjects": [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "owner"}}]}
     assert set(hooks(ALL)) == {"pre-install,post-upgrade"}
     assert set(hooks(own)) == {"", "post-install,post-upgrade"}
-    assert set(hooks(own, "--is-upgrade")) == {"post-install,post-upgrade"}
+    assert set(hooks(own, "--is-upgrade")) == {"", "post-install,post-upgrade"}
+    assert set(hooks(ALL, "--is-upgrade")) == {"", "pre-install,post-upgrade"}
     assert hooks(own)[""] != hooks({**own, "image": {"tag": "0.5.1"}})[""]
+
+
+def test_a_slow_node_or_relay_is_not_killed():
+    found = dict(pods(render(ALL)))
+    for name in ("StatefulSet shop", "Deployment shop-relay"):
+        container = found[name]["spec"]["containers"][0]
+        assert container["startupProbe"]["periodSeconds"] * container["startupProbe"]["failureThreshold"] >= 300
+        assert container["livenessProbe"]["timeoutSeconds"] >= 5
 
 
 def test_a_migration_grants_privileges_to_its_roles():
