@@ -3,67 +3,19 @@
 The tests continue with one release, in their order. test_shop_recovery.py follows the restore.
 """
 
-import json
-import os
 import re
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import manual
 import pytest
-from cluster import CHART, IMAGE, run, unique
+import released
+from cluster import CHART, IMAGE
 from installed_shop import EXAMPLES_IMAGE
-from stack import free_ports, wait_until
+from stack import wait_until
+from terminal import PAGE, UPGRADE, Terminal
 
-PAGE = "docs/operating/kubernetes.md"
 OPERATIONS = "docs/operating/kubernetes-operations.md"
-UPGRADE = "helm upgrade shop helm/concordat --reset-then-reuse-values --wait"
-
-
-class Terminal:
-    """A shell with a folder and a kubeconfig of its own, because the page changes the current namespace."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.namespace = folder, unique("shop")
-        (folder / "kubeconfig").write_text(run("kubectl", "config", "view", "--flatten", "--minify"), encoding="utf-8")
-
-    def type(self, script: str) -> subprocess.CompletedProcess[str]:
-        """Runs commands of the page with this test's namespace, image and chart. Ends its background jobs."""
-        repository, _, tag = IMAGE.rpartition(":")
-        script = script.replace("namespace shop", f"namespace {self.namespace}")
-        script = script.replace(".shop.svc", f".{self.namespace}.svc").replace("helm/concordat", f"'{CHART}'")
-        script = re.sub(r"image\.tag=\S+", f"image.tag={tag}", script)
-        script = script.replace("REGISTRY/concordat", f"{repository},image.tag={tag}")
-        return subprocess.run(
-            ["bash", "-ec", f"trap 'jobs -p | xargs -r kill; wait' EXIT\n{script}"],
-            cwd=self.folder,
-            env=os.environ | {"KUBECONFIG": str(self.folder / "kubeconfig")},
-            capture_output=True,
-            text=True,
-            timeout=700,
-            check=False,
-        )
-
-    def follow(self, script: str) -> str:
-        done = self.type(script)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
-
-    def ask(self, script: str) -> subprocess.CompletedProcess[str]:
-        """Runs commands while the page's port-forward is open."""
-        [port] = free_ports(1)
-        forward = manual.block(PAGE, "kubectl port-forward").strip().replace("8700", f"{port}:8700")
-        opening = f"rm -f forward.log; {forward} > forward.log &\n"
-        opening += "until grep -qs Forwarding forward.log; do kill -0 $!; sleep 0.1; done\n"
-        return self.type(opening + script.replace("8700", str(port)))
-
-    def credentials(self) -> dict[str, dict[str, str]]:
-        found = json.loads(self.follow("kubectl get secrets --field-selector type=Opaque --output json"))["items"]
-        return {item["metadata"]["name"]: item["data"] for item in found}
-
-    def remove(self) -> None:
-        run("kubectl", "delete", "namespace", self.namespace, "--wait=false", "--ignore-not-found")
 
 
 @pytest.fixture(scope="module")
@@ -99,6 +51,25 @@ def test_the_files_of_init_serve_nodes_and_services(tmp_path):
     try:
         assert re.search(r"only-known-callers +holds", terminal.follow(manual.block(OPERATIONS, "access.initSecret")))
         assert "Participants: 1" in check_with_a_service(terminal)
+    finally:
+        terminal.remove()
+
+
+@pytest.mark.parametrize("earlier", released.since("0.7.0"), ids=released.VERSIONS.get, indirect=True)
+def test_an_earlier_release_keeps_its_credentials_and_its_service(tmp_path, earlier):
+    terminal = Terminal(tmp_path)
+    terminal.chart, terminal.image = earlier
+    ordered = "--set config.transactions.prepare_in_order=true"  # 0.7.0 does not have this setting
+    try:
+        terminal.follow(manual.block(PAGE, "access.generate").replace(ordered, ""))
+        check_with_a_service(terminal)
+        before = terminal.credentials()
+        terminal.chart, terminal.image = CHART, IMAGE
+        terminal.follow(f"{UPGRADE} --set image.repository=REGISTRY/concordat {ordered}")
+        images = "kubectl get pods shop-1 shop-2 shop-3 --output jsonpath='{.items[*].spec.containers[0].image}'"
+        assert terminal.follow(images).split() == [IMAGE] * 3
+        assert terminal.credentials() == before
+        assert "Participants: 1" in terminal.follow("helm test shop --logs")
     finally:
         terminal.remove()
 
