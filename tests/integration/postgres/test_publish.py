@@ -4,6 +4,7 @@ import os
 
 import pytest
 from event_vectors import check_publish
+from stack import wait_until
 
 EVENT_ID = "01234567-89ab-cdef-0123-456789abcdef"
 
@@ -28,7 +29,7 @@ def test_a_message_is_there_with_the_commit_and_not_before(database):
     assert (event, topic, kind) == (EVENT_ID, "order", "order.placed")
     assert (bytes(key), bytes(payload)) == (bytes([0, 255, 39, 92]), bytes([0, 1, 254, 92, 39]))
     assert headers == {"traceparent": "00-ab", "ü": "\"'\\"}
-    assert f"published {EVENT_ID}\n" in service.lines
+    wait_until(lambda: f"published {EVENT_ID}\n" in service.lines, "the service prints the id")
 
 
 def test_a_message_goes_with_a_branch_that_aborts(database):
