@@ -7,6 +7,7 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
 
@@ -47,9 +48,12 @@ Certificate begin(const std::string& name, Validity validity, EVP_PKEY* key) {
     Certificate certificate(X509_new());
     X509_set_version(certificate.get(), X509_VERSION_3);
     set_serial_and_dates(certificate, validity);
-    X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate.get()), NID_commonName,
-                               MBSTRING_UTF8, reinterpret_cast<const unsigned char*>(name.data()),
-                               static_cast<int>(name.size()), -1, 0);
+    // Strict clients refuse an empty subject. A shortened host must not become the common name,
+    // because nodes would take it for the caller's name. Without one, they take the first host.
+    const int field = name.size() <= ub_common_name ? NID_commonName : NID_organizationalUnitName;
+    const int length = std::min(static_cast<int>(name.size()), ub_common_name);
+    X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate.get()), field, MBSTRING_UTF8,
+                               reinterpret_cast<const unsigned char*>(name.data()), length, -1, 0);
     X509_set_pubkey(certificate.get(), key);
     return certificate;
 }
@@ -138,6 +142,18 @@ std::string renew_certificate(const Credentials& authority, const std::string& o
     const Bio text(BIO_new(BIO_s_mem()));
     PEM_write_bio_X509(text.get(), certificate.get());
     return text_in(text.get());
+}
+
+std::optional<std::chrono::days> lifetime_of(const std::string& certificate) {
+    const Certificate parsed(
+        PEM_read_bio_X509(reader_of(certificate).get(), nullptr, nullptr, nullptr));
+    int days = 0;
+    int seconds = 0;
+    if (parsed == nullptr || ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(parsed.get()),
+                                            X509_get0_notAfter(parsed.get())) != 1) {
+        return std::nullopt;
+    }
+    return std::chrono::days{days};
 }
 
 } // namespace concordat::cli

@@ -6,6 +6,7 @@
 // no host can cause.
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,5 +40,7 @@ inline constexpr std::chrono::days authority_lifetime{3650};
 /// that this authority has signed.
 [[nodiscard]] std::string renew_certificate(const Credentials& authority, const std::string& old,
                                             Validity validity);
+/// Returns the whole days for which a certificate was issued, or nothing if the text is none.
+[[nodiscard]] std::optional<std::chrono::days> lifetime_of(const std::string& certificate);
 
 } // namespace concordat::cli

@@ -113,8 +113,8 @@ Folder node_folder(const Plan& plan, const Secrets& secrets, std::size_t index) 
     folder.files["concordatd.yaml"] = fmt::format(
         fmt::runtime(node_settings), fmt::arg("id", index + 1), fmt::arg("name", plan.cluster_name),
         fmt::arg("members", members), fmt::arg("folder", folder.path.string()),
-        fmt::arg("listen", with_port(node.interface(), node.port)),
-        fmt::arg("peer_listen", with_port(node.interface(), node.port + 1)));
+        fmt::arg("listen", with_port(node.interface(plan.uses_ipv6), node.port)),
+        fmt::arg("peer_listen", with_port(node.interface(plan.uses_ipv6), node.port + 1)));
     return folder;
 }
 
@@ -144,7 +144,8 @@ Folder service_folder(const Plan& plan, const Secrets& secrets, const Deployment
     folder.files["secret"] = transport::secret_for(service.service, secrets.cluster_secret);
     std::string& settings = folder.files["service.env"];
     settings = variable("SERVICE_NAME", service.service) + variable("SERVICE_STRICT", "true") +
-               variable("SERVICE_LISTEN", with_port(address.interface(), address.port)) +
+               variable("SERVICE_LISTEN",
+                        with_port(address.interface(plan.uses_ipv6), address.listen_port)) +
                variable("SERVICE_ADVERTISE", address.url()) +
                variable("SERVICE_COORDINATORS", node_urls(plan)) +
                variable("SERVICE_CA", folder.path / "ca.crt") +
@@ -165,11 +166,12 @@ Folder relay_folder(const Plan& plan, const Secrets& secrets, const Deployment& 
     folder.files["token"] = secrets.relay_token;
     folder.files["password"] = transport::new_secret();
     const bool is_mysql = !relay.database.starts_with("postgres");
-    folder.files["relay.yaml"] = fmt::format(
-        fmt::runtime(relay_settings), fmt::arg("database", relay.database),
-        fmt::arg("folder", folder.path.string()), fmt::arg("kafka", plan.kafka),
-        fmt::arg("for_mysql", is_mysql ? "  require_replica: true\n" : ""),
-        fmt::arg("interface", relay.address.interface()), fmt::arg("port", relay.address.port));
+    folder.files["relay.yaml"] =
+        fmt::format(fmt::runtime(relay_settings), fmt::arg("database", relay.database),
+                    fmt::arg("folder", folder.path.string()), fmt::arg("kafka", plan.kafka),
+                    fmt::arg("for_mysql", is_mysql ? "  require_replica: true\n" : ""),
+                    fmt::arg("interface", relay.address.interface(plan.uses_ipv6)),
+                    fmt::arg("port", relay.address.listen_port));
     return folder;
 }
 

@@ -16,6 +16,7 @@
 #include <fmt/ranges.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <fstream>
@@ -23,6 +24,7 @@
 #include <memory>
 #include <set>
 #include <stdexcept>
+#include <string_view>
 #include <system_error>
 
 namespace concordat::cli {
@@ -34,6 +36,7 @@ namespace fs = std::filesystem;
 /// The values of --node, one in a line. The first run writes this file last.
 constexpr const char* list_of_nodes = "node-hosts";
 constexpr mode_t only_for_owner = 0600;
+constexpr int first_unprivileged_port = 1024;
 
 template <class Value>
 Value or_throw(std::expected<Value, std::string> result) {
@@ -110,6 +113,37 @@ Secrets read_secrets(const Plan& plan) {
             or_throw(wire::read_first_word(plan.directory / "operator/relay-token"))};
 }
 
+/// Takes --days and --ipv6 of earlier runs from the first node's files, which every release has.
+void recall_options(Plan& plan, const Arguments& arguments) {
+    const fs::path node = folder_of(plan, plan.nodes.front());
+    const auto lifetime = lifetime_of(wire::read_text_file(node / "tls.crt").value_or(""));
+    if (arguments.days == 0 && lifetime) {
+        plan.days = static_cast<unsigned>(
+            std::clamp(*lifetime, std::chrono::days{1}, authority_lifetime).count());
+    }
+    plan.uses_ipv6 = plan.uses_ipv6 ||
+                     wire::read_text_file(node / "concordatd.yaml").value_or("").contains("[::]:");
+}
+
+/// Refuses a new service at the address of one that an earlier run has written.
+void check_address_is_free(const fs::path& services, const Deployment& added) {
+    if (!fs::exists(services) || fs::exists(services / added.service)) {
+        return;
+    }
+    constexpr std::string_view prefix = "SERVICE_ADVERTISE=";
+    for (const auto& other : fs::directory_iterator(services)) {
+        const std::string settings =
+            wire::read_text_file(other.path() / "service.env").value_or("");
+        for (const std::string& line : split_at(settings, '\n')) {
+            if (line.starts_with(prefix) && added.address.has_url(line.substr(prefix.size()))) {
+                throw std::invalid_argument(fmt::format(
+                    "--service '{}': {} has this address too. Choose another port with HOST:PORT",
+                    added.service, other.path().string()));
+            }
+        }
+    }
+}
+
 /// Appends to the access files, so that they keep their owner and whatever people have changed.
 void add_caller(const Plan& plan, const Folder& folder) {
     std::map<fs::path, std::string> additions;
@@ -160,7 +194,17 @@ void write_installation(const Arguments& arguments) {
     if (arguments.renews && earlier_nodes.empty()) {
         throw std::invalid_argument("--renew needs a directory that an earlier run has written");
     }
-    const Plan plan = make_plan(arguments, earlier_nodes);
+    Plan plan = make_plan(arguments, earlier_nodes);
+    recall_options(plan, arguments);
+    for (const Deployment& service : plan.services) {
+        check_address_is_free(plan.directory / "services", service);
+        if (service.address.listen_port < first_unprivileged_port) {
+            fmt::print(stderr,
+                       "concordat: warning: {0} needs privileges to listen on port {1}. Behind a "
+                       "load balancer, write {0}=BALANCER:{1},REPLICA:8080\n",
+                       service.service, service.address.listen_port);
+        }
+    }
     const Secrets secrets =
         earlier_nodes.empty() ? create_cluster(plan, arguments.nodes) : read_secrets(plan);
     if (arguments.renews) {
@@ -238,9 +282,13 @@ void add_init_command(CommandLine& line) {
     command.add_option("--kafka", arguments->kafka, "The relays' brokers, separated by commas");
     command.add_option("--name", arguments->cluster_name, "The name of a new cluster")
         ->capture_default_str();
-    command.add_option("--days", arguments->days, "How long the certificates are valid")
-        ->check(CLI::Range(1U, static_cast<unsigned>(authority_lifetime.count())))
-        ->capture_default_str();
+    command
+        .add_option("--days", arguments->days,
+                    "How long certificates are valid: by default 365, and in later runs as long as "
+                    "the nodes'")
+        ->check(CLI::Range(1U, static_cast<unsigned>(authority_lifetime.count())));
+    command.add_flag("--ipv6", arguments->uses_ipv6,
+                     "Listen on IPv6 too, for host names that have no IPv4 address");
     command.add_flag("--renew", arguments->renews,
                      "Renew all certificates in DIR, with the same names and keys");
     command.footer("Example:\n  concordat init /etc/concordat --node node-1 --node node-2 "

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <limits>
 #include <map>
@@ -22,6 +23,7 @@ namespace {
 constexpr std::uint16_t node_port = 8700;
 constexpr std::uint16_t service_port = 8080;
 constexpr std::uint16_t relay_port = 9464;
+constexpr unsigned usual_days = 365;
 
 using ByService = std::map<std::string, std::string>;
 
@@ -51,7 +53,18 @@ bool is_reachable_host(const std::string& host) {
     return host.size() <= longest_name && std::ranges::all_of(split_at(host, '.'), is_label);
 }
 
-/// Reads "HOST[:PORT][,OTHER-NAME]…".
+/// Gives all spellings of an IPv6 address the same text, for comparisons.
+std::string canonical(const std::string& host) {
+    in6_addr bytes{};
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    if (::inet_pton(AF_INET6, host.c_str(), &bytes) != 1) {
+        return host;
+    }
+    ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+    return text.data();
+}
+
+/// Reads "HOST[:PORT][,OTHER-NAME[:LISTEN-PORT]]…".
 Address read_address(std::string_view option, const std::string& text, std::uint16_t usual_port) {
     Address address{.hosts = {}, .port = usual_port};
     for (const std::string& item : split_at(text, ',')) {
@@ -62,12 +75,20 @@ Address read_address(std::string_view option, const std::string& text, std::uint
                    "[fd00::1]");
         }
         if (item.contains(':') && !item.ends_with(']')) {
-            if (!address.hosts.empty()) {
+            if (address.hosts.empty()) {
+                address.port = url->origin.port;
+            } else if (option == "--node") {
                 refuse(option, text, "only the first name of a host takes a port");
+            } else if (address.listen_port != 0 && address.listen_port != url->origin.port) {
+                refuse(option, text, "replicas share their settings, so give them the same port");
+            } else {
+                address.listen_port = url->origin.port;
             }
-            address.port = url->origin.port;
         }
         address.hosts.push_back(url->origin.host);
+    }
+    if (address.listen_port == 0) {
+        address.listen_port = address.port;
     }
     return address;
 }
@@ -83,7 +104,7 @@ std::vector<Address> read_nodes(const Arguments& arguments,
     std::set<std::string> hosts;
     for (const std::string& text : arguments.nodes) {
         const Address& node = nodes.emplace_back(read_address("--node", text, node_port));
-        if (!hosts.insert(node.hosts.front()).second) {
+        if (!hosts.insert(canonical(node.hosts.front())).second) {
             refuse("--node", text, "each node needs a host of its own");
         }
         if (node.port == std::numeric_limits<std::uint16_t>::max()) {
@@ -156,7 +177,8 @@ std::vector<Deployment> read_deployments(const std::string& kind, const ByServic
             for (const std::string& host : node.hosts) {
                 const bool is_local_alias =
                     host != node.hosts.front() && (host == "localhost" || host == "127.0.0.1");
-                if (!is_local_alias && std::ranges::count(address.hosts, host) > 0) {
+                if (!is_local_alias &&
+                    std::ranges::count(address.hosts, canonical(host), canonical) > 0) {
                     refuse(
                         "--" + kind, service,
                         host +
@@ -166,7 +188,7 @@ std::vector<Deployment> read_deployments(const std::string& kind, const ByServic
             }
         }
         for (const Deployment& other : deployments) {
-            if (other.address.url() == address.url()) {
+            if (address.has_url(other.address.url())) {
                 refuse("--" + kind, service,
                        other.service + " has this address too. Choose another port with HOST:PORT");
             }
@@ -189,7 +211,13 @@ std::string Address::url() const {
     return "https://" + with_port(hosts.front(), port);
 }
 
-std::string Address::interface() const {
+bool Address::has_url(const std::string& other) const {
+    const auto parsed = transport::parse_base_url(other);
+    return parsed && parsed->origin.port == port &&
+           canonical(parsed->origin.host) == canonical(hosts.front());
+}
+
+std::string Address::interface(bool uses_ipv6) const {
     const std::string& host = hosts.front();
     if (host == "localhost") {
         return "127.0.0.1";
@@ -198,7 +226,7 @@ std::string Address::interface() const {
     if (host == "::1" || (is_ipv4 && host.starts_with("127."))) {
         return host;
     }
-    return host.contains(':') ? "::" : "0.0.0.0";
+    return host.contains(':') || (uses_ipv6 && !is_ipv4) ? "::" : "0.0.0.0";
 }
 
 Plan make_plan(const Arguments& arguments, const std::vector<std::string>& earlier_nodes) {
@@ -233,7 +261,8 @@ Plan make_plan(const Arguments& arguments, const std::vector<std::string>& earli
             .services = read_deployments("service", services, databases, nodes),
             .relays = read_deployments("relay", relays, databases, nodes),
             .kafka = arguments.kafka,
-            .days = arguments.days};
+            .days = arguments.days == 0 ? usual_days : arguments.days,
+            .uses_ipv6 = arguments.uses_ipv6};
 }
 
 } // namespace concordat::cli::init

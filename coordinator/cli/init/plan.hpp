@@ -21,7 +21,8 @@ struct Arguments {
     std::vector<std::string> databases;
     std::vector<std::string> relays;
     std::string kafka;
-    unsigned days = 365;
+    unsigned days = 0; ///< It is 0 without --days.
+    bool uses_ipv6 = false;
     bool renews = false;
 };
 
@@ -29,11 +30,14 @@ struct Arguments {
 struct Address {
     std::vector<std::string> hosts; ///< The certificate has all of them, and URLs use the first.
     std::uint16_t port = 0;
+    std::uint16_t listen_port = 0; ///< It can differ from `port` behind a load balancer.
 
     bool operator==(const Address&) const = default;
     [[nodiscard]] std::string url() const;
+    /// Whether the URL names the same first host and port, however it spells an IPv6 address.
+    [[nodiscard]] bool has_url(const std::string& other) const;
     /// The local IP address on which the process must listen.
-    [[nodiscard]] std::string interface() const;
+    [[nodiscard]] std::string interface(bool uses_ipv6) const;
 };
 
 /// A service, or the relays of a service.
@@ -51,6 +55,7 @@ struct Plan {
     std::vector<Deployment> relays;
     std::string kafka;
     unsigned days = 0;
+    bool uses_ipv6 = false;
 };
 
 /// `earlier_nodes` has the values of --node with which an earlier run has written the directory.

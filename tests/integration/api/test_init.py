@@ -84,6 +84,11 @@ def test_a_second_run_adds_a_service_and_overwrites_nothing(site, repeated):
         (("--service", "order=host,node-1"), "could act as that node"),
         (("--service", "order=alias"), "could act as that node"),
         (("--service", "a=host", "--service", "b=host"), "another port"),
+        (("--service", "a=[fd00::4]", "--service", "b=[fd00:0::4]"), "another port"),
+        (("--service", "order=[fd00:0::03]"), "could act as that node"),
+        (("--node", "[fd00:0::3]"), "a host of its own"),
+        (("--node", "a,b:9000"), "only the first name"),
+        (("--service", "order=balancer:443,a:8080,b:8081"), "the same port"),
         (("--renew",), "an earlier run"),
         (("--service", "order=a", "--service", "order=b"), "name a service once"),
         (("--service", "order=a", "--database", "order=postgresql://u:hidden@db/x"), "leave out user and password"),
@@ -126,3 +131,45 @@ def test_an_earlier_token_and_an_access_file_in_utf16_are_named(site):
     access = site / "nodes/node-2/access"
     access.write_text(access.read_text(), encoding="utf-16")
     assert "UTF-16" in run("concordat", "init", site, "--service", "mail=mail-1").stderr
+
+
+def test_later_runs_keep_the_lifetime_unless_they_name_another(tmp_path):
+    def lasts(name, days):
+        command = ["openssl", "x509", "-in", tmp_path / "services" / name / "tls.crt", "-checkend"]
+        ends = [subprocess.call([*command, str(days * 86400 + margin)]) for margin in (-43200, 43200)]
+        return ends == [0, 1]
+
+    run("concordat", "init", tmp_path, *NODES, "--days", "3000")
+    run("concordat", "init", tmp_path, "--service", "mail=mail-1", "--days", "365")
+    run("concordat", "init", tmp_path, *ORDER)
+    assert lasts("mail", 365)
+    assert lasts("order", 3000)
+    run("concordat", "init", tmp_path, "--renew")
+    assert lasts("mail", 3000)
+
+
+def test_a_service_behind_a_cloud_balancer_gets_a_valid_certificate_and_its_own_port(site):
+    balancer = f"{'a' * 50}.elb.eu-central-1.example.com"
+    assert "warning" not in run("concordat", "init", site, "--service", f"mail={balancer}:443,mail-1:8081").stderr
+    settings = (site / "services/mail/service.env").read_text().split()
+    assert {"SERVICE_LISTEN=0.0.0.0:8081", f"SERVICE_ADVERTISE=https://{balancer}:443"} <= set(settings)
+    verify = ["openssl", "verify", "-x509_strict", "-CAfile", site / "ca/ca.pem", "-verify_hostname", balancer]
+    subprocess.run([*verify, site / "services/mail/tls.crt"], check=True)
+    assert "post=BALANCER:443,REPLICA:8080" in run("concordat", "init", site, "--service", "post=lb:443,post-1").stderr
+
+
+def test_a_later_run_refuses_the_address_of_an_earlier_service(site):
+    before = files_in(site)
+    done = run("concordat", "init", site, "--service", "mail=order-1")
+    assert (done.returncode, files_in(site)) == (2, before)
+    assert "services/order has this address too" in done.stderr
+    assert run("concordat", "init", site, "--service", "mail=order-1:8081").returncode == 0
+
+
+def test_named_hosts_listen_on_ipv6_in_later_runs_too(tmp_path):
+    run("concordat", "init", tmp_path, *NODES, "--ipv6")
+    run("concordat", "init", tmp_path, *ORDER, *RELAY)
+    files = files_in(tmp_path)
+    assert files["nodes/node-2/concordatd.yaml"].count(b"listen: '[::]:") == 2
+    assert b"SERVICE_LISTEN=[::]:8080" in files["services/order/service.env"]
+    assert b"address: '::'" in files["relays/order/relay.yaml"]
