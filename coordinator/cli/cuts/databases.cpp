@@ -21,7 +21,9 @@ SELECT 'it is a standby, which may lag behind the cut', 'Name the primary in --d
 CutResult<std::map<std::string, std::string>>
 parse_databases(const std::vector<std::string>& arguments) {
     std::map<std::string, std::string> urls;
-    for (const std::string& argument : arguments) {
+    for (std::string argument : arguments) {
+        // A Kubernetes Secret keeps the line break at the end of the file from which it was made.
+        argument.erase(argument.find_last_not_of("\r\n") + 1);
         const std::size_t end = argument.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-");
         if (end == 0 || end == std::string::npos || argument[end] != '=' ||
             end + 1 == argument.size()) {

@@ -298,6 +298,7 @@ def test_refusals_name_their_remedy_and_no_password(bank, shell):
         ("snapshot --database nobody=$ORDERS -- true", NO_SNAPSHOT, "participant list"),
         (f"snapshot --database orders={bank.servers['orders'].url('template1')} -- true", NO_SNAPSHOT, "search_path"),
         ("snapshot --database orders=$PAYMENTS -- true", NO_SNAPSHOT, "it belongs to payments"),
+        ('snapshot --database "orders=$PAYMENTS\r\n" -- true', NO_SNAPSHOT, "it belongs to payments"),
         (f"restore-point p {everything} --slot orders --state new", 2, "PARTICIPANT=SLOT"),
         (f"restore-point p {everything} --slot orders=gone --state new", 1, "no physical slot gone"),
         (f"restore-point p {everything} --unchecked nobody --state new", 2, "has no --database"),
