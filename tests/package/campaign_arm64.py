@@ -20,7 +20,10 @@ from shop import Order, Shop
 from stack import SOURCE, Cluster, Node, call, register_participant, wait_until
 
 BUILD = SOURCE / "build/arm64"
-NOT_EMULATED = ("CpuTime.*",)  # qemu-user makes up the program's own /proc/PID/stat, with no processor time.
+NOT_EMULATED = (
+    "CpuTime.*",  # qemu-user makes up the program's own /proc/PID/stat, with no processor time.
+    "*LastLines*",  # These start threads after a fork, where an assertion of qemu 7.2 fails.
+)
 
 
 def libraries() -> list[str]:
