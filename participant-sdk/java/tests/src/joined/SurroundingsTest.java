@@ -15,6 +15,7 @@ import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
+import concordat.Rehearsal;
 import concordat.http.JdkRoutes;
 
 import org.junit.jupiter.api.Test;
@@ -414,15 +415,75 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
-    void aBranchHitsTheCacheButStoresNothing() throws IOException {
+    void aMissIsStoredOnlyAfterACommit() throws IOException {
         run(
                 service(),
                 () -> {
                     Cached cache = beans.getBean(Cached.class);
+                    request(
+                            () -> {
+                                cache.other(cache.get(() -> 7));
+                                debit();
+                            });
+                    rehearsal.abort(xid);
+                    call(
+                            () -> {
+                                debit();
+                                cache.other(cache.get(() -> 8));
+                            });
+                    call(
+                            () ->
+                                    cache.get(
+                                            () -> {
+                                                debit();
+                                                return 9;
+                                            }));
                     call(() -> heard.add(cache.get(() -> 1) + cache.other(1)));
                     heard.add(cache.get(() -> 2) + cache.other(2));
                     call(() -> heard.add(cache.get(() -> 3) + cache.other(3)));
-                    assertThat(heard).containsExactly(2, 4, 4);
+                    assertThat(heard).containsExactly(2, 2, 2);
+                });
+    }
+
+    @Test
+    void aMissIsNotStoredAfterAnEviction() throws IOException {
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(
+                            () -> {
+                                cache.other(cache.get(() -> 1));
+                                debit();
+                            });
+                    cache.evict();
+                    rehearsal.commit(xid);
+                    assertThat(List.of(cache.get(() -> 2), cache.other(2))).containsExactly(2, 1);
+                });
+    }
+
+    @Test
+    void aParticipantFillsTheCacheBeforeItWrites() throws IOException {
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    try (Participants orders =
+                            Participants.builder(new DriverManagerDataSource(url())).build()) {
+                        orders.on(
+                                "orders",
+                                Integer.class,
+                                (connection, rate) -> {
+                                    heard.add(cache.other(rate));
+                                    Databases.execute(
+                                            connection,
+                                            "DELETE FROM purse WHERE id = '" + id + "'");
+                                    return null;
+                                });
+                        new Rehearsal(orders).step("orders", 1);
+                        new Rehearsal(orders).step("orders", 2);
+                    }
+                    assertThat(heard).containsExactly(1, 1);
                 });
     }
 

@@ -16,6 +16,7 @@ import org.springframework.cache.Cache;
 import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.cache.interceptor.CachePutOperation;
 import org.springframework.cache.interceptor.CacheResolver;
+import org.springframework.cache.interceptor.CacheableOperation;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -25,20 +26,24 @@ import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Keeps uncommitted values out of the caches of Spring's annotations. A miss in a branch stores
- * nothing, because a value may be an entity whose change is not flushed yet. An update is stored
- * after the commit. Once a branch has written, it always misses. Its evictions are repeated at the
- * decision, because until then other requests read the old rows and cache them again.
+ * Keeps uncommitted values out of the caches of Spring's annotations. A branch stores a miss or an
+ * update only after the commit, because a value may be an entity whose change is not flushed yet.
+ * Once a branch has written, it always misses. Its evictions are repeated at the decision, because
+ * until then other requests read the old rows and cache them again.
  */
 final class BranchCaches implements SmartInitializingSingleton {
     private static final Set<String> AWARE =
             Set.of("org.springframework.cache.transaction.TransactionAwareCacheDecorator");
+    private static final Set<String> EVICTIONS =
+            Set.of("evict", "evictIfPresent", "clear", "invalidate");
 
     private final ListableBeanFactory beans;
+    private final CacheChanges changes = new CacheChanges();
 
     BranchCaches(ListableBeanFactory beans) {
         this.beans = beans;
@@ -54,7 +59,8 @@ final class BranchCaches implements SmartInitializingSingleton {
                     call -> {
                         Collection<? extends Cache> caches = usual.resolveCaches(call);
                         boolean isUpdate = call.getOperation() instanceof CachePutOperation;
-                        return Branch.find().isEmpty()
+                        return call.getOperation() instanceof CacheableOperation
+                                        && Branch.find().isEmpty()
                                         && !isInFurtherFilter()
                                         && evictedBeforeTask().isEmpty()
                                 ? caches
@@ -79,7 +85,7 @@ final class BranchCaches implements SmartInitializingSingleton {
 
     /** Identifies the key of a call, or the whole cache if the call has no arguments. */
     private static Object entry(Cache cache, Object[] arguments) {
-        return Arrays.asList(cache.getName(), arguments == null ? null : arguments[0]);
+        return arguments == null ? cache.getName() : Arrays.asList(cache.getName(), arguments[0]);
     }
 
     /** An eviction counts too, because an ORM may not have sent the write that goes with it. */
@@ -91,13 +97,18 @@ final class BranchCaches implements SmartInitializingSingleton {
                 || (part != null && (part.isFurther() || Attempt.hasWritten(part)));
     }
 
-    private static Cache follow(Cache cache, boolean isUpdate) {
+    private Cache follow(Cache cache, boolean isUpdate) {
+        long start = changes.now(); // Spring resolves the caches for each call
         return Proxies.of(
                 cache,
                 Cache.class,
                 (proxy, method, arguments) -> {
+                    String name = method.getName();
+                    if (EVICTIONS.contains(name) || (isUpdate && name.startsWith("put"))) {
+                        noteChange(entry(cache, arguments));
+                    }
                     if (Branch.find().isPresent()) {
-                        return inBranch(cache, isUpdate, method, arguments);
+                        return inBranch(cache, isUpdate, start, method, arguments);
                     }
                     Set<Object> evicted = evictedBeforeTask();
                     return isInFurtherFilter()
@@ -108,7 +119,45 @@ final class BranchCaches implements SmartInitializingSingleton {
                 });
     }
 
-    private static Object inBranch(Cache given, boolean isUpdate, Method method, Object[] arguments)
+    /** Notes a change again at its commit, because others read the old rows until then. */
+    private void noteChange(Object entry) {
+        changes.note(entry);
+        if (Branch.find().isPresent()) {
+            Attempt.current().deferEviction(new AtDecision(any -> changes.note(entry)));
+        } else if (TransactionSynchronizationManager.isSynchronizationActive()) {
+            TransactionSynchronizationManager.registerSynchronization(
+                    new TransactionSynchronization() {
+                        @Override
+                        public void afterCommit() {
+                            changes.note(entry);
+                        }
+                    });
+        }
+    }
+
+    /** Stores a miss after the commit, unless its entry has changed since `start`. */
+    private void storeMiss(Cache cache, Object[] arguments, Object value, long start) {
+        if (hasWritten()) {
+            return;
+        }
+        BooleanSupplier isStale =
+                () ->
+                        changes.hasChanged(entry(cache, arguments), start)
+                                || changes.hasChanged(entry(cache, null), start);
+        Consumer<Outcome> store =
+                outcome -> {
+                    if (outcome != Outcome.COMMITTED || isStale.getAsBoolean()) {
+                        return;
+                    }
+                    if (cache.putIfAbsent(arguments[0], value) == null && isStale.getAsBoolean()) {
+                        cache.evict(arguments[0]); // an eviction has overtaken the put
+                    }
+                };
+        Attempt.current().defer(new AtDecision(store));
+    }
+
+    private Object inBranch(
+            Cache given, boolean isUpdate, long start, Method method, Object[] arguments)
             throws Throwable {
         // A transaction-aware cache would evict only after the decision has been answered.
         Cache cache =
@@ -128,11 +177,13 @@ final class BranchCaches implements SmartInitializingSingleton {
             work.outcome().evicted().add(entry(cache, arguments));
             work.deferEviction(new AtDecision(update::apply));
             return null;
-        } else if (clears || name.startsWith("evict")) {
+        } else if (EVICTIONS.contains(name)) {
             work.outcome().evicted().add(entry(cache, arguments));
             work.deferEviction(
                     new AtDecision(
                             clears ? any -> cache.clear() : any -> cache.evict(arguments[0])));
+        } else if (name.startsWith("put")) {
+            storeMiss(cache, arguments, arguments[1], start);
         } else if ((name.equals("get") || name.equals("retrieve")) && !hasWritten()) {
             if (arguments.length == 1) {
                 return Proxies.forward(cache, method, arguments);
@@ -142,6 +193,10 @@ final class BranchCaches implements SmartInitializingSingleton {
                 return name.equals("get")
                         ? hit.get()
                         : CompletableFuture.completedFuture(hit.get());
+            } else if (arguments[1] instanceof Callable) {
+                Object value = bypass(cache, false, method, arguments);
+                storeMiss(cache, arguments, value, start);
+                return value;
             }
         }
         return bypass(cache, isUpdate, method, arguments);
