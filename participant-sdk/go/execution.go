@@ -139,21 +139,21 @@ func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) e
 	return err
 }
 
-// watchPools returns a context that notices when the function writes through a watched pool. Strict refuses only a
-// certain write to the service's own pool. The rest is a warning, because a correct function may read through its pool,
-// or reserve something in another database.
+// watchPools returns a context that notices when the function writes through a watched pool. RefusePoolWrites
+// refuses only a certain write to the service's own pool. The rest is a warning, because a correct function may read
+// through its pool, or reserve something in another database.
 func (e *execution[Tx]) watchPools(ctx context.Context, tx adapters.TxAccess) context.Context {
 	if _, isBuiltin := e.protocol.store.(*adapters.Store[Tx]); !isBuiltin {
 		return ctx // the transaction of any other store would look like a use of the pool
 	}
 	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func(use adapters.PoolUse) error {
-		statement, doubts := inner.Read(use.Statement, nil, tx.MySQL != nil), e.protocol.doubts
+		statement := inner.Read(use.Statement, nil, tx.MySQL != nil)
 		writes := statement.Effect == inner.Writes && !statement.Notifies
 		if e.nested.HasEnded() || use.Statement != "" && !writes {
 			return nil
 		}
-		doubts.Report(functionOnPool)
-		if doubts.IsStrict && use.Pool != nil && use.Pool == tx.Watch.Pool && !e.hasOutsideEffects {
+		e.protocol.doubts.Report(functionOnPool)
+		if e.protocol.options.RefusePoolWrites && use.Pool != nil && use.Pool == tx.Watch.Pool && !e.hasOutsideEffects {
 			// This fails the function even if it ignores the error.
 			return e.nested.Run("a statement", func() error { return functionOnPool })
 		}

@@ -68,9 +68,12 @@ type Options struct {
 	IgnoredTables []string
 	// Strict turns each doubt into an error. Joined work then does what it does alone, or fails. Without it a doubt is
 	// logged once and counted, and [Participants.Once] skips a record that may have been processed or not.
-	// Some uses of a pool in a participant's function only get a warning, because they may be correct.
+	// A participant's function that uses a pool only gets a warning, because it may be correct. See RefusePoolWrites.
 	// Strict joined work needs a pool that was opened with [Driver] or [WatchPgx].
 	Strict bool
+	// RefusePoolWrites fails a participant's function that writes through the service's pool without [Outside], because
+	// that write would stay after an abort. It needs a pool that was opened with [Driver].
+	RefusePoolWrites bool
 	// MaxPayloadBytes limits the payload of an event. The default is 900,000, which suits a default relay.
 	MaxPayloadBytes int
 }

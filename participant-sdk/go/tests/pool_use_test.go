@@ -14,10 +14,10 @@ import (
 
 // prepareAndAbort returns how many warnings about the pool the function has caused, and the error of its prepare.
 func prepareAndAbort[Tx any](
-	t *testing.T, store concordat.Store[Tx], isStrict bool, function concordat.Func[Tx],
+	t *testing.T, store concordat.Store[Tx], refuses bool, function concordat.Func[Tx],
 ) (warnings int, err error) {
 	options, log := logged()
-	options.Strict = isStrict
+	options.Strict, options.RefusePoolWrites = true, refuses
 	service := newService(store, options).On("orders", function)
 	branch, err := concordattest.New(t, service).Prepare("orders", order)
 	if err == nil {
@@ -31,7 +31,7 @@ func insertOnPool(ctx context.Context, db *sql.DB) error {
 	return errorOf(db.ExecContext(ctx, insertOrder, order.ID, order.Quantity))
 }
 
-func TestStrictRefusesAFunctionThatWritesThroughItsPool(t *testing.T) {
+func TestRefusePoolWritesFailsAFunctionThatWritesThroughItsPool(t *testing.T) {
 	plain, db := database(t), watchedDatabase(t)
 	ignoresTheError := concordat.Work(func(ctx context.Context, _ *sql.Tx, _ Order) error {
 		_ = insertOnPool(ctx, db)
@@ -49,11 +49,11 @@ func TestOtherUsesOfAPoolDoNotStopAFunction(t *testing.T) {
 	}
 	write := func(ctx context.Context, _ *sql.Tx, _ Order) error { return insertOnPool(ctx, db) }
 	for name, c := range map[string]struct {
-		isStrict       bool
+		refuses        bool
 		warnings, rows int
 		function       concordat.Func[*sql.Tx]
 	}{
-		"without Strict": {false, 1, 1, concordat.Work(write)},
+		"Strict alone": {false, 1, 1, concordat.Work(write)},
 		"a reservation with outside effects": {true, 1, 1, concordat.Reserve(
 			concordat.Reservation[*sql.Tx, Order]{Reserve: write, ReleaseWhenBegun: true})},
 		"another pool": {true, 1, 1, work(func(ctx context.Context) error { return insertOnPool(ctx, other) })},
@@ -71,7 +71,7 @@ func TestOtherUsesOfAPoolDoNotStopAFunction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain := database(t)
-			warnings, err := prepareAndAbort(t, concordat.SQL(db), c.isStrict, c.function)
+			warnings, err := prepareAndAbort(t, concordat.SQL(db), c.refuses, c.function)
 			must(t, err)
 			equal(t, []int{warnings, len(placed(t, plain))}, []int{c.warnings, c.rows})
 		})
