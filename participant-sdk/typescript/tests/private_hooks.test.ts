@@ -35,6 +35,12 @@ for (const hook of ["_request", "_extensions", "_originalClient", "_engineConfig
 test("Prisma's adapter without externalPool", () =>
   assertRefuses(new PrismaStore(without(newPrisma(), "_engineConfig.adapter.externalPool")), "externalPool", "prisma"));
 
+test("a client of Prisma with none of the known methods", async () => {
+  const service = new Participants(new PrismaStore({} as any), { log: recorder() }).on("orders", () => 1);
+  service.start();
+  assert.match(String(await service.problem().finally(() => service.stop())), /use a tested version \(prisma 7/);
+});
+
 test("an extended client of Prisma works, and so does an object with only the declared methods", async (t) => {
   const prisma = newPrisma();
   t.after(() => prisma.$disconnect());

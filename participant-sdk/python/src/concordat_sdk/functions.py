@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import logging
+import sys
 import types
 import typing
 from collections.abc import Callable, Mapping
@@ -14,6 +15,13 @@ from typing import Any
 from concordat_sdk import codec
 from concordat_sdk._internal import numbers
 from concordat_sdk.errors import Refused
+
+if sys.version_info >= (3, 14):  # an unquoted annotation may name a type that exists only for type checkers
+    from annotationlib import Format
+
+    _signature = functools.partial(inspect.signature, annotation_format=Format.FORWARDREF)
+else:
+    _signature = inspect.signature
 
 log = logging.getLogger("concordat")
 
@@ -43,8 +51,8 @@ class Function:
     def _types(self) -> list[Any]:
         """Annotations are resolved at the first call, because a class may be defined after the function."""
         try:
-            parameters = list(inspect.signature(self._function).parameters.values())
-        except (ValueError, NameError):  # the function is built in, or an annotation exists only for type checkers
+            parameters = list(_signature(self._function).parameters.values())
+        except ValueError:  # the function is built in
             return []
         return [self._resolve(parameter) for parameter in parameters[1:3]]
 

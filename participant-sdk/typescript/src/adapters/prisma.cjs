@@ -42,7 +42,7 @@ const FACADE = "PrismaStore cannot guard the transactions of this object: give i
 const OTHER_ADAPTER = "on this adapter joined work is one transaction, even with `strict`: use @prisma/adapter-pg";
 
 /** An object of the application with only the declared methods counts as a store of its own. @param {any} client */
-const isFacade = (client) => !client.$extends && !client._engineConfig && !client._request;
+const isFacade = (client) => client.$queryRawUnsafe && !client.$extends && !client._engineConfig && !client._request;
 
 /**
  * Waits for the work, and ends it if its function takes too long.

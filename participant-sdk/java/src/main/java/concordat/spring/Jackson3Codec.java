@@ -28,18 +28,17 @@ record Jackson3Codec(JsonMapper mapper) implements ExactCodec {
         }
     }
 
+    static SimpleModule trees() {
+        return new SimpleModule("concordat").addSerializer(JsonNode.class, new TreeSerializer());
+    }
+
     /** Returns null if the application has no such mapper. */
     static ExactCodec of(BeanFactory beans) {
         JsonMapper mapper = beans.getBeanProvider(JsonMapper.class).getIfUnique();
         if (mapper == null) {
             return null;
         }
-        return new Jackson3Codec(
-                mapper.rebuild()
-                        .addModule(
-                                new SimpleModule("concordat")
-                                        .addSerializer(JsonNode.class, new TreeSerializer()))
-                        .build());
+        return new Jackson3Codec(mapper.rebuild().addModule(trees()).build());
     }
 
     @Override
