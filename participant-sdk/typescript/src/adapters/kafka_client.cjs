@@ -73,7 +73,9 @@ class KafkaClient {
     this.#reader = new kafka.Consumer(forFetches);
     this.#member.on("consumer:group:join", () => {
       const { generationId, memberId, assignments } = this.#member;
-      const places = (assignments ?? []).flatMap(({ topic, partitions }) =>
+      // The group's leader assigns its own topics to all members, also to an older replica that lacks one.
+      const subscribed = (assignments ?? []).filter(({ topic }) => this.#member.topics.current.includes(topic));
+      const places = subscribed.flatMap(({ topic, partitions }) =>
         partitions.map((partition) => ({ topic, partition })),
       );
       this.#assignment = { generationId, memberId: String(memberId), places };
