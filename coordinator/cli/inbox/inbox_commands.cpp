@@ -22,6 +22,9 @@ constexpr const char* sql_blocking =
     "(SELECT consumer, topic, {part}, error_offset AS record_offset, error_ms AS time_ms, error, "
     "error_at, FALSE AS is_discarded FROM concordat_inbox_state WHERE failing_since IS NOT NULL "
     "AND error_ms IS NOT NULL) b";
+// The library for Java begins the reason like this if a listener has parked the record.
+constexpr const char* sql_of_listeners =
+    "(SELECT * FROM concordat_inbox_parked WHERE reason LIKE 'in a listener: %') l";
 
 struct InboxArguments {
     InboxAddress address;
@@ -154,13 +157,34 @@ ExitCode retry_parked(const InboxSelection& selection) {
     std::vector<std::string> statements;
     if (replayed > 0) {
         statements.push_back(go_back);
+    }
+    const std::size_t of_listeners = selection.count(sql_of_listeners);
+    if (replayed > of_listeners) {
         fmt::print(stderr,
                    "concordat: records that are stored only in part: {}. The consumer reads their "
                    "partitions again, and they stay parked if Kafka has deleted them\n",
-                   replayed);
+                   replayed - of_listeners);
     }
     if (selection.count("concordat_inbox_parked") > replayed) {
         statements.emplace_back("UPDATE concordat_inbox_retry SET is_requested = TRUE {where}");
+    }
+    if (of_listeners > 0) {
+        for (const std::string& sql : statements) { // an InboxConsumer may have taken over
+            std::ignore = selection.run(sql);
+        }
+        fmt::print(stderr,
+                   "concordat: a listener has parked {} of {} records, and only an InboxConsumer "
+                   "follows this request. For a listener, stop the service and run:\n",
+                   of_listeners, selection.count("concordat_inbox_parked"));
+        for (const Row& row :
+             selection.run(std::string("SELECT topic, {part}, min(record_offset) FROM ") +
+                           sql_of_listeners + " {where} GROUP BY 1, 2 ORDER BY 1, 2")) {
+            fmt::print(stderr,
+                       "  kafka-consumer-groups.sh --bootstrap-server BROKER --group GROUP "
+                       "--topic {}:{} --reset-offsets --to-offset {} --execute\n",
+                       escaped_bytes(row[0]), row[1], row[2]);
+        }
+        return ExitCode::refused;
     }
     return selection.change("concordat_inbox_parked", statements,
                             "Parked records that the consumer will retry");

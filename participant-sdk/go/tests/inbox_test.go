@@ -41,6 +41,11 @@ type onceVector struct {
 	}
 }
 
+type failureVector struct {
+	Thrown, PostgreSQL, MySQL string
+	Waits                     bool
+}
+
 // eventCases run on each database.
 type eventCases[Tx any] struct {
 	store                                  concordat.Store[Tx]
@@ -80,13 +85,15 @@ func TestServersEvents(t *testing.T) {
 
 func (c eventCases[Tx]) run(t *testing.T) {
 	var vectors struct {
-		Publish []publishVector
-		Once    []onceVector
+		Publish  []publishVector
+		Once     []onceVector
+		Failures []failureVector
 	}
 	text, err := os.ReadFile("../../contract/event-vectors.json")
 	must(t, err)
 	must(t, json.Unmarshal(text, &vectors))
 	equal(t, len(vectors.Publish) > 0 && len(vectors.Once) > 0, true)
+	c.failures(t, vectors.Failures)
 	for _, vector := range vectors.Publish {
 		t.Run(vector.Name, func(t *testing.T) { c.publish(t, vector) })
 	}
@@ -236,6 +243,32 @@ func (c eventCases[Tx]) retry(t *testing.T) {
 	must(t, cursor.Resume(t.Context()))
 	must(t, cursor.Process(t.Context(), record, nil, nil, func(context.Context, Tx) error { panic("a bug") }))
 	equal(t, column(t, c.db, "SELECT consumer FROM concordat_inbox_retry"), nil)
+}
+
+func (c eventCases[Tx]) failures(t *testing.T, vectors []failureVector) {
+	equal(t, len(vectors) > 0, true)
+	thrown := map[string]error{
+		"TryLater": concordat.ErrTryLater, "OutcomeUnknown": concordat.ErrOutcomeUnknown, "Refused": concordat.Refuse("no"),
+	}
+	cursor := newService(c.store, concordat.Options{}).Cursor("failing", "order", 0)
+	cursor.Offset, cursor.MaxAttempts = 0, 1
+	must(t, cursor.Resume(t.Context()))
+	for _, vector := range vectors {
+		record := concordat.Record{Topic: "order", Offset: cursor.Offset, Time: time.Now()}
+		err := cursor.Process(t.Context(), record, nil, nil, func(ctx context.Context, tx Tx) error {
+			switch {
+			case vector.Thrown != "":
+				return thrown[vector.Thrown]
+			case c.partitionColumn == "part":
+				return c.store.Query(ctx, &tx, nil, vector.MySQL)
+			}
+			return c.store.Query(ctx, &tx, nil, vector.PostgreSQL)
+		})
+		if waits := err != nil; waits != vector.Waits {
+			t.Errorf("%+v: %v", vector, err)
+		}
+	}
+	must(t, errorOf(c.db.Exec("DELETE FROM concordat_inbox_parked WHERE consumer = 'failing'")))
 }
 
 func (c eventCases[Tx]) chooseIDs(t *testing.T) {

@@ -19,6 +19,8 @@ from concordat_sdk import (
     OutcomeUnknown,
     Participants,
     Payload,
+    Refused,
+    TryLater,
     UnknownRecord,
     current_branch,
 )
@@ -294,6 +296,20 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert shop.sql(parked) == [(1, b"\xff"), (2, None)]
     assert shop.sql(f"SELECT record_offset FROM concordat_inbox_retry WHERE consumer = '{shop.consumer}'") == [(1,)]
     assert [take(mock.Mock(side_effect=NotBegun("no valid xid"))) for _ in range(2)] == [3, 4]
+
+
+@on_both_servers
+def test_the_vectors_of_failures(shop):
+    cursor, _ = start_cursor(shop)
+    errors = {"TryLater": TryLater(), "OutcomeUnknown": OutcomeUnknown("xid"), "Refused": Refused("no")}
+    for offset, case in enumerate(VECTORS["failures"]):
+        sql, repaired = case.get("mysql" if shop.is_mysql else "postgresql"), mock.Mock(return_value=None)
+        failing = shop.effect(sql) if sql else mock.Mock(side_effect=errors[case["thrown"]])
+        with contextlib.suppress(Exception):
+            shop.wait(cursor.take(message_at(offset), failing))
+        assert cursor.offset == offset
+        shop.wait(cursor.take(message_at(offset), repaired))
+        assert repaired.called == case["waits"], case
 
 
 def test_a_parked_record_is_applied_from_its_row(shop):

@@ -11,6 +11,7 @@
 #include "participant-sdk/src/inbox/warnings.hpp"
 
 #include <concordat/inbox.hpp>
+#include <concordat/votes.hpp>
 
 #include <fmt/format.h>
 
@@ -46,7 +47,7 @@ struct Pause {
     std::optional<Failure> failure{};
 };
 
-enum class Outcome : std::uint8_t { committed, record_failed, database_failed };
+enum class Outcome : std::uint8_t { committed, record_failed, must_wait };
 
 } // namespace
 
@@ -392,8 +393,7 @@ bool Consumer::State::process_single(const Message& message) {
         return true;
     }
     if (outcome == Outcome::record_failed && options_.on_failure != OnFailure::block) {
-        const unsigned attempts = 1 + failures_of(message);
-        if ((!error.retry || attempts >= options_.max_attempts) &&
+        if ((!error.retry || failures_of(message) + 1 >= options_.max_attempts) &&
             put_aside(message, error.detail)) {
             pauses_.erase(partition_of(*message));
             return true;
@@ -412,7 +412,7 @@ unsigned Consumer::State::failures_of(const Message& message) const {
 Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& error) {
     if (const auto connected = connect(); !connected) {
         error = {.detail = connected.error(), .retry = true};
-        return Outcome::database_failed;
+        return Outcome::must_wait;
     }
     bool in_effect = false; // only then a failure may be the record's
     try {
@@ -444,6 +444,7 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
         return Outcome::committed;
     } catch (const std::exception& failure) {
         error.detail = failure.what();
+        in_effect = in_effect && dynamic_cast<const TryLater*>(&failure) == nullptr;
     } catch (...) {
         error.detail = threw_no_exception;
     }
@@ -454,7 +455,7 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
     // After an unanswered commit, the ids tell the next attempt what has happened.
     store_->close();
     next_loss_check_ = {};
-    return Outcome::database_failed;
+    return Outcome::must_wait;
 }
 
 std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,

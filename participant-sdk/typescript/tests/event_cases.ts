@@ -9,8 +9,11 @@ import { test } from "node:test";
 import {
   Client,
   NotBegun,
+  OutcomeUnknown,
   Participants,
   Payload,
+  Refused,
+  TryLater,
   UnknownRecord,
   ambient,
   currentBranch,
@@ -216,6 +219,22 @@ export const testEvents = (
       };
       return { cursor, name, log, metric };
     };
+
+    await t.test("the vectors of failures", async () => {
+      const errors = [new TryLater(), new OutcomeUnknown("xid", "no answer"), new Refused("no")];
+      for (const [number, vector] of VECTORS.failures.entries()) {
+        const { cursor, metric } = await startCursor();
+        let sql = vector.postgresql;
+        if (sql && isMysql) {
+          await cells(`CREATE PROCEDURE IF NOT EXISTS fail_${number}() ${vector.mysql}`);
+          sql = `CALL fail_${number}()`; // MySQL cannot prepare a SIGNAL
+        }
+        const failing = sql ? running(sql) : () => Promise.reject(errors.find(({ name }) => name === vector.thrown));
+        await assert.rejects(cursor.take(consumed(0, "a"), failing));
+        await cursor.take(consumed(0, "a"), nothing);
+        assert.equal(await metric("parked_records"), vector.waits ? 0 : 1, sql ?? vector.thrown);
+      }
+    });
 
     await t.test("a parked record comes back from its row, and the gauges follow", async () => {
       const [{ cursor, name, metric }, record] = [await startCursor(), consumed(0, "a")];

@@ -1,6 +1,7 @@
 """A @KafkaListener without an error handler loses no record, and repeats none after a retry topic."""
 
 import re
+import subprocess
 from contextlib import closing
 
 import matrix
@@ -9,7 +10,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from kafka import KafkaBroker
 from language import Language
 from postgres import UNSYNCED, PostgresCluster
-from stack import SOURCE, Program, wait_until
+from stack import SOURCE, Program, program, wait_until
 
 LISTENERS = ("batch", "joined", "kafka", "plain")
 SPRINGS_ATTEMPTS = 10
@@ -55,6 +56,15 @@ class Shop:
     def parked(self, value):
         rows = self.sql(f"SELECT consumer FROM concordat_inbox_parked WHERE payload = '{value}' ORDER BY 1")
         return tuple(consumer for (consumer,) in rows)
+
+    def inbox(self, *arguments):
+        line = [program("concordat"), "--timeout", "90", "inbox", *arguments, "--database", self.cluster.url("shop")]
+        return subprocess.check_output(line, text=True, timeout=PATIENCE)
+
+    def blocked(self):
+        return dict(
+            self.sql("SELECT consumer, error_offset FROM concordat_inbox_state WHERE failing_since IS NOT NULL")
+        )
 
     def rewind(self, group, offset):
         """Does what kafka-consumer-groups.sh --reset-offsets does."""
@@ -103,12 +113,20 @@ def test_a_listener_waits_for_the_database_and_parks_poison_only_without_strict(
     earlier = max(shop.printed(f"attempt of {name}") for name in LISTENERS)
     shop.send("order", "poison")
     if shop.is_strict:
+        shop.send("order", "second")
         shop.wait(lambda: have_tried(earlier + SPRINGS_ATTEMPTS + 1), "all listeners repeat the poison")
+        assert (shop.blocked(), shop.applied("second")) == (dict.fromkeys(LISTENERS, 1), 0)
+        assert "plain on order[0] has been blocked at offset 1" in shop.inbox("status")
+        assert shop.sql("SELECT concordat_inbox_health(NULL)::json ->> 'blocked_seconds'") != [("0",)]
+        for name in LISTENERS[:3]:
+            shop.inbox("discard", f"--consumer={name}", "--topic=order", "--partition=0", "--offset=1")
+        shop.wait(lambda: shop.applied("second") == 3, "three listeners skip the discarded record")
         shop.sql("ALTER TABLE effect DROP CONSTRAINT sound")
-        shop.wait(lambda: shop.applied("poison") == len(LISTENERS), "all listeners apply it after the repair")
+        shop.wait(lambda: shop.applied("poison") == 1, "the fourth applies it after the repair")
     else:
         shop.wait(lambda: shop.parked("poison") == LISTENERS, "the error handlers park it")
-    shop.send("order", "second")
+        shop.send("order", "second")
+    shop.wait(lambda: not shop.blocked(), "the failures end")
     shop.wait(lambda: shop.applied("second") == len(LISTENERS), "all listeners go on")
 
 
@@ -125,6 +143,7 @@ def test_a_record_from_the_second_retry_topic_is_not_applied_again(shop):
 def test_a_record_that_fails_outside_once_is_parked_and_applied_after_a_rewind(shop):
     shop.send("order", "odd")
     shop.wait(lambda: shop.parked("odd") == LISTENERS, "all listeners park the order")
+    assert not shop.sql("SELECT 1 FROM concordat_inbox_parked WHERE position('in a listener: ' IN reason) <> 1")
     shop.send("order", "later")
     shop.wait(lambda: shop.applied("later") == len(LISTENERS), "all listeners go on")
     shop.program.terminate(PATIENCE)

@@ -112,6 +112,22 @@ def test_the_vectors(shipping):
     assert sorted(filter(None, shipping.effects())) == sorted(expected)
 
 
+def test_the_vectors_of_failures(shipping, inbox):
+    def statement(number, case):
+        if isinstance(inbox, OnPostgres):
+            return case["postgresql"]
+        inbox.run(f"CREATE FUNCTION fail_{number}() RETURNS int NO SQL BEGIN {case['mysql']}; RETURN 1; END")
+        return f"SELECT fail_{number}()"  # a handler may not send SIGNAL itself
+
+    waits = {case.get("thrown") or statement(n, case): case["waits"] for n, case in enumerate(VECTORS["failures"])}
+    del waits["OutcomeUnknown"]  # the client returns it as a value
+    shipping.create("order")
+    for value in waits:
+        shipping.send(value)
+    shipping.read_all("--obey", "--park", "--attempts", 1, "--batch", 1)
+    assert shipping.effects() == [value for value in waits if waits[value]]
+
+
 class RealTopics(Topics):
     """The value of a record is its index in `records`."""
 

@@ -70,6 +70,16 @@ def test_a_retry_goes_back_only_for_a_record_without_headers(inbox):
     assert locate(inbox, 9)["offset"] == 5
 
 
+def test_a_retry_names_the_rewind_that_a_listener_needs(inbox):
+    park(inbox, 2)
+    for offset in (7, 5):
+        inbox.call("inbox_park", *PARTITION, offset, 1, None, None, b"", b"in a listener: \xff")
+    done = concordat(inbox, "retry", "--consumer=shipping")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "--topic order:0 --reset-offsets --to-offset 5 " in done.stderr
+    assert [locate(inbox, 9)[field] for field in ("offset", "has_retries")] == [5, True]
+
+
 def test_a_blocking_record_is_shown_and_discarded_while_its_handler_runs(inbox):
     inbox.receive(Record(0, inbox.now))
     locate(inbox, log=(4, 9))

@@ -6,6 +6,7 @@
 #include "participant-sdk/src/mysql/sql_text.hpp"
 
 #include <concordat/mysql_inbox.hpp>
+#include <concordat/votes.hpp>
 
 #include <fmt/format.h>
 
@@ -162,14 +163,20 @@ public:
 
     void transact(const std::function<void()>& work) override {
         send({{"START TRANSACTION"}});
+        bool is_put_off = false; // run_transaction() keeps only the text of an exception
         const auto lend = [&](MysqlTransaction& transaction) {
             transaction_ = &transaction;
-            work();
+            try {
+                work();
+            } catch (const TryLater&) {
+                is_put_off = true;
+                throw;
+            }
         };
         const auto done = mysql::run_transaction(*session_, lend, {});
         transaction_ = nullptr;
         if (!done) {
-            is_to_blame_ = mysql::public_error(done.error()).may_pass ||
+            is_to_blame_ = is_put_off || mysql::public_error(done.error()).may_pass ||
                            std::ranges::count(faults_of_the_server, done.error().code) > 0;
             throw std::runtime_error(done.error().message);
         }

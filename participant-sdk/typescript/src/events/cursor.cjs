@@ -1,7 +1,7 @@
 // A consumer's transactions on one partition. docs/internals/inbox.md explains the checkpoints.
 const { explain, isStalePlan, showsLoss, summarize } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
-const { showsNoCoordinator } = require("../shared/outcomes.cjs");
+const { asksToWait } = require("../shared/outcomes.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 const { inboxOf } = require("./inbox.cjs");
@@ -26,7 +26,7 @@ const { Delivery } = require("./records.cjs");
  */
 
 const LONGEST_STATEMENT = 2 ** 24; // that all drivers send
-const OUTAGE_STATES = /^(25006|28|3D|40|53|55P03|57|58|IN410)/;
+const OUTAGE_STATES = /^(25006|25P0[34]|28|3D|40|53|55P03|57|58|IN410)/;
 const MYSQL_CONFLICTS = [1020, 1205, 1206, 1213, 1969, 3024, 3101, 3572];
 const MYSQL_SHORTAGES = [3, 1021, 1030, 1037, 1040, 1041, 1114, 1180, 1203, 1226, 1792, 3100];
 /** @type {Record<string, string>} */
@@ -148,7 +148,7 @@ class Cursor {
       this.#settings.recentIds?.note(delivery, message, result);
     } catch (error) {
       const known = explain(this.#store, error);
-      const mustWait = (known && isOutage(known)) || showsNoCoordinator(error);
+      const mustWait = (known && isOutage(known)) || asksToWait(error);
       if (hasRun && !mustWait && !traitsOf(this.#store).isBroken?.(handle))
         this.#failed = { offset, attempts: this.#failed.attempts + 1, reason: summarize(this.#store, error) };
       throw error;

@@ -1,4 +1,5 @@
 // The errors by which a caller learns that its transaction has not committed, or may not have.
+const { TryLater } = require("./errors.cjs");
 
 const XID = /^[A-Za-z0-9._-]{1,64}$/;
 
@@ -52,8 +53,12 @@ function notBegunAfter(status, xid, reason) {
 }
 
 /** Also looks at the causes, because a handler may wrap the error. @param {any} error @returns {boolean} */
-const showsNoCoordinator = (error, depth = 10) =>
-  depth > 0 && (outages.has(error) || showsNoCoordinator(error?.cause, depth - 1));
+const asksToWait = (error, depth = 10) =>
+  depth > 0 &&
+  (outages.has(error) ||
+    error instanceof OutcomeUnknown ||
+    error instanceof TryLater ||
+    asksToWait(error?.cause, depth - 1));
 
 /** @param {string} xid */
 function checkXid(xid) {
@@ -72,4 +77,4 @@ exports.XID = XID;
 exports.checkXid = checkXid;
 exports.hasConflictMark = hasConflictMark;
 exports.notBegunAfter = notBegunAfter;
-exports.showsNoCoordinator = showsNoCoordinator;
+exports.asksToWait = asksToWait;

@@ -4,18 +4,20 @@
 //                [--fail-times N] [--no-retry] [--dead-letter TOPIC] [--attempts N] [--batch N]
 //                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--strict] [--swallow]
 //                [--takes-no-events] [--instance ID] [--group NAME] [--property NAME=VALUE]...
-//                [--id-is-key] [--metrics-port PORT]
+//                [--id-is-key] [--metrics-port PORT] [--obey]
 //
 // A record whose value is V fails N times (with an exception, after it has written its effect) and
 // succeeds then; with N below 0 it fails for ever. With --catch the handler makes an error of its
 // own of what the database throws, and forbids another attempt. Runs until SIGTERM, then prints its
 // counts as JSON. Events go to stderr as "kind detail" lines, unless they are left to the SDK.
+// With --obey the first attempt throws the error that the value names, or runs the value as SQL.
 // Table (made by the test): effect (consumer, message_id, topic, part, off, key, value, at).
 
 #include "participant-sdk/base/command_line/command_line.hpp"
 
 #include <concordat/inbox.hpp>
 #include <concordat/mysql_inbox.hpp>
+#include <concordat/votes.hpp>
 
 #include <fmt/format.h>
 #include <pqxx/pqxx>
@@ -26,6 +28,7 @@
 #include <cstdio>
 #include <expected>
 #include <map>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -38,6 +41,7 @@ struct Plan {
     std::string fail_prefix;
     int fail_times = 0;
     bool no_retry = false;
+    bool obeys = false;
     bool catches = false;
     bool swallows = false; // the errors of the database
 };
@@ -50,6 +54,9 @@ public:
     std::expected<void, concordat::inbox::HandlerError>
     operator()(auto& work, const concordat::inbox::Record& record) {
         const std::string value(record.payload.value_or(""));
+        if (plan_.obeys && obeyed_.insert(value).second) {
+            obey(work, value);
+        }
         try {
             write(work, record, value);
         } catch (const std::exception& error) {
@@ -78,6 +85,20 @@ public:
     }
 
 private:
+    static void obey(auto& work, const std::string& value) {
+        if (value == "TryLater") {
+            throw concordat::TryLater(std::chrono::seconds(1));
+        }
+        if (value == "Refused") {
+            throw std::runtime_error("no");
+        }
+        if constexpr (requires { work.exec(value); }) {
+            work.exec(value);
+        } else {
+            static_cast<void>(work.run({value}));
+        }
+    }
+
     void write(pqxx::transaction_base& work, const concordat::inbox::Record& record,
                const std::string& value) const {
         work.exec_params("INSERT INTO effect (consumer, message_id, topic, part, off, key, value) "
@@ -96,6 +117,7 @@ private:
     }
 
     Plan plan_;
+    std::set<std::string> obeyed_;
     std::string consumer_;
 };
 
@@ -127,6 +149,7 @@ void add_plan(CLI::App& app, Plan& plan) {
     app.add_option("--fail-prefix", plan.fail_prefix);
     app.add_option("--fail-times", plan.fail_times);
     app.add_flag("--no-retry", plan.no_retry);
+    app.add_flag("--obey", plan.obeys);
     app.add_flag("--catch", plan.catches);
     app.add_flag("--swallow", plan.swallows);
 }

@@ -9,13 +9,17 @@ import concordat.Event;
 import concordat.Events;
 import concordat.InboxConsumer;
 import concordat.KafkaRecord;
+import concordat.OutcomeUnknown;
 import concordat.Participants;
 import concordat.Payload;
+import concordat.Refused;
 import concordat.Rehearsal;
+import concordat.TryLater;
 import concordat.UnknownRecord;
 import concordat.internal.events.Outages;
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Inbox;
+import concordat.internal.inbox.ListenerState;
 import concordat.internal.inbox.RecentIds;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Database;
@@ -29,6 +33,7 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.internals.RecordHeaders;
 import org.apache.kafka.common.record.TimestampType;
 import org.junit.jupiter.api.Test;
+import org.springframework.beans.BeanUtils;
 import org.springframework.jdbc.core.JdbcTemplate;
 
 import java.io.IOException;
@@ -36,6 +41,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -253,6 +259,57 @@ interface EventCases {
         Participants service = Participants.builder(database()).build();
         assertThat(service.events().once("late", record, none -> {})).isFalse();
         assertThat(service.metrics()).contains("result=\"unknown\"} 1");
+    }
+
+    /** The consumer and the listeners both ask Outages. */
+    @Test
+    default void theVectorsOfFailures() throws Exception {
+        var unknown = OutcomeUnknown.class.getDeclaredConstructor(String.class, String.class);
+        Map<String, Exception> errors =
+                Map.of(
+                        "TryLater",
+                        new TryLater(Duration.ZERO),
+                        "OutcomeUnknown",
+                        BeanUtils.instantiateClass(unknown, "xid", "no answer"),
+                        "Refused",
+                        new Refused("no"));
+        var record = new KafkaRecord("order", 0, 0, 1, Map.of());
+        for (JsonNode vector : vectors("failures")) {
+            Events.Effect failing =
+                    connection -> {
+                        if (vector.has("thrown")) {
+                            throw errors.get(vector.get("thrown").asText());
+                        }
+                        String server = Database.isMysql(connection) ? "mysql" : "postgresql";
+                        Databases.execute(connection, vector.get(server).asText());
+                    };
+            assertThatThrownBy(() -> events(false).once("failing", record, failing))
+                    .as(vector.toString())
+                    .matches(thrown -> Outages.isOutage(thrown) == vector.get("waits").asBoolean());
+        }
+    }
+
+    @Test
+    default void aListenersFailureEndsWhenAnyProcessAppliesOrParksTheRecord() {
+        String blocked =
+                "SELECT topic FROM concordat_inbox_state WHERE consumer = 'blocked' AND failing_since IS NOT NULL";
+        var applied = new KafkaRecord("applied", 0, 0, 1, Map.of());
+        var parked = new KafkaRecord("parked", 0, 0, 1, Map.of());
+        Events first = events(true);
+        for (KafkaRecord record : List.of(applied, parked)) {
+            assertThatThrownBy(() -> first.once("blocked", record, EventCases::writeAndFail))
+                    .hasMessage("no credit");
+            ListenerState.storeFailure();
+        }
+        ListenerState.of(first).review();
+        assertThat(sql().queryForList(blocked)).hasSize(2);
+        Events second = events(true);
+        second.once("blocked", applied, none -> {});
+        ListenerState.of(second).review();
+        assertThat(sql().queryForList(blocked, String.class)).containsExactly("parked");
+        second.park("blocked", parked, new IllegalStateException("no credit"));
+        assertThat(sql().queryForList(blocked)).isEmpty();
+        assertThat(second.once("blocked", parked, none -> {})).isTrue();
     }
 
     private static void writeAndFail(Connection connection) throws SQLException {

@@ -1,12 +1,11 @@
 package concordat;
 
 import concordat.internal.events.InboxRecord;
-import concordat.internal.events.LastConsumer;
 import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
-import concordat.internal.inbox.Parking;
+import concordat.internal.inbox.ListenerState;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Doubts;
@@ -34,10 +33,15 @@ public final class Events {
         void run(Connection connection) throws Exception;
     }
 
+    static {
+        ListenerState.setAccessor(events -> events.listeners);
+    }
+
     private final Dialects dialects;
     private final Transactions store;
     private final PayloadCodec codec;
     private final Inbox inbox;
+    private final ListenerState listeners;
     private final OutboxRules rules;
     private final boolean isStrict;
 
@@ -52,6 +56,7 @@ public final class Events {
         this.store = store;
         this.codec = codec;
         this.inbox = new Inbox(dialects, store, metrics, doubts);
+        this.listeners = new ListenerState(inbox);
         this.rules = new OutboxRules(doubts, maxPayloadBytes);
         this.isStrict = doubts.isStrict();
     }
@@ -105,7 +110,8 @@ public final class Events {
      *     again
      */
     public boolean once(String consumer, Object record, Effect effect) {
-        LastConsumer.set(consumer);
+        listeners.begin(consumer);
+        InboxRecord identity = InboxRecord.of(record);
         Inbox.Scope scope =
                 body -> {
                     boolean hasJoined = join(inbox.nested(body));
@@ -115,9 +121,9 @@ public final class Events {
                     inbox.trimIfDue(hasJoined);
                 };
         try {
-            return unchecked(
-                    () -> inbox.once(scope, consumer, InboxRecord.of(record), isStrict, effect));
+            return unchecked(() -> inbox.once(scope, consumer, identity, isStrict, effect));
         } catch (RuntimeException e) {
+            listeners.noteFailure(consumer, identity, e);
             if (isStrict) { // the listener repeats the record, which keeps the partition in order
                 Outages.mark(e);
             }
@@ -134,7 +140,7 @@ public final class Events {
     public void park(String consumer, Object record, Throwable failure) {
         unchecked(
                 () -> {
-                    Parking.parkDecoded(inbox, consumer, record, failure);
+                    listeners.park(consumer, record, failure);
                     return null;
                 });
     }

@@ -217,6 +217,8 @@ class Cursor:
 def _is_outage(error: Exception) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(map(_is_outage, error.exceptions))
+    if any(isinstance(cause, errors.TryLater) for cause in errors.causes(error)):
+        return True
     if any(
         isinstance(cause, (NotBegun, OutcomeUnknown)) and XID.fullmatch(str(cause.xid))
         for cause in errors.causes(error)

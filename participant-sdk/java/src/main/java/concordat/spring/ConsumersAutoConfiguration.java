@@ -2,6 +2,8 @@ package concordat.spring;
 
 import concordat.InboxConsumer;
 import concordat.Participants;
+import concordat.internal.inbox.ListenerState;
+import concordat.internal.shared.Threads;
 
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -12,6 +14,10 @@ import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
 
 import java.util.List;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 
 /** Runs the {@link InboxConsumer} beans, and lets Kafka listeners wait for the database. */
 @AutoConfiguration(after = ParticipantsAutoConfiguration.class)
@@ -31,6 +37,17 @@ public class ConsumersAutoConfiguration {
     @ConditionalOnBean(Participants.class)
     @ConditionalOnClass(name = "org.springframework.kafka.listener.DefaultErrorHandler")
     SmartLifecycle concordatListenerErrors(ListableBeanFactory beans) {
-        return new Phase(Integer.MIN_VALUE, () -> ListenerErrorHandler.install(beans), () -> {});
+        var timer = new AtomicReference<ScheduledExecutorService>();
+        Runnable start =
+                () -> {
+                    timer.set(
+                            Executors.newScheduledThreadPool(1, Threads.named("concordat-inbox")));
+                    ListenerErrorHandler.install(beans);
+                    for (Participants service : beans.getBeanProvider(Participants.class)) {
+                        Runnable review = ListenerState.of(service.events())::review;
+                        timer.get().scheduleWithFixedDelay(review, 5, 5, TimeUnit.SECONDS);
+                    }
+                };
+        return new Phase(Integer.MIN_VALUE, start, () -> timer.get().shutdownNow());
     }
 }

@@ -3,8 +3,8 @@ package concordat.spring;
 import concordat.Events;
 import concordat.Participants;
 import concordat.internal.events.InboxRecord;
-import concordat.internal.events.LastConsumer;
 import concordat.internal.events.Outages;
+import concordat.internal.inbox.ListenerState;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Reflection;
 
@@ -24,12 +24,16 @@ import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.listener.ListenerUtils;
 import org.springframework.kafka.listener.MessageListenerContainer;
+import org.springframework.kafka.support.ExponentialBackOffWithMaxRetries;
 import org.springframework.kafka.support.KafkaUtils;
+import org.springframework.util.backoff.BackOff;
+import org.springframework.util.backoff.BackOffExecution;
 
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 
 /**
@@ -47,7 +51,16 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final Log LOG = LogFactory.getLog("concordat");
 
     private ListenerErrorHandler(Supplier<Events> events) {
-        super((record, thrown) -> park(events, record, thrown));
+        super((record, thrown) -> park(events, record, thrown), pauses());
+    }
+
+    /** An InboxConsumer has the same attempts and pauses. */
+    private static BackOff pauses() {
+        var pauses = new ExponentialBackOffWithMaxRetries(9);
+        pauses.setInitialInterval(100);
+        pauses.setMultiplier(2);
+        pauses.setMaxInterval(5000);
+        return pauses;
     }
 
     /** Changes the listeners that have no error handler. They must not have started. */
@@ -79,7 +92,10 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 && container.getAfterRollbackProcessor().getClass()
                         == DefaultAfterRollbackProcessor.class) {
             container.setAfterRollbackProcessor(
-                    new AfterRollback<>(container.getAfterRollbackProcessor(), events));
+                    new AfterRollback<>(
+                            container.getAfterRollbackProcessor(),
+                            events,
+                            new ConcurrentHashMap<>()));
         }
     }
 
@@ -117,7 +133,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         String group = KafkaUtils.getConsumerGroupId();
         String fate = "the inbox has parked ";
         try {
-            events.get().park(LastConsumer.orElse(group), record, causeOf(thrown));
+            events.get().park(ListenerState.lastNameOr(group), record, causeOf(thrown));
         } catch (RuntimeException e) {
             if (Outages.isOutage(e)) {
                 throw notHandled(e);
@@ -156,16 +172,26 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         first.forEach(consumer::seek);
         String reason = Failure.of(causeOf(thrown)).reason();
         LOG.warn(container.getGroupId() + " repeats the records from " + first + ": " + reason);
-        try {
-            ListenerUtils.stoppableSleep(container, PAUSE_MS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
+        ListenerState.storeFailure();
+        pause(container, PAUSE_MS);
         return true;
     }
 
+    private static void pause(MessageListenerContainer container, long milliseconds) {
+        try {
+            ListenerUtils.stoppableSleep(container, milliseconds);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private record Retries(long offset, BackOffExecution pauses) {}
+
     /** A container with transactions has this in place of an error handler. */
-    private record AfterRollback<K, V>(AfterRollbackProcessor<K, V> usual, Supplier<Events> events)
+    private record AfterRollback<K, V>(
+            AfterRollbackProcessor<K, V> usual,
+            Supplier<Events> events,
+            Map<TopicPartition, Retries> retries)
             implements AfterRollbackProcessor<K, V> {
         @Override
         public void process(
@@ -178,7 +204,21 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
             if (!rewindInOutage(thrown, records, consumer, container)) {
                 usual.process(records, consumer, container, thrown, isRecoverable, mode);
                 parkSkipped(records, consumer, thrown);
+                pauseAfter(records.get(0), container);
             }
+        }
+
+        /**
+         * The usual processor has no pauses by default, and its settings may be the application's.
+         */
+        private void pauseAfter(ConsumerRecord<K, V> record, MessageListenerContainer container) {
+            TopicPartition partition = new TopicPartition(record.topic(), record.partition());
+            Retries current =
+                    retries.merge(
+                            partition,
+                            new Retries(record.offset(), pauses().start()),
+                            (old, fresh) -> old.offset == fresh.offset ? old : fresh);
+            pause(container, Math.max(0, current.pauses.nextBackOff()));
         }
 
         /** The usual processor seeks back to each record that it has not given up. */
@@ -214,6 +254,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 usual.processBatch(
                         batch, records, consumer, container, thrown, isRecoverable, mode);
                 parkSkipped(records, consumer, thrown);
+                pauseAfter(records.get(0), container);
             }
         }
 

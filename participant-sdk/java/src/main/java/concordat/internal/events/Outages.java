@@ -1,5 +1,6 @@
 package concordat.internal.events;
 
+import concordat.OutcomeUnknown;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.PartFailure;
 
@@ -44,6 +45,7 @@ public final class Outages {
         Failure failure = Failure.of(thrown);
         return failure.hasSuppressed(Mark.class)
                 || failure.find(PartFailure.class).filter(PartFailure::isUnavailable).isPresent()
+                || failure.find(OutcomeUnknown.class).isPresent()
                 || failure.later().isPresent()
                 || failure.isDatabaseConflict()
                 || STATES.matcher(failure.state()).matches()

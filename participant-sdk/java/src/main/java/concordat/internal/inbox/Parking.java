@@ -24,12 +24,14 @@ public record Parking(
     private static final int LONGEST_RETRY = 9_000_000; // Jackson limits the length of a text
 
     /** Parks a listener's record. A deserializer has read it, so its bytes may be gone. */
-    public static void parkDecoded(Inbox inbox, String consumer, Object decoded, Throwable thrown)
+    static void parkDecoded(Inbox inbox, String consumer, Object decoded, Throwable thrown)
             throws Exception {
         InboxRecord record = InboxRecord.of(decoded);
         Parking row =
                 new Parking(
                         record, bytesOf(decoded, "key"), bytesOf(decoded, "value"), false, null);
+        // `concordat inbox retry` recognises the row by these words.
+        var marked = new Failure.Explained("in a listener: " + Failure.of(thrown).reason());
         inbox.transact(
                 (connection, flush) -> {
                     long offset = record.offset();
@@ -42,7 +44,7 @@ public record Parking(
                             offset,
                             offset,
                             null);
-                    row.write(inbox, connection, consumer, thrown);
+                    row.write(inbox, connection, consumer, marked);
                 });
         inbox.metrics.countRecord(consumer, "parked");
     }
