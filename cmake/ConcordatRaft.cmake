@@ -68,6 +68,8 @@ function(concordat_download_raft archive)
         message(FATAL_ERROR "libraft ${raft_version} is not installed and was not downloaded (${status}). "
                             "Get ${raft_url}, and set CONCORDAT_RAFT_SOURCE to its path.")
     endif()
+    # This fails for the login page of a proxy, which must not be kept.
+    file(ARCHIVE_EXTRACT INPUT "${archive}.part" DESTINATION "${raft_directory}")
     file(RENAME "${archive}.part" "${archive}")
 endfunction()
 
