@@ -1,12 +1,14 @@
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/groups/registrations.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 namespace concordat::cli {
@@ -16,34 +18,60 @@ std::string path_of(const std::string& name) {
     return "/v1/participants/" + transport::percent_encode(name);
 }
 
-/// The participant's registration, or an empty object if it has none.
+/// The leader's registration, as in Registrations. It is empty for a new name, and for a caller who
+/// is no operator, because a service's token may register but not read.
 std::expected<Json, ExitCode> stored_registration(Session& session, const std::string& name) {
-    const auto answer = session.send({.target = "/v1/participants"});
-    if (!answer) {
-        return std::unexpected(answer.error());
+    const auto caller = session.send({.target = "/v1/caller"});
+    if (!caller) {
+        return std::unexpected(caller.error());
     }
-    for (const Json& stored : items(parse(answer->body).value_or(Json::object()), "participants")) {
-        if (cell(stored, "name") == name) {
-            return stored;
-        }
+    if (std::ranges::count(items(parse(caller->body).value_or(Json::object()), "roles"),
+                           Json("operator")) == 0) {
+        fmt::print(
+            stderr,
+            "concordat: warning: without the role operator, omitted settings may be reset\n");
+        return Json::object();
     }
-    return Json::object();
+    const auto all = read_registrations(session);
+    if (!all) {
+        return std::unexpected(all.error());
+    }
+    return all->contains(name) ? all->at(name) : Json::object();
 }
 
-/// A pin leaves the settings that `body` does not name as they are.
-ExitCode put_pin(Session& session, const std::string& name, Json body, const Json& stored) {
-    for (const char* key :
-         {"base_url", "database", "tls_name", "call_timeout", "max_concurrent_calls"}) {
-        if (stored.contains(key)) {
-            body.emplace(key, stored.at(key));
-        }
+ExitCode put_registration(Session& session, const std::string& name,
+                          const ParticipantArguments& wanted) {
+    return show(session,
+                {.method = "PUT", .target = path_of(name), .body = participant_body(wanted)},
+                print_participants);
+}
+
+/// PUT resets what its body omits, except metadata and the pin. So the stored values are sent
+/// again.
+ExitCode edit_registration(Session& session, const std::string& name, ParticipantArguments wanted) {
+    const auto stored = stored_registration(session, name);
+    if (!stored) {
+        return stored.error();
     }
-    const ExitCode code =
-        show(session, {.method = "PUT", .target = path_of(name), .body = body.dump()},
-             print_participants);
-    const std::string before = cell(stored, "database");
-    const std::string now = cell(body, "database");
-    if (code == ExitCode::ok && !before.empty() && now != before && now != "any") {
+    const auto keep = [](std::string& field, const std::string& value) {
+        field = field.empty() ? value : field;
+    };
+    keep(wanted.base_url, text_in(*stored, "base_url"));
+    keep(wanted.tls_name, text_in(*stored, "tls_name"));
+    keep(wanted.call_timeout, text_in(*stored, "call_timeout"));
+    keep(wanted.plain, stored->value("plain", ""));
+    if (!wanted.max_concurrent_calls && stored->contains("max_concurrent_calls")) {
+        wanted.max_concurrent_calls =
+            Json::parse(cell(*stored, "max_concurrent_calls")).get<std::uint32_t>();
+    }
+    if (wanted.base_url.empty()) {
+        fmt::print(stderr, "concordat: --url is required to register {}\n", name);
+        return ExitCode::usage;
+    }
+    const ExitCode code = put_registration(session, name, wanted);
+    const std::string before = text_in(*stored, "database");
+    const std::string& now = wanted.database;
+    if (code == ExitCode::ok && !before.empty() && !now.empty() && now != before && now != "any") {
         fmt::print(stderr,
                    "concordat: warning: {0} had database {1}. New transactions with it fail unless "
                    "its service has database {2}. If that id is a mistake, run this command again "
@@ -78,7 +106,10 @@ ExitCode pin_current_database(Session& session, const std::string& name) {
                    "it, run `concordat participant set {0} --url URL --database ID`\n",
                    name, cell(stored, "database"));
     }
-    return put_pin(session, name, Json::object(), stored);
+    ParticipantArguments pin;
+    pin.base_url = cell(stored, "base_url");
+    pin.database = cell(stored, "database");
+    return edit_registration(session, name, std::move(pin));
 }
 
 void add_pin(CommandLine& line, CLI::App& group) {
@@ -96,15 +127,21 @@ void add_set(CommandLine& line, CLI::App& group) {
         ParticipantArguments definition;
         std::vector<std::string> metadata;
         std::string plain_file;
+        bool replaces = false;
     };
     auto arguments = std::make_shared<Arguments>();
-    CLI::App& command = *group.add_subcommand("set", "Register a participant, or change it");
+    CLI::App& command =
+        *group.add_subcommand("set", "Register a participant, or change the given settings");
     command.footer("Example:\n  concordat participant set inventory --url https://inventory:8080");
     command.add_option("NAME", arguments->name)->required();
+    CLI::Option* url = command
+                           .add_option("--url", arguments->definition.base_url,
+                                       "Base URL of the participant or external HTTP API")
+                           ->check(not_empty);
     command
-        .add_option("--url", arguments->definition.base_url,
-                    "Base URL of the participant or external HTTP API")
-        ->required();
+        .add_flag("--replace", arguments->replaces,
+                  "Reset the limits, --tls-name and --plain if they are not given")
+        ->needs(url);
     command.add_option("--tls-name", arguments->definition.tls_name, "Expected certificate name");
     command.add_option("--call-timeout", arguments->definition.call_timeout,
                        "Time limit for one call, e.g. 10s");
@@ -138,15 +175,13 @@ void add_set(CommandLine& line, CLI::App& group) {
             }
             arguments->definition.plain = *functions;
         }
-        const std::string body = participant_body(arguments->definition);
-        if (!arguments->definition.database.empty() && arguments->plain_file.empty() &&
-            !session.settings().curl) {
-            const auto stored = stored_registration(session, arguments->name);
-            return stored ? put_pin(session, arguments->name, Json::parse(body), *stored)
-                          : stored.error();
+        if (session.settings().curl && !arguments->replaces) {
+            fmt::print(stderr, "concordat: warning: this request resets the settings that it "
+                               "omits, as --replace does\n");
         }
-        return show(session, {.method = "PUT", .target = path_of(arguments->name), .body = body},
-                    print_participants);
+        return arguments->replaces || session.settings().curl
+                   ? put_registration(session, arguments->name, arguments->definition)
+                   : edit_registration(session, arguments->name, arguments->definition);
     });
 }
 

@@ -20,12 +20,12 @@ Json with_raw_members(wire::JsonReader& reader) {
     return members;
 }
 
+} // namespace
+
 std::string text_in(const Json& participant, const char* name) {
     const Json value = Json::parse(participant.value(name, "null"), nullptr, false);
     return value.is_string() ? value.get<std::string>() : std::string();
 }
-
-} // namespace
 
 std::expected<Registrations, ExitCode> read_registrations(Session& group) {
     const auto answer = group.send({.target = "/v1/participants?health=true"}); // of the leader

@@ -103,6 +103,20 @@ def test_the_command_line_takes_a_file_as_windows_saves_it(api, tmp_path, xid):
     assert seen.headers["content-type"] == "application/x-www-form-urlencoded"
 
 
+def test_the_command_line_changes_only_what_it_is_given(api):
+    words, place = [api.url, "participant", "set", "edited"], "/v1/participants/edited"
+    plain = '{"do": {"path": "/do", "body": {"id": 123456789012345678901234, "price": 1.50}}}'
+    assert command(*words, "--call-timeout", "7s").returncode == 2
+    options = ["--call-timeout", "7s", "--max-concurrent-calls", "3", "--tls-name", "cards", "--metadata", "a=X-A"]
+    assert command(*words, "--url", "https://127.0.0.1:1", *options, "--plain", "-", text=plain).returncode == 0
+    before = api("GET", place).text
+    assert command(*words, "--url", "https://127.0.0.1:2").returncode == 0
+    assert command(*words, "--call-timeout", "8s").returncode == 0
+    assert api("GET", place).text == before.replace("0.1:1", "0.1:2").replace("7s", "8s")
+    assert command(*words, "--url", "https://127.0.0.1:2", "--replace").returncode == 0
+    assert not {"plain", "tls_name"} & set(api("GET", place).json)
+
+
 def test_metadata_reaches_who_asks_for_it_and_stays_text(api, cluster, make, make_participant, xid):
     asks, other = make_participant(metadata={"tenant": "X-Tenant", "absent": "X-Absent"}), make_participant()
     register_participant(cluster, asks.name, asks.url)  # as a service does when it starts
