@@ -7639,8 +7639,8 @@ components:
     GuaranteeName:
       type: string
       description: The name of a guarantee that the check evaluates. One of one-outcome, survives-crash, survives-failover,
-        nothing-in-doubt, can-be-restored, losses-are-found, events-arrive or only-known-callers. Later versions may add
-        values.
+        nothing-in-doubt, can-be-restored, losses-are-found, events-arrive, only-known-callers or transactions-commit. Later
+        versions may add values.
       x-known-values:
       - one-outcome
       - survives-crash
@@ -7650,6 +7650,7 @@ components:
       - losses-are-found
       - events-arrive
       - only-known-callers
+      - transactions-commit
     CheckCondition:
       type: string
       description: The stable name of a finding (see docs/operating/check.md). One of no-facts, no-node-facts,
@@ -7720,6 +7721,8 @@ components:
       - no-secret
       - participant-without-tls
       - file-refused
+      - many-aborts
+      - certificate-expires
       - not-pinned
       - paused
       - owners-not-enforced
@@ -7735,6 +7738,7 @@ components:
       - keeps-silent-clients
       - no-age-indexes
       - clean-up-behind
+      - slow-service
     NodeFacts:
       type: object
       required:
@@ -7764,6 +7768,9 @@ components:
         prepares_in_order:
           type: boolean
           description: The setting transactions.prepare_in_order. Nodes before 0.8.0 lack this field.
+        certificate_expires:
+          type: boolean
+          description: The node's certificate expires soon. Nodes before 0.8.0 lack this field.
         has_refused_file:
           type: boolean
           description: The node has rejected its access file or its secret file.
@@ -8871,6 +8878,11 @@ components:
         last_call_at:
           $ref: '#/components/schemas/Time'
           description: When the last call ended. It is absent in the state `unused`.
+        latency_ms:
+          type: integer
+          minimum: 0
+          description: The mean time to answer a prepare or a step, over the last one to two minutes. It is absent if there was
+            no such answer.
         calls:
           type: integer
           minimum: 0
@@ -9244,6 +9256,9 @@ components:
       required:
       - locks
       properties:
+        suspended:
+          type: boolean
+          description: Present while a restored cluster grants no lock, which lasts 132 seconds.
         locks:
           type: array
           description: The locks on this page.

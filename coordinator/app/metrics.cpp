@@ -182,10 +182,27 @@ void add_guarantees(Exposition& out, const http::check::Report& report) {
         out.value(report.line(guarantee).verdict() <= http::check::Verdict::accepted ? 1 : 0,
                   {{"guarantee", std::string(vocabulary::name_of(guarantee))}});
     }
+    out.family("concordat_check_findings",
+               "1 for each participant or node that the leader's last check has named.",
+               prometheus::MetricType::Gauge);
+    for (const auto guarantee : vocabulary::all<http::check::Guarantee>) {
+        for (const auto& [condition, subject] : report.line(guarantee).named()) {
+            out.value(1, {{"guarantee", std::string(vocabulary::name_of(guarantee))},
+                          {"condition", std::string(vocabulary::name_of(condition))},
+                          {"subject", subject}});
+        }
+    }
 }
 
 void add_calls(Exposition& out, const NodeFigures& figures) {
     const auto& core = figures.transactions;
+    out.family(
+        "concordat_participant_abort_ratio",
+        "Share of a participant's recent transactions that it aborted by conflict or deadline.",
+        prometheus::MetricType::Gauge);
+    for (const auto& [participant, aborts] : core.aborts) {
+        out.value(aborts.recent_ratio, {{"participant", participant.value()}});
+    }
     out.family("concordat_branch_calls_total", "Calls to participants, by operation.",
                prometheus::MetricType::Counter);
     const auto by_operation = [&out](const std::string& operation, std::uint64_t calls) {

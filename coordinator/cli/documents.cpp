@@ -371,6 +371,8 @@ void print_transaction(const std::string& body, bool json) {
                              "decided_at", "finished_at"}) {
         print_fact(name, cell(*document, name));
     }
+    print_fact("conflict",
+               flag(*document, "conflict") ? "yes: the same work may commit under a new xid" : "");
     print_fact("attention", flag(*document, "needs_attention") ? "needed" : "");
     print_branches(*document);
     std::vector<Row> rows;
@@ -430,6 +432,7 @@ void print_participants(const std::string& body, bool json) {
     std::vector<std::string> awaited{"AWAITED"};
     std::vector<std::string> databases{"DATABASE"};
     std::vector<std::string> lost{"LOST COMMITS"};
+    std::vector<std::string> latencies{"LATENCY"};
     for (const Json& item : participants) {
         Row& row =
             rows.emplace_back(Row{cell(item, "name"), cell(item, "base_url"),
@@ -444,6 +447,7 @@ void print_participants(const std::string& body, bool json) {
         awaited.emplace_back(flag(item, "awaited") ? "yes" : "");
         databases.push_back(cell(item, "database") + (flag(item, "pinned") ? " (pinned)" : ""));
         lost.push_back(cell(health, "lost"));
+        latencies.push_back(health.contains("latency_ms") ? cell(health, "latency_ms") + "ms" : "");
         for (const Json& warning : items(item, "warnings")) {
             fmt::print(stderr, "concordat: warning: {}: {}\n", cell(item, "name"),
                        cell(Json{{"text", warning}}, "text"));
@@ -453,6 +457,7 @@ void print_participants(const std::string& body, bool json) {
     add_column_if_used(rows, awaited);
     add_column_if_used(rows, lost);
     add_column_if_used(rows, databases);
+    add_column_if_used(rows, latencies);
     fmt::print("{}", format_table(rows));
 }
 
@@ -465,7 +470,10 @@ void print_cluster(const std::string& body, bool json,
     for (const char* name : {"cluster", "group_id", "node_id", "role", "leader_id", "serving",
                              "term", "epoch", "commit_index", "applied_index", "draining",
                              "refuses", "trouble", "advice", "version", "level", "stamp"}) {
-        print_fact(name, cell(*document, name));
+        const bool is_normal =
+            name == std::string_view("serving") && cell(*document, "role") == "follower";
+        print_fact(name,
+                   cell(*document, name) + (is_normal ? " (a follower forwards requests)" : ""));
     }
     std::vector<Row> rows{{"NODE", "VERSION", "LEVEL", "LEADER", "API", "PEER ADDRESS",
                            "MATCH INDEX", "LAG", "LAST CONTACT", "STATE"}};

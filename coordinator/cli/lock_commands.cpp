@@ -38,6 +38,10 @@ void print_locks(const std::string& body, bool json) {
     for (const Json& lock : items(*document, "locks")) {
         add_rows(rows, lock);
     }
+    if (document->contains("suspended")) {
+        fmt::print(stderr, "concordat: the restored cluster grants no lock for 132 seconds, "
+                           "because earlier holders may still run\n");
+    }
     fmt::print("{}", format_table(rows));
     if (const std::string next = cell(*document, "next_cursor"); !next.empty()) {
         fmt::print(stderr, "more: --cursor {}\n", next);

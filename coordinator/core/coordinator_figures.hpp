@@ -18,6 +18,7 @@ namespace concordat::core {
 struct AbortsByParticipant {
     std::uint64_t refused = 0;
     std::uint64_t silent = 0; ///< no vote before the deadline
+    double recent_ratio = 0;  ///< see WorkCounts::abort_ratio()
 };
 
 struct CutFigures {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "coordinator/core/ids.hpp"
+#include "coordinator/core/recent_work.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -26,6 +27,7 @@ struct ParticipantHealth {
     std::size_t queued = 0;
     std::size_t waiting = 0; ///< transactions that wait for it
     std::size_t lost = 0;    ///< commits that it no longer has
+    WorkCounts recent;
 };
 using ParticipantsHealth = std::map<ParticipantName, ParticipantHealth>;
 

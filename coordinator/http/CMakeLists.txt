@@ -45,6 +45,7 @@ concordat_add_library(
             check/advice_rules.cpp
             check/check_routes.cpp
             check/facts.cpp
+            check/flow_rules.cpp
             check/group_rules.cpp
             check/inspector.cpp
             check/report.cpp

@@ -30,6 +30,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A guarantee fails or is unknown; concordat check names cause and remedy
+      - alert: ConcordatTransactionsAbort
+        expr: max by (job, group, participant) (concordat_participant_abort_ratio) >= 0.2
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A fifth or more of this participant's transactions abort there by a lock conflict or a deadline
+      - alert: ConcordatServiceDown
+        expr: max by (job, group, subject) (concordat_check_findings{guarantee="transactions-commit",condition="no-facts"}) > 0
+        for: 6m
+        labels: {severity: critical}
+        annotations:
+          summary: This service has not answered the leader's checks for six minutes
+      - alert: ConcordatCertificateDue
+        expr: max by (job, group, subject) (concordat_check_findings{condition="certificate-expires",subject!~"node .*"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of this service expires soon; concordat check has the remedy
       - alert: ConcordatBranchInDoubt
         expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds) > 300
         for: 1m
@@ -162,6 +179,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A relay has not been ready for five minutes; its /readyz and `concordat outbox status` say why
+      - alert: ConcordatRelayCertificateExpires
+        expr: min by (job, group, use) (concordat_outbox_certificate_days) < 14
+        labels: {severity: warning}
+        annotations:
+          summary: A relay's certificate expires within two weeks
       - alert: ConcordatOutboxLags
         expr: max by (job, group) (concordat_outbox_oldest_seconds) > 60
         for: 1m

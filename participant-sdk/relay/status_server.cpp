@@ -4,6 +4,7 @@
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
+#include "participant-sdk/base/wire/metric_text.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
 
 #include <nlohmann/json.hpp>
@@ -187,13 +188,15 @@ StatusServer::StatusServer(const Options& options, std::shared_ptr<transport::Tl
       telemetry_(telemetry),
       leases_(leases),
       monitor_(monitor),
+      tls_(std::move(tls)),
+      kafka_expiry_(transport::expiry_in(options.kafka.certificate_file)),
       threads_(1, "http") {
     transport::ServerOptions server;
     server.address = options.http.address;
     server.port = options.http.port;
     server.body_limit_bytes = 64 * 1024;
     server.max_connections = 64;
-    server.tls = std::move(tls);
+    server.tls = tls_;
     server_ = std::make_unique<transport::Server>(
         threads_, server,
         [this](transport::Request&& request, transport::Responder respond) {
@@ -202,6 +205,21 @@ StatusServer::StatusServer(const Options& options, std::shared_ptr<transport::Tl
         [](const transport::ProtocolError& error) {
             return problem(error.status, "Bad Request", error.detail);
         });
+}
+
+std::string StatusServer::certificate_metrics() const {
+    using Days = std::chrono::duration<double, std::chrono::days::period>;
+    constexpr std::string_view name = "concordat_outbox_certificate_days";
+    wire::MetricText text;
+    text.describe(name, "Until a certificate of this relay expires.", "gauge");
+    for (const auto& [use, end] : {std::pair{"http", tls_ ? tls_->expiry() : std::nullopt},
+                                   std::pair{"kafka", kafka_expiry_}}) {
+        if (end) {
+            text.add(name, {{"use", use}},
+                     std::to_string(Days(*end - transport::TlsContext::Clock::now()).count()));
+        }
+    }
+    return text.take();
 }
 
 StatusServer::~StatusServer() {
@@ -248,7 +266,8 @@ void StatusServer::handle_get(const transport::Request& request, transport::Resp
         respond(readiness());
     } else if (path == "/metrics") {
         response.content_type = "text/plain; version=0.0.4";
-        response.body = render_metrics(telemetry_, leases_.status(), reasons_not_ready().empty());
+        response.body = render_metrics(telemetry_, leases_.status(), reasons_not_ready().empty()) +
+                        certificate_metrics();
         respond(std::move(response));
     } else if (path == "/v1/outbox") {
         respond(outbox_status());

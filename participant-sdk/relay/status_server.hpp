@@ -69,11 +69,15 @@ private:
     [[nodiscard]] std::map<std::string, std::string> reasons_not_ready() const;
     [[nodiscard]] transport::Response readiness() const;
     [[nodiscard]] transport::Response outbox_status() const;
+    [[nodiscard]] std::string certificate_metrics() const;
 
     const Options& options_;
     const Telemetry& telemetry_;
     const LeaseKeeper& leases_;
     Monitor& monitor_;
+    const std::shared_ptr<transport::TlsContext> tls_;
+    // librdkafka does not notice a renewed file, so this is read only at the start too.
+    const std::optional<transport::TlsContext::Clock::time_point> kafka_expiry_;
     transport::IoThreads threads_;
     std::unique_ptr<transport::Server> server_;
 };

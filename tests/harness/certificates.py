@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ssl
 import subprocess
+import time
 from pathlib import Path
 
 from stack import program
@@ -41,6 +42,20 @@ class Certificates:
              "-keyout", self.key, "-out", self.certificate, *(part for one in extensions for part in ("-addext", one))],
             check=True, capture_output=True)
         return self.trust(with_certificate=True)
+
+    def date(self, begin: float, end: float) -> None:
+        """Signs `certificate` again. It is valid between these numbers of days from now."""
+        (self.folder / "index").write_text("")
+        (self.folder / "ca.cnf").write_text(
+            "[ca]\ndefault_ca=ca\ndatabase=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\ncopy_extensions=copyall\n"
+            "policy=names\n[names]\ncommonName=optional\n")
+        first, last = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86400)) for days in (begin, end))
+        for command in (
+            ["x509", "-x509toreq", "-copy_extensions", "copyall", "-in", self.certificate, "-key", self.key, "-out", "request"],
+            ["ca", "-batch", "-notext", "-rand_serial", "-config", "ca.cnf", "-cert", self.authority, "-keyfile", "ca.key",
+             "-in", "request", "-out", self.certificate, "-startdate", first, "-enddate", last],
+        ):
+            subprocess.run(["openssl", *command], cwd=self.folder, check=True, capture_output=True)
 
     def settings(self) -> dict[str, str]:
         return {"tls.certificate_file": str(self.certificate), "tls.key_file": str(self.key),

@@ -141,7 +141,8 @@ struct DoneReply {
 };
 struct LockPage {
     std::vector<LockView> items;
-    std::string next_after; ///< empty on the last page
+    std::string next_after;    ///< empty on the last page
+    bool is_suspended = false; ///< after a restore: see lost_group()
 };
 struct SessionPage {
     std::vector<SessionView> items;

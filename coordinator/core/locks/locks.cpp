@@ -308,6 +308,7 @@ void Locks::serve(RequestToken token, const GetLockRequest& request) {
 void Locks::serve(RequestToken token, const ListLocksRequest& request) {
     const auto& locks = state_.locks().locks();
     LockPage page;
+    page.is_suspended = state_.locks().find(lost_group()) != nullptr;
     std::size_t looked_at = 0;
     auto next = request.after < request.prefix ? locks.lower_bound(request.prefix)
                                                : locks.upper_bound(request.after);

@@ -5,6 +5,7 @@
 #include "coordinator/core/transactions/driver.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace concordat::core {
 
@@ -181,13 +182,29 @@ void Lifecycle::decided(VolatileTransaction& transaction, const Decide& decision
     ++figures_.decided[protocol][static_cast<std::size_t>(decision.outcome)];
     ++figures_.decided_by_reason[static_cast<std::size_t>(decision.reason)];
     figures_.decision_times[protocol].add(turn_.now() - transaction.accepted_at);
+    ++decisions_;
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (std::exchange(branch.lane->counted_decision, decisions_) != decisions_) {
+            ++branch.lane->recent_work.current(turn_.now()).decided;
+        }
+    }
 }
 
-void Lifecycle::note_abort(const Decide& decision, std::vector<ParticipantName> because_of) {
+void Lifecycle::note_abort(const VolatileTransaction& transaction, const Decide& decision,
+                           std::vector<ParticipantName> because_of) {
     const bool refused = decision.reason == DecisionReason::participant_refused;
     for (const ParticipantName& name : because_of) {
         AbortsByParticipant& aborts = figures_.aborts[name];
         ++(refused ? aborts.refused : aborts.silent);
+    }
+    std::set<CallLane*> failed;
+    for (const VolatileBranch& branch : transaction.branches) {
+        if ((!refused || branch.refusal == RefusalKind::conflict) &&
+            std::ranges::count(because_of, branch.spec.participant) > 0 &&
+            failed.insert(branch.lane).second) {
+            WorkCounts& counts = branch.lane->recent_work.current(turn_.now());
+            ++(refused ? counts.conflicts : counts.deadlines);
+        }
     }
     aborts_.push_back({decision.xid, decision.reason, std::move(because_of), decision.detail});
 }

@@ -42,7 +42,8 @@ public:
     void propose_precommit(VolatileTransaction& transaction);
     void release_commits();
     /// This leader has aborted it, and because of whom.
-    void note_abort(const Decide& decision, std::vector<ParticipantName> because_of);
+    void note_abort(const VolatileTransaction& transaction, const Decide& decision,
+                    std::vector<ParticipantName> because_of);
     /// DECIDE is committed, under this leader or an earlier one.
     void decided(VolatileTransaction& transaction, const Decide& decision);
 
@@ -79,6 +80,7 @@ private:
     Instant late_ends_since_{};
     std::vector<VolatileTransaction*> finished_at_begin_;
     std::vector<std::pair<Xid, Command>> held_commits_;
+    std::uint64_t decisions_ = 0;
     std::vector<Abort> aborts_;
     std::vector<SagaAlarm> alarms_;
 };

@@ -247,6 +247,9 @@ CoordinatorFigures Transactions::figures() const {
     figures.in_flight = turn_.leads() ? live_.count() : state_.transactions().unfinished().size();
     figures.undecided = live_.undecided();
     figures.undelivered = live_.count() - live_.undecided();
+    for (auto& [name, aborts] : figures.aborts) {
+        aborts.recent_ratio = calls_.recent_work(name).abort_ratio();
+    }
     figures.queued_calls = calls_.queued();
     figures.waiting_for_room = calls_.room().size();
     figures.steps_in_doubt = sagas_.in_doubt();

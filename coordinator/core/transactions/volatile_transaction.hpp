@@ -103,10 +103,11 @@ struct Waiter {
 /// branch must not move then: branches are enlisted only before the first call.
 struct VolatileBranch : QueuedCall {
     BranchSpec spec;
+    Instant asked_at{}; ///< when the first call left that has no answer yet
     Operation operation = Operation::prepare;
     VoteState vote = VoteState::enlisted;       ///< two-phase commit, also by a quorum
     StepState step = StepState::waiting;        ///< sagas
-    RefusalKind refusal = RefusalKind::service; ///< sagas: of the latest answer
+    RefusalKind refusal = RefusalKind::service; ///< of the latest answer
     std::uint16_t shown_as = 0;                 ///< its place in what clients see
     bool in_flight = false;         ///< the current attempt has been sent and not been answered
     bool may_be_prepared = false;   ///< some leader may have sent PREPARE

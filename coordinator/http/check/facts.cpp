@@ -166,7 +166,8 @@ ServiceFacts service_facts_in(const Json& told) {
         facts.database = std::unexpected(
             Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
                     "Check that its database answers, and that no commit waits for a standby. If "
-                    "the function is missing, run concordat schema apply --database URL"});
+                    "the function is missing, run concordat schema apply --database URL",
+                    true});
     } else {
         facts.database = std::unexpected(Silence{"the service has a store that it cannot examine",
                                                  "Check that store yourself, and accept no-facts"});
@@ -179,7 +180,7 @@ NodeFacts node_facts_in(const Json& told) {
             told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(),
             told.value("enforces_owners", true),   told.value("has_refused_file", false),
             told.value("has_recent_backup", true), told.value("protects_names", true),
-            told.value("prepares_in_order", true)};
+            told.value("prepares_in_order", true), told.value("certificate_expires", false)};
 }
 
 template <class Facts>
@@ -188,15 +189,17 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
     if (!answer && answer.error().detail.contains("certificate")) {
         return std::unexpected(Silence{"the TLS handshake with it fails: " + answer.error().detail,
                                        "Give it a valid certificate for the host of its URL, and "
-                                       "let it and the leader trust each other's CA"});
+                                       "let it and the leader trust each other's CA",
+                                       true});
     }
     if (!answer) {
         return std::unexpected(Silence{"it does not answer: " + answer.error().detail,
-                                       "Start it, and let the leader reach its URL"});
+                                       "Start it, and let the leader reach its URL", true});
     }
     const std::string status = "it answers with status " + std::to_string(answer->status);
     if (answer->status == 401 || (answer->status >= 500 && answer->status != 501)) {
-        return std::unexpected(Silence{status, "Read its log, or that of its gateway"});
+        return std::unexpected(
+            Silence{status, "Read its log, or that of its gateway", answer->status >= 502});
     }
     if (answer->status != 200) {
         return std::unexpected(Silence{status + ", as versions before 0.6.0 do", upgrade});
@@ -233,7 +236,8 @@ std::string json_of(const NodeFacts& facts) {
                 {"has_refused_file", facts.has_refused_file},
                 {"has_recent_backup", facts.has_recent_backup},
                 {"protects_names", facts.protects_names},
-                {"prepares_in_order", facts.prepares_in_order}}
+                {"prepares_in_order", facts.prepares_in_order},
+                {"certificate_expires", facts.certificate_expires}}
         .dump();
 }
 
@@ -247,7 +251,8 @@ std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client:
         return std::unexpected(Silence{
             "it rejects the leader's secret with status 401",
             "With the nodes' participants.secret_file as FILE, give the service the output of " +
-                secret_command(name)});
+                secret_command(name),
+            true});
     }
     return facts_from(answer, service_facts_in,
                       "Upgrade its library, and let its gateway pass GET /v1/branches/facts");

@@ -28,7 +28,9 @@ struct NodeFacts {
     bool has_refused_file = false; ///< its access file or secret file is missing or invalid
     bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
     bool protects_names = true;
-    bool prepares_in_order = true; ///< nodes of 0.7.0 lack it too
+    // Nodes of 0.7.0 lack these too.
+    bool prepares_in_order = true;
+    bool certificate_expires = false;
 };
 
 struct OldBranch {
@@ -90,6 +92,7 @@ struct DatabaseFacts {
 struct Silence {
     std::string cause;
     std::string remedy;
+    bool is_outage = false; ///< a prepare would probably fail in the same way
 };
 
 struct RegistrationFailure {

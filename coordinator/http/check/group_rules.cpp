@@ -306,6 +306,7 @@ Report judge(const Observations& seen, const Options& options) {
     }
     judge_losses(seen, options, report);
     judge_waits(seen, report);
+    judge_flow(seen, report);
     std::size_t participants = 0;
     for (const Service& service : seen.services) {
         judge_service(seen, service, report);

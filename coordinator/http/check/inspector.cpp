@@ -240,6 +240,7 @@ private:
                 name, definition, std::move(request),
                 open_question<transport::Client::Result>([this, &service](const auto& answer) {
                     service.facts = read_service_facts(answer, service.participants.front().first);
+                    service.certificate = answer ? answer->certificate : std::nullopt;
                     if (service.facts && service.facts->database) {
                         look_up(service.facts->database->old_branches);
                     }
@@ -271,6 +272,7 @@ Inspector::Inspector(Gateway& gateway, transport::IoThreads& threads, const ApiO
     : gateway_(gateway),
       threads_(threads),
       coordinators_(options.coordinators),
+      tls_(options.tls),
       has_access_file_(!options.access.is_open()),
       options_(options.check),
       members_(threads, options_for_members(options)),
@@ -330,6 +332,7 @@ NodeFacts Inspector::own_facts() const {
     const std::lock_guard lock(mutex_);
     NodeFacts facts = options_.node;
     facts.has_refused_file = options_.has_refused_file();
+    facts.certificate_expires = tls_ && tls_->expires_soon();
     std::error_code missing;
     const auto saved_at = std::filesystem::last_write_time(options_.backup_marker, missing);
     facts.has_recent_backup =

@@ -52,6 +52,7 @@ private:
     Gateway& gateway_;
     transport::IoThreads& threads_;
     const decltype(ApiOptions::coordinators) coordinators_;
+    const decltype(ApiOptions::tls) tls_;
     std::atomic<bool> has_access_file_;
     std::atomic<bool> is_stopped_{false};
     std::atomic<std::size_t> running_{0};

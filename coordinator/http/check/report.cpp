@@ -56,6 +56,18 @@ Verdict Line::verdict() const {
                             : std::ranges::max(findings, {}, &Finding::verdict).verdict;
 }
 
+std::set<std::pair<Condition, std::string>> Line::named() const {
+    std::set<std::pair<Condition, std::string>> all;
+    for (const Finding& finding : findings) {
+        for (const std::string& subject : finding.subjects) {
+            if (finding.verdict > Verdict::accepted) {
+                all.emplace(finding.condition, subject);
+            }
+        }
+    }
+    return all;
+}
+
 void Report::add(Guarantee guarantee, Finding finding) {
     merge_finding(line(guarantee).findings, std::move(finding));
 }

@@ -28,6 +28,7 @@ enum class Guarantee : std::uint8_t {
     losses_are_found,
     events_arrive,
     only_known_callers,
+    transactions_commit,
 };
 
 enum class Condition : std::uint8_t {
@@ -95,6 +96,9 @@ enum class Condition : std::uint8_t {
     no_secret,
     participant_without_tls,
     file_refused,
+    // Transactions commit.
+    many_aborts,
+    certificate_expires,
     // Advice.
     not_pinned,
     paused,
@@ -111,6 +115,7 @@ enum class Condition : std::uint8_t {
     keeps_silent_clients,
     no_age_indexes,
     clean_up_behind,
+    slow_service,
 };
 
 /// From best to worst.
@@ -121,11 +126,12 @@ enum class Verdict : std::uint8_t { holds, accepted, unknown, fails };
 namespace concordat::vocabulary {
 
 template <>
-inline constexpr Spellings<8> spellings<http::check::Guarantee>{
-    "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
-    "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
+inline constexpr Spellings<9> spellings<http::check::Guarantee>{
+    "one-outcome",      "survives-crash",     "survives-failover",
+    "nothing-in-doubt", "can-be-restored",    "losses-are-found",
+    "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<70> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<73> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -180,6 +186,8 @@ inline constexpr Spellings<70> spellings<http::check::Condition>{"no-facts",
                                                                  "no-secret",
                                                                  "participant-without-tls",
                                                                  "file-refused",
+                                                                 "many-aborts",
+                                                                 "certificate-expires",
                                                                  "not-pinned",
                                                                  "paused",
                                                                  "owners-not-enforced",
@@ -194,7 +202,8 @@ inline constexpr Spellings<70> spellings<http::check::Condition>{"no-facts",
                                                                  "inbox-grows",
                                                                  "keeps-silent-clients",
                                                                  "no-age-indexes",
-                                                                 "clean-up-behind"};
+                                                                 "clean-up-behind",
+                                                                 "slow-service"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};
@@ -220,6 +229,8 @@ struct Line {
     std::vector<Finding> findings;
     std::string detail; ///< what the verdict covers
     [[nodiscard]] Verdict verdict() const;
+    /// The subjects of the findings that are not accepted.
+    [[nodiscard]] std::set<std::pair<Condition, std::string>> named() const;
 };
 
 class Report {

@@ -28,6 +28,7 @@ inline constexpr std::chrono::seconds late_commit{10};
 struct Service {
     std::vector<std::pair<core::ParticipantName, core::ParticipantDefinition>> participants;
     std::expected<ServiceFacts, Silence> facts{};
+    std::optional<transport::CertificateLife> certificate{}; ///< of the replica that has answered
 
     [[nodiscard]] std::vector<std::string> names() const;
 };
@@ -60,6 +61,9 @@ struct Observations {
 
 /// The part of judge() that concerns one service and its database.
 void judge_service(const Observations& seen, const Service& service, Report& report);
+
+/// The part of judge() that asks whether new transactions get through.
+void judge_flow(const Observations& seen, Report& report);
 
 /// The part of judge() that gives advice.
 void give_advice(const Observations& seen, Report& report);

@@ -142,6 +142,9 @@ transport::Response render_locks(const core::LockPage& page) {
     wire::ObjectWriter writer(response.body);
     append_list(response.body, writer, "locks", page.items,
                 [&response](const core::LockView& lock) { append_lock(response.body, lock); });
+    if (page.is_suspended) {
+        writer.boolean("suspended", true);
+    }
     if (!page.next_after.empty()) {
         writer.text("next_cursor", page.next_after);
     }

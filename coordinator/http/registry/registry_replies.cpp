@@ -31,6 +31,9 @@ void append_health(std::string& out, const core::ParticipantHealth& health) {
     writer.number("calls", health.in_flight);
     writer.number("queued", health.queued);
     writer.number("waiting", health.waiting);
+    if (health.recent.answers > 0) {
+        writer.number("latency_ms", static_cast<std::uint64_t>(health.recent.latency().count()));
+    }
     if (health.lost > 0) {
         writer.number("lost", health.lost);
     }

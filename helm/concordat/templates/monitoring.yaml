@@ -3,6 +3,7 @@
 {{- $namespaces := list .Release.Namespace }}
 {{- range .Values.metrics.services }}{{ with (.).namespace }}{{ $namespaces = append $namespaces . }}{{ end }}{{ end }}
 {{- $services := printf "{namespace=~%q}" (uniq $namespaces | join "|") }}
+{{- $andJob := printf ",%s" (trimAll "{}" $job) }}
 {{- $runbook := .Values.metrics.prometheusRule.runbookUrl }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -43,6 +44,26 @@ spec:
           annotations:
             summary: A guarantee fails or is unknown; concordat check names cause and remedy
             runbook_url: {{ $runbook }}#concordatguaranteefails
+        - alert: ConcordatTransactionsAbort
+          expr: max by (job, group, participant) (concordat_participant_abort_ratio{{ $job }}) >= 0.2
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: A fifth or more of this participant's transactions abort there by a lock conflict or a deadline
+            runbook_url: {{ $runbook }}#concordattransactionsabort
+        - alert: ConcordatServiceDown
+          expr: max by (job, group, subject) (concordat_check_findings{guarantee="transactions-commit",condition="no-facts"{{ $andJob }}}) > 0
+          for: 6m
+          labels: {severity: critical}
+          annotations:
+            summary: This service has not answered the leader's checks for six minutes
+            runbook_url: {{ $runbook }}#concordatservicedown
+        - alert: ConcordatCertificateDue
+          expr: max by (job, group, subject) (concordat_check_findings{condition="certificate-expires",subject!~"node .*"{{ $andJob }}}) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: The certificate of this service expires soon; concordat check has the remedy
+            runbook_url: {{ $runbook }}#concordatcertificatedue
         - alert: ConcordatBranchInDoubt
           expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds{{ $services }}) > 300
           for: 1m
@@ -206,6 +227,12 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: A relay has not been ready for five minutes; its /readyz and `concordat outbox status` say why
+            runbook_url: {{ $runbook }}#health
+        - alert: ConcordatRelayCertificateExpires
+          expr: min by (job, group, use) (concordat_outbox_certificate_days{{ $pod }}) < 14
+          labels: {severity: warning}
+          annotations:
+            summary: A relay's certificate expires within two weeks
             runbook_url: {{ $runbook }}#health
         - alert: ConcordatOutboxLags
           expr: max by (job, group) (concordat_outbox_oldest_seconds{{ $pod }}) > {{ .Values.relay.lagAlertSeconds }}

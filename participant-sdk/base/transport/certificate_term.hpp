@@ -19,6 +19,7 @@ using CertificateEnd = std::optional<TlsContext::Clock::time_point>;
 struct CertificateTerm {
     CertificateEnd end;                    // nothing without a certificate
     std::shared_ptr<const TlsState> state; // with which it was checked
+    std::optional<CertificateLife> life;   // of the peer's own certificate
 
     // For a connection of this context.
     [[nodiscard]] bool is_over(TlsContext& context) const;

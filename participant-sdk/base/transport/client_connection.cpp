@@ -80,6 +80,7 @@ void ClientConnection::open_tls() {
                                  return;
                              }
                              if (opened == Stream::Opened::tls) {
+                                 self->certificate_ = self->stream_->peer_term().life;
                                  self->ready();
                              } else if (self->endpoints_.empty()) {
                                  self->connect_failed(std::move(reason));
@@ -349,6 +350,7 @@ void ClientConnection::finish() {
     parser_.reset();
     Response response = std::exchange(response_, {});
     response.close = !reusable;
+    response.certificate = certificate_;
     response.content_type = std::string{response.headers.find("content-type").value_or("")};
     Client::Callback callback = std::move(pending_.callback);
     pending_.is_abandoned = nullptr;

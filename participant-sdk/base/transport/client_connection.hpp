@@ -81,6 +81,7 @@ private:
     std::shared_ptr<Dialler> dialler_; // while connecting
 
     const Time opened_at_ = Clock::now();
+    std::optional<CertificateLife> certificate_;
     State state_ = State::waiting;
     bool read_pending_ = false;
     bool write_pending_ = false;

@@ -9,6 +9,8 @@
 // framing filter on the way in, the serialiser on the way out.
 #pragma once
 
+#include "participant-sdk/base/transport/certificate_life.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -115,6 +117,7 @@ struct Response {
     std::string body;
     std::string content_type = "application/json"; // sent with a non-empty body; "" sends none
     bool close = false; // server: close after this answer. client: the peer will close
+    std::optional<CertificateLife> certificate{}; // client: that of the server, with TLS
 };
 
 } // namespace concordat::transport

@@ -120,7 +120,7 @@ State load_state(const TlsFiles& files) {
         }
     }
     state->own_name = detail::name_in(own->certificate.get());
-    state->expiry = own->expiry;
+    state->life = detail::life_of(own->certificate.get());
     state->authority_expiry = detail::authority_expiry(*own, store);
     return state;
 }
@@ -191,7 +191,24 @@ bool TlsContext::has_certificate() const {
 
 std::optional<TlsContext::Clock::time_point> TlsContext::expiry() const {
     const std::lock_guard lock(mutex_);
-    return state_->expiry;
+    return state_->life.transform([](const CertificateLife& life) { return life.end; });
+}
+
+std::optional<TlsContext::Clock::time_point> expiry_in(const std::string& file) {
+    std::optional<TlsContext::Clock::time_point> first;
+    if (const auto certificates = detail::read_certificates(file)) {
+        for (const auto& certificate : *certificates) {
+            if (const auto life = detail::life_of(certificate.get())) {
+                first = std::min(first.value_or(life->end), life->end);
+            }
+        }
+    }
+    return first;
+}
+
+bool TlsContext::expires_soon() const {
+    const std::lock_guard lock(mutex_);
+    return state_->life.transform(&CertificateLife::ends_soon).value_or(false);
 }
 
 std::optional<TlsContext::Clock::time_point> TlsContext::authority_expiry() const {

@@ -9,6 +9,8 @@
 // Threading: every member from any thread. Errors: a sentence that names the file and the cause.
 #pragma once
 
+#include "participant-sdk/base/transport/certificate_life.hpp"
+
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -64,6 +66,7 @@ public:
     [[nodiscard]] std::string own_name() const;
     // When the own certificate expires, if there is one.
     [[nodiscard]] std::optional<Clock::time_point> expiry() const;
+    [[nodiscard]] bool expires_soon() const;
     // When the first of the authorities expires that have signed it, as far as the files name them.
     [[nodiscard]] std::optional<Clock::time_point> authority_expiry() const;
     // Why files that have changed are not used; empty when all is well.
@@ -92,5 +95,8 @@ private:
     std::chrono::steady_clock::time_point look_again_;
     std::string problem_;
 };
+
+// When the first of a file's certificates expires. Nothing if it has none or cannot be read.
+[[nodiscard]] std::optional<TlsContext::Clock::time_point> expiry_in(const std::string& file);
 
 } // namespace concordat::transport

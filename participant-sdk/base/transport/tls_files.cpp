@@ -111,7 +111,9 @@ std::expected<KeyPtr, std::string> parse_key(const std::string& file, const std:
 Times::time_point time_of(const ASN1_TIME* time) {
     std::tm utc{};
     ASN1_TIME_to_tm(time, &utc);
-    return Times::from_time_t(::timegm(&utc));
+    // The clock ends in 2262, and a certificate without an end names the year 9999.
+    return Times::from_time_t(
+        std::clamp<std::time_t>(::timegm(&utc), 0, Times::to_time_t(Times::time_point::max())));
 }
 
 std::string date_of(const ASN1_TIME* time) {
@@ -174,8 +176,15 @@ std::expected<OwnCertificate, std::string> read_own_certificate(const std::strin
     if (X509_cmp_current_time(last) < 0) {
         return wrong(certificate_file, std::string(not_valid_any_more) + date_of(last));
     }
-    own.expiry = time_of(last);
     return own;
+}
+
+std::optional<CertificateLife> life_of(const X509* certificate) {
+    if (certificate == nullptr) {
+        return std::nullopt;
+    }
+    return CertificateLife{time_of(X509_get0_notBefore(certificate)),
+                           time_of(X509_get0_notAfter(certificate))};
 }
 
 std::optional<Times::time_point> authority_expiry(const OwnCertificate& own, X509_STORE* known) {

@@ -219,7 +219,11 @@ std::unique_ptr<TlsSession> TlsSession::connect(std::shared_ptr<const TlsState> 
     }
     if (memory != nullptr && memory->session != nullptr && memory->state == session->state_ &&
         !is_over(memory->session.get())) {
-        SSL_set_session(ssl, memory->session.get());
+        // A resumed session would hide that the server has renewed its certificate.
+        const auto life = life_of(SSL_SESSION_get0_peer(memory->session.get()));
+        if (life && !life->ends_soon()) {
+            SSL_set_session(ssl, memory->session.get());
+        }
     }
     session->memory_ = std::move(memory);
     return session;
@@ -339,7 +343,7 @@ std::string name_in(X509* certificate) {
 }
 
 CertificateTerm TlsSession::peer_term() const {
-    return {certificate_end(ssl_.get()), state_};
+    return {certificate_end(ssl_.get()), state_, life_of(SSL_get0_peer_certificate(ssl_.get()))};
 }
 
 std::shared_ptr<const PeerCertificate> TlsSession::peer_certificate() const {

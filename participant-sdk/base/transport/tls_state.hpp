@@ -35,7 +35,7 @@ struct TlsState {
     SslContextPtr server; // null without a certificate
     SslContextPtr client;
     std::string own_name;
-    std::optional<TlsContext::Clock::time_point> expiry;
+    std::optional<CertificateLife> life;
     std::optional<TlsContext::Clock::time_point> authority_expiry;
     std::string authorities; // fingerprints of those in the file; empty: the system's
 
@@ -54,7 +54,6 @@ struct OwnCertificate {
     CertificatePtr certificate;
     std::vector<CertificatePtr> others;
     KeyPtr key;
-    TlsContext::Clock::time_point expiry;
 };
 
 // Errors: a sentence that names the file.
@@ -62,6 +61,9 @@ struct OwnCertificate {
 read_own_certificate(const std::string& certificate_file, const std::string& key_file);
 [[nodiscard]] std::expected<std::vector<CertificatePtr>, std::string>
 read_certificates(const std::string& file);
+
+// Nothing for a null pointer.
+[[nodiscard]] std::optional<CertificateLife> life_of(const X509* certificate);
 
 // When the first of those expires that have signed it; nothing when none of them is known here.
 [[nodiscard]] std::optional<TlsContext::Clock::time_point>

@@ -3,6 +3,7 @@
 #include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/database_ids.hpp"
+#include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 
@@ -32,6 +33,20 @@ std::string with_setting(int status, const std::string& why) {
         return "SERVICE_CA or --ca: " + why + ". Set it to the file with the nodes' CA";
     }
     return "SERVICE_COORDINATORS or --coordinator: " + why;
+}
+
+/// The leader may keep the address of another replica, and its answer says so.
+std::string registered_url(const std::string& answer, const std::string& own) {
+    std::string stored = own;
+    wire::JsonReader reader(answer);
+    reader.lenient_object([&](std::string_view key) {
+        if (key == "base_url") {
+            stored = reader.string().value_or(own);
+        } else {
+            reader.raw();
+        }
+    });
+    return stored == own ? own : stored + "; this replica at " + own + " is a standby";
 }
 
 } // namespace
@@ -101,7 +116,8 @@ bool Registration::attempt(const std::stop_token& stop) {
         }
         if (reply->status / 100 == 2) {
             if (reply->status != 204 || !is_registered_) {
-                wire::log({LogLevel::info, "service_registered", name_ + " at " + url_});
+                wire::log({LogLevel::info, "service_registered",
+                           name_ + " at " + registered_url(reply->body, url_)});
             }
             is_registered_ = true;
             timeout_ = later_timeout;

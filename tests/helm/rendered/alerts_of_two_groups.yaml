@@ -155,3 +155,35 @@ tests:
             exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}
           - exp_labels: {severity: warning, job: s, consumer: c}
             exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}
+  # The service a is in trouble. The service b restarts once, and c has a library without facts.
+  - interval: 1m
+    input_series:
+      - {series: 'concordat_participant_abort_ratio{job="s", participant="a"}', values: '0.2x10'}
+      - {series: 'concordat_participant_abort_ratio{job="s", participant="b"}', values: '0 1 1 0x7'}
+      - {series: 'concordat_check_findings{job="s", guarantee="transactions-commit", condition="no-facts", subject="a"}', values: '1x10'}
+      - {series: 'concordat_check_findings{job="s", guarantee="transactions-commit", condition="no-facts", subject="b"}', values: '_ 1x5'}
+      - {series: 'concordat_check_findings{job="s", guarantee="one-outcome", condition="no-facts", subject="c"}', values: '1x10'}
+      - {series: 'concordat_check_findings{job="s", guarantee="transactions-commit", condition="certificate-expires", subject="a"}', values: '1x10'}
+      - {series: 'concordat_outbox_certificate_days{job="s", use="http"}', values: '300x10'}
+      - {series: 'concordat_outbox_certificate_days{job="s", use="kafka"}', values: '13x10'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ConcordatTransactionsAbort
+        exp_alerts:
+          - exp_labels: {severity: critical, job: s, participant: a}
+            exp_annotations: {summary: "A fifth or more of this participant's transactions abort there by a lock conflict or a deadline"}
+      - eval_time: 6m
+        alertname: ConcordatServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: s, subject: a}
+            exp_annotations: {summary: "This service has not answered the leader's checks for six minutes"}
+      - eval_time: 1m
+        alertname: ConcordatCertificateDue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, subject: a}
+            exp_annotations: {summary: "The certificate of this service expires soon; concordat check has the remedy"}
+      - eval_time: 1m
+        alertname: ConcordatRelayCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, use: kafka}
+            exp_annotations: {summary: "A relay's certificate expires within two weeks"}

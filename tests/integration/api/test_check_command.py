@@ -102,6 +102,8 @@ def test_without_facts_the_guarantees_are_unknown(start, service, status, answer
     check = check_until(group.urls, ["no-facts"])
     assert cause in check.findings["no-facts"]["cause"]
     assert (check.verdicts["survives-crash"], check.verdicts["losses-are-found"]) == ("unknown", "holds")
+    is_down = status in (0, 401, 502) or cause == "no connection"
+    assert check.verdicts["transactions-commit"] == ("unknown" if is_down else "holds")
 
 
 def test_silent_services_are_asked_at_once_and_hide_no_failure(start, service):
@@ -128,11 +130,11 @@ def test_a_service_s_text_stays_text_and_out_of_remedies(start, service):
 
 def test_the_leader_checks_by_itself_for_the_metric(start, service):
     group = start(**{"check.interval": "50ms"})
-    wait_until(lambda: metric(group.urls[0], "concordat_guarantee_holds") == 8, "all hold")
+    wait_until(lambda: metric(group.urls[0], "concordat_guarantee_holds") == 9, "all hold")
     service.facts["database"]["outbox"]["dead"] = 1
     line = 'concordat_guarantee_holds{guarantee="events-arrive"} 0'
     wait_until(lambda: line in call("GET", f"{group.urls[0]}/metrics").text, "the metric shows the failure")
-    assert metric(group.urls[0], "concordat_guarantee_holds") == 7
+    assert metric(group.urls[0], "concordat_guarantee_holds") == 8
 
 
 def test_servers_of_two_groups_are_not_checked_as_one(start, tmp_path):

@@ -165,6 +165,7 @@ def rolling_deployment(site, _):
 def canary(site, customers):
     replica = site.deploy("inventory")
     assert site.registration("inventory")["base_url"] == site.inventory.url
+    assert f"this replica at {replica.url} is a standby" in replica.log_text()
     site.inventory.pause()
     site.wait(lambda: site.registration("inventory")["base_url"] == replica.url, "the canary gets the calls")
     site.inventory.resume()

@@ -47,10 +47,13 @@ def test_printed_configuration_is_a_configuration_file(tmp_path):
 def test_endpoint_speaks_tls(outbox, tmp_path):
     """Metrics, health and the operator's commands; a file that does not fit is found before the start."""
     made = Certificates(tmp_path / "certificates")
-    with outbox.relay(http__certificate_file=made.certificate, http__key_file=made.key) as relay:
+    made.date(-1, 13)
+    with outbox.relay(http__certificate_file=made.certificate, http__key_file=made.key, kafka__certificate_file=made.certificate,
+                      kafka__key_file=made.key) as relay:
         url = f"https://127.0.0.1:{relay.port}"
         with urllib.request.urlopen(f"{url}/metrics", context=made.trust(), timeout=30) as answer:
-            assert b"concordat_outbox" in answer.read()
+            metrics = answer.read().decode()
+        assert all(f'concordat_outbox_certificate_days{{use="{use}"}} 12.9' in metrics for use in ("http", "kafka"))
         shown = subprocess.run([program("concordat"), "--relay", url, "--ca", made.authority, "outbox", "status"], capture_output=True,
                                text=True, timeout=30, check=False)
         assert shown.returncode == 0, shown.stderr

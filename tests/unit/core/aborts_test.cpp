@@ -21,6 +21,16 @@ protected:
     }
 };
 
+TEST(RecentWork, forgets_after_one_to_two_minutes) {
+    const auto at = [](int second) { return Instant{} + std::chrono::seconds{second}; };
+    RecentWork work;
+    work.current(at(59)).conflicts = 1;
+    work.current(at(60)).conflicts = 10;
+    EXPECT_EQ(work.total(at(119)).conflicts, 11U);
+    EXPECT_EQ(work.total(at(120)).conflicts, 10U);
+    EXPECT_EQ(work.total(at(180)).conflicts, 0U);
+}
+
 TEST_F(Aborts, name_who_refused) {
     begin();
     ASSERT_TRUE(told().empty());

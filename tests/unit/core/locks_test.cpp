@@ -105,8 +105,10 @@ TEST_F(Locks, of_a_restored_group_wait_only_for_the_rest_of_the_time_after_a_res
     begin_with(core.state().capture());
     pass(31s);
     EXPECT_TRUE(is_open(lost_group())) << "the log knows of 100 s";
+    EXPECT_TRUE(ask<LockPage>(ListLocksRequest{}).is_suspended);
     const SnapshotContent saved = core.state().capture();
     pass(3s);
+    EXPECT_FALSE(ask<LockPage>(ListLocksRequest{}).is_suspended);
     EXPECT_FALSE(is_open(lost_group()));
 
     begin_with(as_restored(saved, LogIndex{index += 1'000}));

@@ -103,6 +103,16 @@ const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
     return nullptr;
 }
 
+/// With these words a service answers without waiting for slow work. They affect only what
+/// operators see.
+bool is_still_running(const CallResult& result) {
+    constexpr std::string_view words = "still running";
+    const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
+    const auto* later = std::get_if<CallResult::Later>(&result.answer);
+    return (unknown != nullptr && unknown->detail.ends_with(words)) ||
+           (later != nullptr && later->detail.ends_with(words));
+}
+
 } // namespace
 
 void BranchCalls::begin_leadership() {
@@ -248,7 +258,9 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
         return false;
     }
     branch.attempt = (branch.attempt + 1) & attempt_mask;
-    ++branch.tries;
+    if (++branch.tries == 1 || branch.asked_at == Instant{}) {
+        branch.asked_at = turn_.now();
+    }
     ++branch.outstanding;
     branch.in_flight = true;
     ++figures_.calls[static_cast<std::size_t>(branch.operation)];
@@ -302,6 +314,7 @@ VolatileBranch* BranchCalls::answered(const CallResult& result) {
     branch.in_flight = false;
     note_answer(branch, result);
     note_rows(branch, result);
+    note_latency(branch, result);
     return &branch;
 }
 
@@ -322,6 +335,20 @@ void BranchCalls::note_rows(VolatileBranch& branch, const CallResult& result) {
     }
 }
 
+/// Work that outlasts a call goes on until the next one. Work that was put off begins anew.
+void BranchCalls::note_latency(VolatileBranch& branch, const CallResult& result) const {
+    if (std::holds_alternative<CallResult::Unknown>(result.answer) || is_still_running(result)) {
+        return;
+    }
+    if (begins_work(branch.operation) &&
+        !std::holds_alternative<CallResult::Later>(result.answer)) {
+        WorkCounts& counts = branch.lane->recent_work.current(turn_.now());
+        ++counts.answers;
+        counts.time_to_answer += turn_.now() - branch.asked_at;
+    }
+    branch.asked_at = {};
+}
+
 void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
     using State = ParticipantHealth::State;
     if (result.was_held_back && lane.health.state != State::ok &&
@@ -330,7 +357,9 @@ void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
     }
     lane.health.last_call_at = turn_.wall();
     State state = State::ok;
-    if (const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer)) {
+    if (is_still_running(result)) {
+        // The service is slow, which its latency shows.
+    } else if (const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer)) {
         state = result.has_response ? State::failing : State::silent;
         lane.health.last_error = unknown->detail;
     } else if (const auto* later = std::get_if<CallResult::Later>(&result.answer)) {

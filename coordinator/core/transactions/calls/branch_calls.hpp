@@ -75,7 +75,10 @@ public:
     [[nodiscard]] WaitingRoom& room() noexcept { return room_; }
     [[nodiscard]] const WaitingRoom& room() const noexcept { return room_; }
     [[nodiscard]] std::size_t queued() const noexcept { return scheduler_.queued(); }
-    [[nodiscard]] ParticipantsHealth health() const { return scheduler_.health(); }
+    [[nodiscard]] ParticipantsHealth health() const { return scheduler_.health(turn_.now()); }
+    [[nodiscard]] WorkCounts recent_work(const ParticipantName& name) const {
+        return scheduler_.recent_work(name, turn_.now());
+    }
 
 private:
     void enqueue(VolatileBranch& branch);
@@ -88,6 +91,7 @@ private:
                                        Duration retry_after);
     void note_answer(VolatileBranch& branch, const CallResult& result);
     void note_rows(VolatileBranch& branch, const CallResult& result);
+    void note_latency(VolatileBranch& branch, const CallResult& result) const;
     void note_health(CallLane& lane, const CallResult& result) const;
     void call_those_who_wait(const CallLane& lane);
 

@@ -181,6 +181,7 @@ void CallScheduler::clear() noexcept {
         lane->queued = 0;
         lane->owed = 0;
         lane->health = {};
+        lane->recent_work = {};
         lane->endings_in_flight = 0;
         lane->queues = {};
         lane->throttled = {};
@@ -196,14 +197,20 @@ void CallScheduler::clear() noexcept {
     queued_ = 0;
 }
 
-ParticipantsHealth CallScheduler::health() const {
+ParticipantsHealth CallScheduler::health(Instant now) const {
     ParticipantsHealth all;
     for (const auto& [name, lane] : lanes_) {
         ParticipantHealth& health = all.emplace(name, lane->health).first->second;
         health.in_flight = lane->in_flight + lane->endings_in_flight;
         health.queued = lane->queued;
+        health.recent = lane->recent_work.total(now);
     }
     return all;
+}
+
+WorkCounts CallScheduler::recent_work(const ParticipantName& name, Instant now) const {
+    const auto place = lanes_.find(name);
+    return place == lanes_.end() ? WorkCounts{} : place->second->recent_work.total(now);
 }
 
 void CallScheduler::make_ready_if_possible(CallLane& lane) noexcept {

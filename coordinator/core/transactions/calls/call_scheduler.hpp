@@ -74,6 +74,8 @@ struct CallLane {
     std::uint32_t throttled_in_flight = 0; ///< part of `in_flight`
     std::size_t queued = 0;                ///< in all queues
     ParticipantHealth health;
+    RecentWork recent_work;
+    std::uint64_t counted_decision = 0; ///< so that several branches count as one transaction
     /// Nothing came back from the last calls; when it was so before, and calls were made again.
     bool is_silent = false;
     std::optional<Instant> came_back{};
@@ -123,7 +125,8 @@ public:
     [[nodiscard]] std::size_t queued() const noexcept { return queued_; }
     /// About how many calls take() gives now.
     [[nodiscard]] std::size_t ready() const noexcept;
-    [[nodiscard]] ParticipantsHealth health() const;
+    [[nodiscard]] ParticipantsHealth health(Instant now) const;
+    [[nodiscard]] WorkCounts recent_work(const ParticipantName& name, Instant now) const;
 
 private:
     void make_ready_if_possible(CallLane& lane) noexcept;

@@ -562,7 +562,7 @@ void SagaDriver::decided(VolatileTransaction& transaction, const TransactionReco
                 }
             }
         }
-        life_.note_abort(decision, std::move(because_of));
+        life_.note_abort(transaction, decision, std::move(because_of));
     }
     life_.decided(transaction, decision);
     advance(transaction);

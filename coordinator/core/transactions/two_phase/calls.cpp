@@ -53,7 +53,8 @@ void TwoPhaseDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
 
 void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
     const bool is_settled = branch.transaction->decision.has_value();
-    if (kind_of_refusal(result.answer) == RefusalKind::conflict) {
+    branch.refusal = kind_of_refusal(result.answer);
+    if (branch.refusal == RefusalKind::conflict) {
         branch.lane->contended_until = turn_.now() + contention_lasts;
     }
     if (!is_settled && branch.transaction->stage == Stage::sealing) {

@@ -344,7 +344,7 @@ std::vector<ParticipantName> TwoPhaseDriver::because_of(const VolatileTransactio
 void TwoPhaseDriver::decided(VolatileTransaction& transaction, const TransactionRecord& record) {
     const Decide& decision = decision_of(record);
     if (decision.outcome == Outcome::aborted) {
-        life_.note_abort(decision, because_of(transaction, decision));
+        life_.note_abort(transaction, decision, because_of(transaction, decision));
     }
     deliver(transaction, record);
 }

@@ -1,0 +1,85 @@
+// The rules of the guarantee transactions-commit, which the console's banner also shows.
+
+#include "coordinator/http/check/rules.hpp"
+
+#include <fmt/format.h>
+
+namespace concordat::http::check {
+namespace {
+
+/// The alert ConcordatTransactionsAbort has the same number.
+constexpr double high_abort_ratio = 0.2;
+constexpr std::chrono::seconds slow_answer{1};
+constexpr const char* look_for_locks =
+    "Look for a long transaction or a slow statement in its database, as \"Transactions abort or "
+    "are slow\" in docs/operating/trouble.md shows";
+
+void judge_work(const std::string& name, const core::WorkCounts& work, Report& report) {
+    if (work.abort_ratio() >= high_abort_ratio) {
+        report.add(Guarantee::transactions_commit,
+                   {Condition::many_aborts,
+                    Verdict::fails,
+                    {name},
+                    fmt::format("of its last {} transactions, {} aborted by a lock conflict there, "
+                                "and {} waited for it until their deadline",
+                                work.decided, work.conflicts, work.deadlines),
+                    work.conflicts >= work.deadlines
+                        ? look_for_locks
+                        : "Start it and its database, or find what delays it. Its last error is in "
+                          "concordat participant list --health"});
+    }
+    if (work.latency() >= slow_answer) {
+        report.advise(Condition::slow_service, {name},
+                      fmt::format("it takes {} ms on average to answer a prepare or a step",
+                                  work.latency().count()),
+                      look_for_locks);
+    }
+}
+
+void judge_availability(const Observations& seen, const Service& service, Report& report) {
+    if (!service.facts || !service.facts->database) {
+        const Silence& why =
+            service.facts ? service.facts->database.error() : service.facts.error();
+        for (const auto& [name, definition] : service.participants) {
+            if (why.is_outage && !definition.paused) {
+                report.add(
+                    Guarantee::transactions_commit,
+                    {Condition::no_facts, Verdict::unknown, {name.value()}, why.cause, why.remedy});
+            }
+        }
+    }
+    if (service.certificate && service.certificate->ends_soon()) {
+        const auto left =
+            std::chrono::floor<std::chrono::seconds>(service.certificate->end - seen.at);
+        report.add(Guarantee::transactions_commit,
+                   {Condition::certificate_expires, Verdict::fails, service.names(),
+                    "the certificate that it presents expires in " + rough(left),
+                    "Renew its files. Then restart the service, unless it is written in C++"});
+    }
+}
+
+} // namespace
+
+void judge_flow(const Observations& seen, Report& report) {
+    for (const Service& service : seen.services) {
+        judge_availability(seen, service, report);
+    }
+    for (const auto& [name, definition] : seen.registry.items) {
+        if (const auto health = seen.registry.health.find(name);
+            health != seen.registry.health.end()) {
+            judge_work(name.value(), health->second.recent, report);
+        }
+    }
+    for (const auto& [id, facts] : seen.nodes) {
+        if (facts && facts->certificate_expires) {
+            report.add(Guarantee::transactions_commit,
+                       {Condition::certificate_expires,
+                        Verdict::fails,
+                        {fmt::format("node {}", id.value())},
+                        "its certificate expires within two weeks",
+                        "Renew tls.certificate_file. The node loads it without a restart"});
+        }
+    }
+}
+
+} // namespace concordat::http::check
