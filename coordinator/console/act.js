@@ -21,7 +21,7 @@ export function say(text) {
  * @property {string} method
  * @property {(reason: string, fields: Record<string, string>) => any} [body]
  * @property {"query" | "none"} [reason] where the request takes it, if not in its body
- * @property {Array<{ name: string, label: string, value?: string }>} [fields]
+ * @property {Array<{ name: string, label: string, value?: string, check?: (typed: string) => string }>} [fields] `check` says what is wrong
  * @property {() => void} [done]
  */
 
@@ -66,6 +66,7 @@ function open(deed) {
     }));
   };
   const write = () => {
+    deed.fields?.forEach(({ check }, at) => fields[at].setCustomValidity(check?.(fields[at].value) || ""));
     command.textContent = requests().map(({ path, how }) => asCommand(path, how)).join("\n");
   };
   const dialog = element("dialog", { "aria-labelledby": "deed", input: write, close: () => dialog.remove() },

@@ -1,5 +1,6 @@
 // The public API, below the folder in which this page lies: behind any prefix.
 
+import { isRounded, parseDocument } from "./json.js";
 import { t } from "./texts.js";
 import { hearClock } from "./time.js";
 
@@ -40,8 +41,14 @@ let asking = null;
 /** @type {Promise<void> | null} */
 let known = null;
 
-function token() {
+export function token() {
   return sessionStorage.getItem(KEPT_AS) || "";
+}
+
+/** The page then asks for another token. */
+export function signOut() {
+  sessionStorage.removeItem(KEPT_AS);
+  location.reload();
 }
 
 /** @param {string} path @param {string} [why] it fails */
@@ -70,7 +77,7 @@ export function forgetFailures() {
 async function documentOf(answer) {
   const text = await answer.text();
   try {
-    const told = text || !answer.ok ? JSON.parse(text) : {};
+    const told = text || !answer.ok ? parseDocument(text) : {};
     if (answer.ok || told.title) {
       return told;
     }
@@ -82,6 +89,9 @@ async function documentOf(answer) {
 
 /** @param {string} path @param {{ method?: string, body?: any, signal?: AbortSignal, raw?: boolean }} how */
 async function askOnce(path, how) {
+  if (isRounded(how.body)) {
+    throw new Problem(400, { title: t("rounded"), effect: "none" });
+  }
   /** @type {Record<string, string>} */
   const headers = {};
   if (token()) {

@@ -2,7 +2,7 @@
 
 import { sentence } from "./sentence.js";
 import { because, list, t } from "./texts.js";
-import { clock, now, since } from "./time.js";
+import { clock, now, since, span } from "./time.js";
 
 /** @typedef {import("./dom.js").Tone} Tone */
 /**
@@ -63,8 +63,8 @@ function troubleOf(name, health) {
   if (tone === "good" || tone === "idle") {
     return null;
   }
-  const span = since(state === "failed_last" && health.last_call_at || health.since);
-  return { tone, title: t(/** @type {"is_silent"} */ (`is_${state}`), { name, span }), detail: health.last_error };
+  const age = since(state === "failed_last" && health.last_call_at || health.since);
+  return { tone, title: t(/** @type {"is_silent"} */ (`is_${state}`), { name, span: age }), detail: health.last_error };
 }
 
 /** A paused participant still gets decisions, so its calls may fail too. @param {any} [participant] */
@@ -116,10 +116,36 @@ export function losses(participants) {
   return n > 0 ? [{ tone: "bad", brief: t("briefLost", { n, names: few(affected.map(({ name }) => name)) }) }] : [];
 }
 
+/** @type {Record<string, import("./texts.js").Key>} */
+const FLOW_BRIEFS = { "many-aborts": "briefAborts", "no-facts": "briefDown", "certificate-expires": "briefCertificate" };
+
+/**
+ * The findings of the check that keep transactions or events from flowing. Those about standbys and backups would turn every trial red.
+ * @param {any} check the answer of GET /v1/check @param {any[]} participants @returns {Array<{ tone: Tone, brief: string, href: string }>}
+ */
+export function stoppages({ guarantees = [], advice = [] } = {}, participants = []) {
+  /** @type {Map<import("./texts.js").Key, string[]>} */
+  const named = new Map();
+  for (const { name, findings } of guarantees) {
+    for (const { condition, verdict: found, subjects } of findings) {
+      if (name === "transactions-commit" ? found !== "accepted" : name === "events-arrive" && found === "fails" && condition !== "lax-sql-mode") {
+        const key = name === "events-arrive" ? "briefEvents" : FLOW_BRIEFS[condition] || "briefTrouble";
+        named.set(key, [...new Set([...named.get(key) || [], ...subjects])]);
+      }
+    }
+  }
+  const isSlow = (/** @type {any} */ { name, health }) => health?.latency_ms
+    && advice.some((/** @type {any} */ { condition, subjects }) => condition === "slow-service" && subjects.includes(name));
+  const slowest = participants.filter(isSlow).sort((a, b) => b.health.latency_ms - a.health.latency_ms).slice(0, 1);
+  const part = (/** @type {Tone} */ tone, /** @type {string} */ brief) => ({ tone, brief, href: "#/check" });
+  return [...[...named].map(([key, names]) => part(key === "briefAborts" ? "bad" : "warn", t(key, { names: few(names) }))),
+    ...slowest.map(({ name, health }) => part("warn", t("briefSlow", { name, span: span(health.latency_ms) })))];
+}
+
 /**
  * The state in a few words, the worst first.
  * @param {Array<{ tone: Tone, brief?: string }>} findings about losses and the group @param {Cause[]} causes @param {number} [waiting] absent: not known
- * @returns {Array<{ tone: Tone, brief?: string }>}
+ * @returns {Array<{ tone: Tone, brief?: string, href?: string }>}
  */
 export function verdict(findings, causes, waiting) {
   const isAlarm = (/** @type {{ tone: Tone }} */ { tone }) => tone === "bad" || tone === "warn";

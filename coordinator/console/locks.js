@@ -2,7 +2,7 @@
 
 import { ask, caller } from "./api.js";
 import { button } from "./act.js";
-import { draw, element, table } from "./dom.js";
+import { draw, element, finding, table } from "./dom.js";
 import { t } from "./texts.js";
 import { since } from "./time.js";
 import { linkTo } from "./transactions.js";
@@ -52,7 +52,7 @@ export async function show(place, live) {
         }
         return { sessions: [], refused: error.message };
       })]);
-    draw(place, element("h1", {}, t("locks")), element("div", {}, listed(held.locks), noteIfCut(held)),
+    draw(place, element("h1", {}, t("locks")), element("div", {}, held.suspended && finding("warn", "suspended", t("suspended")), listed(held.locks), noteIfCut(held)),
       element("h2", {}, t("sessions")),
       table(t("sessions"), [t("owner"), t("for"), t("lease"), t("actions")], open.sessions.map((/** @type {any} */ session) => [
         session.owner, since(session.opened_at), lease(session.ttl), session.session && caller.roles.includes("operator") && button({

@@ -1,6 +1,6 @@
 // The frame: pages behind "#", who is asking, and since when nothing is heard.
 
-import { ask, caller, forgetFailures, link, Problem } from "./api.js";
+import { ask, caller, forgetFailures, link, Problem, signOut, token } from "./api.js";
 import { login } from "./act.js";
 import * as audit from "./audit.js";
 import * as check from "./check.js";
@@ -132,6 +132,7 @@ link.login = login;
 link.changed = () => {
   const isFirst = caller.name && !at("caller").textContent;
   at("caller").textContent = caller.name && `${caller.name} (${caller.roles.join(", ")})`;
+  at("out").hidden = !token();
   if (isFirst) {
     introduce();
   }
@@ -169,6 +170,7 @@ function label() {
   at("pages").ariaLabel = t("pages");
   at("skip").textContent = t("skip");
   Object.assign(at("wanted"), { ariaLabel: t("searchLabel"), placeholder: t("searchHint") });
+  at("out").textContent = t("signOut");
   at("find").textContent = t("search");
   Object.assign(at("language"), { hidden: false, textContent: t("otherLanguage"), lang: language.code === "zh" ? "en" : "zh-Hans" });
   at("zone").textContent = t("timesIn", { zone: zoneAt(now()) });
@@ -187,6 +189,7 @@ function frame() {
   label();
   at("language").addEventListener("click", () => choose(LANGUAGE, language.code === "zh" ? "en" : "zh"));
   at("utc").addEventListener("click", () => choose(ZONE, zone.utc ? "local" : "UTC"));
+  at("out").addEventListener("click", signOut);
   at("skip").addEventListener("click", (event) => {
     event.preventDefault(); // its address would be taken for that of a page
     at("main").focus();
@@ -211,6 +214,8 @@ function frame() {
 
 frame();
 addEventListener("hashchange", () => {
+  // Over another page, the dialog of an action would seem to belong to that page.
+  document.querySelector("#deed")?.closest("dialog")?.close();
   at("main").focus();
   show();
 });

@@ -1,7 +1,7 @@
 // The first page, on one screen: a line of state, the group, the charts, and what waits.
 
 import { ask, askLeader, caller, follow, Problem } from "./api.js";
-import { causesOf, losses, ranked, statesOf, verdict } from "./causes.js";
+import { causesOf, losses, ranked, statesOf, stoppages, verdict } from "./causes.js";
 import { charts } from "./charts.js";
 import { badge, card, draw, element, finding, icon, note } from "./dom.js";
 import * as group from "./group.js";
@@ -24,6 +24,8 @@ const PARTICIPANTS = 10;
 const ABORTS = 3;
 /** Milliseconds that the first drawing waits for further answers. Each partial page costs a layout and a frame. */
 const GATHER = 100;
+/** A check asks every service, so it is repeated least often. @type {Record<string, number>} */
+const INTERVALS = { history: 5000, check: 20_000 };
 /** @type {Array<[string, number]>} */
 const RANGES = [["10m", 600_000], ["1h", 3_600_000], ["6h", 21_600_000]];
 
@@ -62,7 +64,7 @@ function causesIn({ summary, people }) {
 
 /** @param {Record<string, Source>} sources */
 function lineOfState(sources) {
-  const { cluster, summary, people, waits } = sources;
+  const { cluster, summary, people, waits, check } = sources;
   const pending = element("p", { class: "verdict idle" }, "…");
   if (!summary.value && !summary.error) {
     return pending;
@@ -70,13 +72,16 @@ function lineOfState(sources) {
   const ofGroup = cluster.error ? [{ tone: toneOfFailure(cluster.error), brief: t("briefUnknown") }] : findings(cluster.value, now());
   const counted = current(summary)?.waiting;
   const waiting = counted === 0 && waits.error ? undefined : counted;
-  const parts = verdict([...losses(people.value || []), ...ofGroup, ...undecidable.briefs(current(waits))], causesIn(sources), waiting);
-  const isPartial = (cluster.error || people.error) && parts[0].tone === "good";
-  if (parts[0].tone === "good" && [people, waits].some(({ value, error }) => !value && !error)) {
+  const parts = verdict([...losses(people.value || []), ...ofGroup, ...undecidable.briefs(current(waits)), ...stoppages(check.value, current(people))],
+    causesIn(sources), waiting);
+  if (parts[0].tone === "good" && [people, waits, check].some(({ value, error }) => !value && !error)) {
     return pending; // a participant may have lost commits, or a branch may wait
   }
+  if (parts[0].tone === "good" && (cluster.error || people.error || check.error)) {
+    parts[0] = { tone: "idle", brief: t("nothingWaits") }; // green would claim more than is known
+  }
   return element("p", { class: `verdict ${parts[0].tone}` },
-    parts.map(({ tone, brief }) => [element("span", {}, icon(tone), isPartial ? t("nothingWaits") : brief), " "]));
+    parts.map(({ tone, brief, href }) => [element("span", {}, icon(tone), href ? element("a", { href }, brief) : brief), " "]));
 }
 
 /** @param {Record<string, Source>} sources */
@@ -156,7 +161,7 @@ export async function show(place, live) {
   const questions = {
     cluster: () => group.read(signal), summary: () => askLeader("v1/summary", signal), people: () => participants.read(signal),
     history: () => askLeader(`v1/history?range=${range}`, signal), contended: () => ask("v1/locks?contended=true&limit=10", { signal }),
-    waits: () => undecidable.read(signal),
+    waits: () => undecidable.read(signal), check: () => ask("v1/check", { signal, optional: true }),
   };
   /** @type {Record<string, Source>} */
   const sources = Object.fromEntries(Object.keys(questions).map((name) => [name, {}]));
@@ -167,7 +172,7 @@ export async function show(place, live) {
   const more = (/** @type {string} */ page, /** @type {string} */ label) => element("a", { href: `#/${page}` }, label);
   /** The parts of the page, with the sources that each shows. @type {Array<[string[], () => any]>} */
   const parts = [
-    [["cluster", "summary", "people", "waits"], () => lineOfState(sources)],
+    [["cluster", "summary", "people", "waits", "check"], () => lineOfState(sources)],
     [["people", "reports", "waits"], () => [rechecks.cards(sources.people.value || []), undecidable.cardOf(current(sources.waits))]],
     [["history", "summary"], () => card("trend", t("overTime"), choice(), shown(sources.history, (history) => charts(history, current(sources.summary)?.waiting)))],
     [["summary", "people", "contended", "waits"], () => aboutWaiting(sources)],
@@ -198,6 +203,6 @@ export async function show(place, live) {
     element("div", { class: "overview" }, element("div", {}, waits, trend, flowing(live)), element("div", {}, side)));
   Object.keys(questions).forEach((name, at) => {
     let asked = false;
-    live.every(name === "history" ? 5000 : 2000, () => asked ? read(name) : first[at].then(() => { asked = true; }));
+    live.every(INTERVALS[name] || 2000, () => asked ? read(name) : first[at].then(() => { asked = true; }));
   });
 }

@@ -7,7 +7,7 @@ import { badge, card, draw, element, note, table } from "./dom.js";
 import { map } from "./map.js";
 import * as rechecks from "./rechecks.js";
 import { count, t, word } from "./texts.js";
-import { since } from "./time.js";
+import { since, span } from "./time.js";
 
 /** @param {AbortSignal} signal @returns {Promise<any[]>} */
 export async function read(signal) {
@@ -38,17 +38,18 @@ function rowOf(participant) {
   const isAboutCalls = states.some(({ state }) => state === health.state || state === "failed_last");
   return [element("a", { href: listOf(participant) }, name), element("span", { class: "chips" }, states.map(({ tone, state }) => badge(tone, word(state)))),
     isAboutCalls && health.since && element("span", { class: "age" }, since(health.since)),
-    count(health.calls), count(health.waiting), health.state !== "ok" && health.last_error, element("div", { class: "address" }, base_url),
+    count(health.calls), count(health.waiting), health.latency_ms !== undefined && span(health.latency_ms),
+    health.state !== "ok" && health.last_error, element("div", { class: "address" }, base_url),
     element("span", { class: "buttons" }, pausing(participant), rechecks.starting(participant), define(participant),
       button({ name: t("removeName", { name }), path: `v1/participants/${name}`, method: "DELETE", reason: "query", does: t("removeDoes") }, t("remove")))];
 }
 
-/** The limits and the certificate's name of a participant stay as they are. @param {any} [participant] */
-function define({ name = "", base_url = "", tls_name, call_timeout, max_concurrent_calls } = {}) {
+/** PUT resets what it omits, so the other settings are sent as they are stored. @param {any} [participant] */
+function define({ name = "", base_url = "", tls_name, call_timeout, max_concurrent_calls, plain } = {}) {
   return button({
     name: name ? t("editName", { name }) : t("register"), path: `v1/participants/${name || "{name}"}`, method: "PUT", reason: "none", does: t("registerDoes"),
     fields: [...name ? [] : [{ name: "name", label: t("name") }], { name: "base_url", label: t("baseUrl"), value: base_url }],
-    body: (_, fields) => ({ base_url: fields.base_url, tls_name, call_timeout, max_concurrent_calls }),
+    body: (_, fields) => ({ base_url: fields.base_url, tls_name, call_timeout, max_concurrent_calls, plain }),
   }, name ? t("edit") : undefined);
 }
 
@@ -62,7 +63,7 @@ export async function show(place, live) {
     draw(place, element("div", { class: "title" }, element("h1", {}, t("participants")), element("p", { class: "buttons" }, define())),
       rechecks.cards(all),
       all.length > 0 && (traffic ? map(traffic, all, listOf) : card("map", t("map"), null, note(t("cannotRead", { why: error.message })))),
-      table(t("participants"), [t("participant"), t("state"), t("for"), t("calls"), t("waitingColumn"), t("lastError"), t("address"), t("actions")],
+      table(t("participants"), [t("participant"), t("state"), t("for"), t("calls"), t("waitingColumn"), t("latencyColumn"), t("lastError"), t("address"), t("actions")],
         all.map(rowOf), t("noParticipants")));
   });
 }

@@ -3,28 +3,34 @@
 import { askLeader, Problem } from "./api.js";
 import { button } from "./act.js";
 import { badge, disclosure, draw, element, finding, table, when } from "./dom.js";
+import { parseExact } from "./json.js";
 import { isFinished, kindOf, labelOf, readable, sentence } from "./sentence.js";
 import { tree } from "./spans.js";
-import { t, word } from "./texts.js";
+import { because, t, word } from "./texts.js";
 import { moment } from "./time.js";
 import { toneOf, waterfall } from "./waterfall.js";
 
 /** What is no JSON is a text. @param {string} typed */
 function resultOf(typed) {
   try {
-    return JSON.parse(typed);
+    return parseExact(typed);
   } catch {
     return typed;
   }
 }
 
-/** What an operator finds in the books of a plain service. @param {string} path @param {any} branch @param {() => void} again */
-function answers(path, { step, participant, undo = false, call: id, last_error = "" }, again) {
+/** A mistyped object must not pass for a text. @param {string} typed */
+function checkResult(typed) {
+  return /^\s*[[{"]/.test(typed) && resultOf(typed) === typed ? t("notJson") : "";
+}
+
+/** What an operator finds in the books of a plain service. @param {string} xid @param {string} path @param {any} branch @param {() => void} again */
+function answers(xid, path, { step, participant, undo = false, call: id, last_error = "" }, again) {
   const call = undo ? t("undoOf", { step }) : step;
   return [true, false].map((done) => button({
     name: t(done ? "answerDone" : "answerNotDone", { call }), path: `${path}/answer`, method: "POST", done: again,
-    does: t(done ? "answerDoneDoes" : "answerNotDoneDoes", { name: participant, why: last_error }),
-    fields: done && !undo ? [{ name: "result", label: t("resultLabel"), value: "null" }] : [],
+    does: because(xid, t(done ? "answerDoneDoes" : "answerNotDoneDoes", { name: participant, why: last_error })),
+    fields: done && !undo ? [{ name: "result", label: t("resultLabel"), value: "null", check: checkResult }] : [],
     body: (reason, { result = "null" }) => ({ step, undo, call: id, done, result: resultOf(result), reason }),
   }));
 }
@@ -39,10 +45,10 @@ function deeds({ xid, state, outcome, branches }, again) {
     !outcome && button({
       name: t("abortName", { xid }), path: `${path}/abort`, method: "POST", done: again, body: (reason) => ({ reason, by_operator: true }), does: t("abortDoes"),
     }, t("abort")),
-    branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt").map((/** @type {any} */ branch) => answers(path, branch, again)),
+    branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt").map((/** @type {any} */ branch) => answers(xid, path, branch, again)),
     branches.filter((/** @type {any} */ branch) => branch.needs_help && branch.phase !== "in_doubt").map((/** @type {any} */ { step, joined, participant, last_error = "" }) => button({
       name: t("settle", { step: labelOf({ step, joined, participant }) }), path: `${path}/settle`, method: "POST", done: again, body: (reason) => ({ step, reason }),
-      does: t("settleDoes", { name: participant, why: last_error }),
+      does: because(xid, t("settleDoes", { name: participant, why: last_error })),
     })),
   ];
 }
@@ -59,6 +65,7 @@ function branchTable({ branches, protocol, joined }) {
 function page(transaction, again) {
   const { tone, text } = sentence(transaction, moment);
   const { xid, branches, timeline = [] } = transaction;
+  const results = branches.filter((/** @type {any} */ { result = null }) => result !== null);
   const metadata = Object.entries(transaction.metadata || {}).map((pair) => pair.join("="));
   return [
     element("div", { class: "title" }, element("h1", {}, xid),
@@ -71,6 +78,8 @@ function page(transaction, again) {
     waterfall(transaction),
     branchTable(transaction),
     element("div", {},
+      results.length > 0 && disclosure("results", t("results"), () => table(t("results"), [t("step"), t("resultLabel")],
+        results.map((/** @type {any} */ branch) => [labelOf(branch), element("code", {}, JSON.stringify(branch.result))]))),
       disclosure("events", t("eventList", { n: timeline.length }), () => table(t("event"), [t("time"), t("event"), t("branch"), t("detail")],
         timeline.map((/** @type {any} */ { at, event, branch, detail = "" }) => [when(at), event, branches[branch] && labelOf(branches[branch]), readable(detail, branches)]))),
       disclosure("command", t("asCommand"), () => element("code", {}, `concordat txn get ${xid}`))),

@@ -155,7 +155,8 @@ export async function search(place, typed, live) {
   const others = page.transactions.filter((/** @type {any} */ one) => one.xid !== text);
   const whole = page.transactions.find((/** @type {any} */ one) => one.xid === text) || exact;
   const found = whole ? [whole, ...others] : others;
-  if (found.length === 1) {
+  // order-170 must not pass for order-17, so the beginning of an xid gets a list.
+  if (found.length === 1 && (whole || text.includes("="))) {
     location.replace(`#/transactions/${encodeURIComponent(found[0].xid)}`);
   } else {
     await show(place, wanted, live, { ...page, transactions: found });

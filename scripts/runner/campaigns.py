@@ -121,6 +121,7 @@ _PARTS = (
         targets=(*_SILENCE_PROGRAMS, "bin/delay_line"),
         needs=("pytest", "postgres", "proxies", "networks", "http", "go"),
     ),
+    _part("incidents", _tests("console/campaign_incidents.py")),
     _part("age", _tests("bench/campaign_age.py")),
     _part(
         "tpcc",

@@ -98,6 +98,23 @@ def test_editing_a_participant_keeps_its_limits(shop: Shop, look: Look) -> None:
     assert (changed["call_timeout"], changed["max_concurrent_calls"]) == ("7s", 3)
 
 
+def test_editing_an_external_api_keeps_its_operations(shop: Shop, look: Look) -> None:
+    target, url = f"{shop.url}/v1/participants/cards", shop.participants["payments"].url
+    plain = {"do": {"path": "/do", "body": {"account": 1541815603606036481}}}
+    assert call("PUT", target, {"base_url": f"{url}/v1", "plain": plain}).status == 200
+    page = look(f"{shop.url}/console/#/participants")
+    page.get_by_role("row", name="cards").get_by_role("button", name="Edit…").click()
+    page.get_by_label("Base URL").fill(url)
+    page.keyboard.press("Enter")
+    assert wait_until(lambda: (now := call("GET", target).json)["base_url"] == url and now, "the URL has changed")["plain"] == plain
+
+
+def test_the_beginning_of_an_xid_opens_no_transaction(night: Night, look: Look) -> None:
+    page = look(f"{night.url}/console/#/search?q=zz-900")
+    expect(page.get_by_role("link", name="zz-9001")).to_be_visible()
+    expect(page.get_by_role("heading", level=1)).not_to_have_text("zz-9001")
+
+
 def test_chinese_by_the_browser_or_by_a_button(night: Night, look: Look) -> None:
     page = look(f"{night.url}/console/", locale="zh-CN")
     expect(page.locator("html")).to_have_attribute("lang", "zh-Hans")
@@ -130,6 +147,9 @@ def test_a_token_ends_while_the_page_is_open(tmp_path: Path, look: Look) -> None
         page.get_by_label("Token").press_sequentially("second\n")
         expect(page.locator("#caller")).to_have_text("ops (operator)")
         expect(page.get_by_role("button", name="Add node…")).to_be_enabled()
+        page.get_by_role("button", name="Sign out").click()
+        expect(page.get_by_label("Token")).to_be_visible()
+        assert page.evaluate("sessionStorage.length") == 0
 
 
 def test_a_leader_of_an_earlier_version_leaves_the_nodes_own_state(night: Night, look: Look) -> None:

@@ -21,8 +21,23 @@ def test_an_operator_says_what_became_of_a_call(tmp_path, look):
         expect(page.locator(".legend")).to_contain_text("waits for an operator")
         expect(page.locator(".legend")).not_to_contain_text("retrying")
         page.get_by_role("button", name="Mark send as done").click()
-        page.get_by_role("textbox", name="Result").fill('{"id": 7}')
+        expect(page.get_by_role("dialog")).to_contain_text("letter-1")
+        page.go_back()
+        expect(page.get_by_role("dialog")).to_have_count(0)
+        page.go_forward()
+        page.get_by_role("button", name="Mark send as done").click()
+        result = '{"id":1541815603606036481,"price":1.50}'
+        page.get_by_role("textbox", name="Result").fill(result[:-1])
+        expect(page.locator("[name=result]:invalid")).to_have_count(1)
+        page.get_by_role("textbox", name="Result").fill(result)
         page.get_by_role("textbox").last.fill("in the outbox")
         page.keyboard.press("Enter")
         expect(page.locator(".sentence")).to_contain_text("Committed")
-        assert (call("GET", f"{url}/v1/transactions/letter-1").json["branches"][0]["result"], len(mail.calls)) == ({"id": 7}, 1)
+        assert result in call("GET", f"{url}/v1/transactions/letter-1").text
+        assert len(mail.calls) == 1
+        page.get_by_text("Results of the steps").click()
+        expect(page.get_by_text(result)).to_be_visible()
+        page.goto(f"{url}/console/#/transactions")
+        with page.expect_download() as saved:
+            page.get_by_role("button", name="JSON").click()
+        assert "1541815603606036481" in saved.value.path().read_text()

@@ -144,7 +144,8 @@ std::string deflated(std::string_view body) {
     const std::vector<Bytef> bytes(body.begin(), body.end());
     uLongf size = compressBound(bytes.size());
     std::vector<Bytef> packed(size);
-    const bool is_packed = compress(packed.data(), &size, bytes.data(), bytes.size()) == Z_OK;
+    const bool is_packed =
+        compress2(packed.data(), &size, bytes.data(), bytes.size(), Z_BEST_COMPRESSION) == Z_OK;
     packed.resize(is_packed ? size : 0);
     return {packed.begin(), packed.end()};
 }
