@@ -49,7 +49,9 @@ class WatchedShop:
         self.events.relay.command = [word for word in self.events.relay.command if "--lease." not in str(word)]
         self.events.relay.start()
         self.shipping = f"127.0.0.1:{free_ports(1)[0]}"
-        self.events.new_shipper("--listen", self.shipping, "--session-timeout-ms", 10_000).start()
+        shipper = self.events.new_shipper()
+        shipper.command[-2:] = ["--listen", self.shipping]  # instead of the harness's short session
+        shipper.start()
         self.events.wait_until_ready()
 
     def _start_prometheus(self):

@@ -40,7 +40,8 @@ def emulator() -> list[str]:
     root = unpacked_root("arm64", libraries())
     options = [f"--toolchain={Path(__file__).with_name('arm64.cmake')}", f"-DCMAKE_SYSROOT={root}"]
     subprocess.run(["cmake", "--preset=quick", "--fresh", f"-B{BUILD}", *options], cwd=SOURCE, check=True)
-    return ["qemu-aarch64", "-L", str(root)]
+    # The default processor has pointer authentication, which is slow to emulate.
+    return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", str(root)]
 
 
 def build(*targets: str) -> None:
