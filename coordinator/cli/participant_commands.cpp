@@ -64,6 +64,8 @@ ExitCode edit_registration(Session& session, const std::string& name, Participan
         wanted.max_concurrent_calls =
             Json::parse(cell(*stored, "max_concurrent_calls")).get<std::uint32_t>();
     }
+    wanted.metadata.merge(
+        Json::parse(stored->value("metadata", "{}")).get<decltype(wanted.metadata)>());
     if (wanted.base_url.empty()) {
         fmt::print(stderr, "concordat: --url is required to register {}\n", name);
         return ExitCode::usage;

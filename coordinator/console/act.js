@@ -22,6 +22,7 @@ export function say(text) {
  * @property {(reason: string, fields: Record<string, string>) => any} [body]
  * @property {"query" | "none"} [reason] where the request takes it, if not in its body
  * @property {Array<{ name: string, label: string, value?: string, check?: (typed: string) => string }>} [fields] `check` says what is wrong
+ * @property {() => Promise<void>} [before] reads what `body` needs
  * @property {() => void} [done]
  */
 
@@ -75,8 +76,9 @@ function open(deed) {
     element("form", { submit: async (/** @type {Event} */ event) => {
       event.preventDefault();
       go.disabled = true;
+      const unread = await deed.before?.().catch((error) => ({ done: 0, error: Object.assign(error, { effect: "none" }) }));
       const all = requests();
-      const { done, error } = await send(all);
+      const { done, error } = unread || await send(all);
       if (error) {
         const isHarmless = error instanceof Problem && error.effect === "none";
         answer.textContent = sentences(all.length > 1 && t("partlyDone", { done, n: all.length }),

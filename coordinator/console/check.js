@@ -18,9 +18,9 @@ function explained({ condition, verdict, subjects, cause, remedy }) {
     verdict !== "accepted" && [element("br"), because(t("remedy"), remedy)]);
 }
 
-/** A silent service makes most guarantees unknown, and is explained once. @param {any} guarantee @param {Set<string>} seen */
+/** A silent service makes most guarantees unknown, and is explained once, and again in the row that the banner shows. @param {any} guarantee @param {Set<string>} seen */
 function rowOf({ name, verdict, detail, findings }, seen) {
-  const fresh = findings.filter((/** @type {any} */ one) => !seen.has(JSON.stringify(one)));
+  const fresh = findings.filter((/** @type {any} */ one) => name === "transactions-commit" || !seen.has(JSON.stringify(one)));
   fresh.forEach((/** @type {any} */ one) => seen.add(JSON.stringify(one)));
   return [element("b", {}, word(name.replaceAll("-", "_"))), badge(TONES[verdict] || "warn", word(verdict)),
     findings.length > 0 ? element("div", { class: "findings" }, fresh.map(explained), fresh.length < findings.length && note(t("seeAbove"))) : element("span", { lang: "en" }, detail)];

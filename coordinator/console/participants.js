@@ -44,12 +44,17 @@ function rowOf(participant) {
       button({ name: t("removeName", { name }), path: `v1/participants/${name}`, method: "DELETE", reason: "query", does: t("removeDoes") }, t("remove")))];
 }
 
-/** PUT resets what it omits, so the other settings are sent as they are stored. @param {any} [participant] */
-function define({ name = "", base_url = "", tls_name, call_timeout, max_concurrent_calls, plain } = {}) {
+/** PUT resets what it omits, so the other settings are sent as the leader has them at that moment. @param {any} [stored] */
+function define(stored = {}) {
+  const { name = "", base_url = "" } = stored;
   return button({
     name: name ? t("editName", { name }) : t("register"), path: `v1/participants/${name || "{name}"}`, method: "PUT", reason: "none", does: t("registerDoes"),
     fields: [...name ? [] : [{ name: "name", label: t("name") }], { name: "base_url", label: t("baseUrl"), value: base_url }],
-    body: (_, fields) => ({ base_url: fields.base_url, tls_name, call_timeout, max_concurrent_calls, plain }),
+    before: async () => { stored = name ? await ask(`v1/participants/${name}?health=true`, { optional: true }) : stored; },
+    body: (_, fields) => {
+      const { tls_name, call_timeout, max_concurrent_calls, plain } = stored;
+      return { base_url: fields.base_url, tls_name, call_timeout, max_concurrent_calls, plain };
+    },
   }, name ? t("edit") : undefined);
 }
 

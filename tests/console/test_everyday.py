@@ -89,9 +89,9 @@ def test_several_transactions_are_retried_at_once(shop: Shop, look: Look) -> Non
 
 def test_editing_a_participant_keeps_its_limits(shop: Shop, look: Look) -> None:
     target = f"{shop.url}/v1/participants/orders"
-    call("PUT", target, {"base_url": shop.participants["orders"].url, "call_timeout": "7s", "max_concurrent_calls": 3})
     page = look(f"{shop.url}/console/#/participants")
     page.get_by_role("row", name="orders").get_by_role("button", name="Edit…").click()
+    call("PUT", target, {"base_url": shop.participants["orders"].url, "call_timeout": "7s", "max_concurrent_calls": 3})  # while the dialog is open
     page.get_by_label("Base URL").fill(shop.participants["payments"].url)
     page.keyboard.press("Enter")
     changed = wait_until(lambda: (now := call("GET", target).json)["base_url"] == shop.participants["payments"].url and now, "the URL has changed")

@@ -16,17 +16,19 @@ constexpr const char* look_for_locks =
 
 void judge_work(const std::string& name, const core::WorkCounts& work, Report& report) {
     if (work.abort_ratio() >= high_abort_ratio) {
-        report.add(Guarantee::transactions_commit,
-                   {Condition::many_aborts,
-                    Verdict::fails,
-                    {name},
-                    fmt::format("of its last {} transactions, {} aborted by a lock conflict there, "
-                                "and {} waited for it until their deadline",
-                                work.decided, work.conflicts, work.deadlines),
-                    work.conflicts >= work.deadlines
-                        ? look_for_locks
-                        : "Start it and its database, or find what delays it. Its last error is in "
-                          "concordat participant list --health"});
+        report.add(
+            Guarantee::transactions_commit,
+            {Condition::many_aborts,
+             Verdict::fails,
+             {name},
+             fmt::format(
+                 "of its {} transactions within two minutes, {} aborted by a lock conflict there, "
+                 "and {} waited for it until their deadline",
+                 work.decided, work.conflicts, work.deadlines),
+             work.conflicts >= work.deadlines
+                 ? look_for_locks
+                 : "Start it and its database, or find what delays it. Its last error is in "
+                   "concordat participant list --health"});
     }
     if (work.latency() >= slow_answer) {
         report.advise(Condition::slow_service, {name},

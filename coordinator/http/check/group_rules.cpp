@@ -317,6 +317,7 @@ Report judge(const Observations& seen, const Options& options) {
     report.line(Guarantee::one_outcome).detail =
         fmt::format("Participants: {}", participants) +
         (plain == 0 ? "" : fmt::format(". External HTTP APIs, which are not checked: {}", plain));
+    report.line(Guarantee::events_arrive).detail = "Only participants' databases are checked";
     give_advice(seen, report);
     report.accept(options.accepted);
     return report;

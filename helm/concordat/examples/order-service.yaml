@@ -1,5 +1,6 @@
 # A whole release `shop` in the namespace `shop`: three nodes, the order service with its tables and relays, backups and monitoring.
 # docs/operating/kubernetes.md explains the values, and lists the database roles and the Secrets `orders-*` that must exist first.
+# The service's own tables and its Kafka topic must exist too. This file replaces all values of the release, so add your other services to it.
 #
 #   helm upgrade --install shop helm/concordat --namespace shop --wait --values order-service.yaml
 image:
@@ -41,6 +42,8 @@ metrics:
   prometheusRule: {enabled: true, labels: {release: prometheus}}
   services:
     order: {podLabels: {app: order}, port: https, tlsHost: order.shop.svc}
+    # A consumer needs an entry too, or its alerts cannot fire:
+    # shipping: {podLabels: {app: shipping}, port: metrics}
 
 # These objects can also go into your service's own chart.
 extraObjects:

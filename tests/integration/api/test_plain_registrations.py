@@ -113,6 +113,8 @@ def test_the_command_line_changes_only_what_it_is_given(api):
     assert command(*words, "--url", "https://127.0.0.1:2").returncode == 0
     assert command(*words, "--call-timeout", "8s").returncode == 0
     assert api("GET", place).text == before.replace("0.1:1", "0.1:2").replace("7s", "8s")
+    assert command(*words, "--metadata", "b=X-B").returncode == 0
+    assert api("GET", place).json["metadata"] == {"a": "X-A", "b": "X-B"}
     assert command(*words, "--url", "https://127.0.0.1:2", "--replace").returncode == 0
     assert not {"plain", "tls_name"} & set(api("GET", place).json)
 
