@@ -16,6 +16,7 @@ import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
 import concordat.Rehearsal;
+import concordat.ServerExchange;
 import concordat.http.JdkRoutes;
 
 import org.junit.jupiter.api.Test;
@@ -45,6 +46,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -459,6 +461,44 @@ class SurroundingsTest extends PurseApplication {
                     cache.evict();
                     rehearsal.commit(xid);
                     assertThat(List.of(cache.get(() -> 2), cache.other(2))).containsExactly(2, 1);
+                });
+    }
+
+    @Test
+    void aMissIsNotStoredIfTheSessionIsOlderThanAnEviction() throws IOException {
+        run(
+                withJpa(service()),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(
+                            () -> {
+                                entity();
+                                CompletableFuture.runAsync(
+                                                this::debitThroughCache,
+                                                code -> new Thread(code).start())
+                                        .join();
+                                heard.add(cache.get(() -> entity().money));
+                            });
+                    heard.add(cached());
+                    assertThat(heard).containsExactly(100, 99);
+                });
+    }
+
+    @Test
+    void aMissIsNotStoredAfterAJoinedCall() throws IOException {
+        IntSupplier callee =
+                () -> {
+                    OutgoingCall.begin("GET", URI.create(Peer.URL))
+                            .orElseThrow()
+                            .answered(200, Map.of(ServerExchange.RECEIPTS, List.of("-")));
+                    return 1;
+                };
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(() -> heard.add(cache.other(1) + cache.get(callee)));
+                    assertThat(List.of(cache.other(2), cache.get(() -> 2))).containsExactly(1, 2);
                 });
     }
 

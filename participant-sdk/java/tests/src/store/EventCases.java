@@ -2,6 +2,7 @@ package store;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
@@ -16,10 +17,10 @@ import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.TryLater;
 import concordat.UnknownRecord;
+import concordat.internal.events.Listeners;
 import concordat.internal.events.Outages;
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Inbox;
-import concordat.internal.inbox.ListenerState;
 import concordat.internal.inbox.RecentIds;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Database;
@@ -291,25 +292,56 @@ interface EventCases {
 
     @Test
     default void aListenersFailureEndsWhenAnyProcessAppliesOrParksTheRecord() {
-        String blocked =
-                "SELECT topic FROM concordat_inbox_state WHERE consumer = 'blocked' AND failing_since IS NOT NULL";
         var applied = new KafkaRecord("applied", 0, 0, 1, Map.of());
         var parked = new KafkaRecord("parked", 0, 0, 1, Map.of());
         Events first = events(true);
         for (KafkaRecord record : List.of(applied, parked)) {
-            assertThatThrownBy(() -> first.once("blocked", record, EventCases::writeAndFail))
-                    .hasMessage("no credit");
-            ListenerState.storeFailure();
+            Listeners.storeFailure(failOnce(first, "blocked", record));
         }
-        ListenerState.of(first).review();
-        assertThat(sql().queryForList(blocked)).hasSize(2);
+        Listeners.review(first);
+        assertThat(blockedTopics("blocked")).hasSize(2);
         Events second = events(true);
         second.once("blocked", applied, none -> {});
-        ListenerState.of(second).review();
-        assertThat(sql().queryForList(blocked, String.class)).containsExactly("parked");
+        Listeners.review(second);
+        assertThat(blockedTopics("blocked")).containsExactly("parked");
         second.park("blocked", parked, new IllegalStateException("no credit"));
-        assertThat(sql().queryForList(blocked)).isEmpty();
+        assertThat(blockedTopics("blocked")).isEmpty();
         assertThat(second.once("blocked", parked, none -> {})).isTrue();
+    }
+
+    @Test
+    default void aListenersFailureExpires() {
+        Events events = events(true);
+        for (String minutes : List.of("5", "16")) {
+            var record = new KafkaRecord(minutes, 0, 0, 1, Map.of());
+            Listeners.storeFailure(failOnce(events, "quiet", record));
+            String age =
+                    "UPDATE concordat_inbox_state SET error_at = error_at - INTERVAL '%s' MINUTE WHERE topic = ?";
+            sql().update(age.formatted(minutes), minutes);
+        }
+        Listeners.review(events);
+        assertThat(blockedTopics("quiet")).containsExactly("5");
+    }
+
+    @Test
+    default void aFailureThatTheListenerCatchesBlocksNothing() {
+        failOnce(events(true), "catching", new KafkaRecord("order", 0, 0, 1, Map.of()));
+        Listeners.storeFailure(new TryLater(Duration.ZERO));
+        assertThat(blockedTopics("catching")).isEmpty();
+    }
+
+    /** Returns the exception in a wrapper, as an error handler gets it. */
+    private static Exception failOnce(Events events, String consumer, KafkaRecord record) {
+        Throwable thrown =
+                catchThrowable(() -> events.once(consumer, record, EventCases::writeAndFail));
+        assertThat(thrown).hasMessage("no credit");
+        return new RuntimeException(thrown);
+    }
+
+    private List<String> blockedTopics(String consumer) {
+        String query =
+                "SELECT topic FROM concordat_inbox_state WHERE consumer = ? AND failing_since IS NOT NULL";
+        return sql().queryForList(query, String.class, consumer);
     }
 
     private static void writeAndFail(Connection connection) throws SQLException {

@@ -1,6 +1,7 @@
 package concordat;
 
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Listeners;
 import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
@@ -34,7 +35,7 @@ public final class Events {
     }
 
     static {
-        ListenerState.setAccessor(events -> events.listeners);
+        Listeners.setReview(events -> events.listeners.review());
     }
 
     private final Dialects dialects;

@@ -5,6 +5,7 @@ import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.CacheChanges;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Reflection;
@@ -98,7 +99,6 @@ final class BranchCaches implements SmartInitializingSingleton {
     }
 
     private Cache follow(Cache cache, boolean isUpdate) {
-        long start = changes.now(); // Spring resolves the caches for each call
         return Proxies.of(
                 cache,
                 Cache.class,
@@ -108,7 +108,7 @@ final class BranchCaches implements SmartInitializingSingleton {
                         noteChange(entry(cache, arguments));
                     }
                     if (Branch.find().isPresent()) {
-                        return inBranch(cache, isUpdate, start, method, arguments);
+                        return inBranch(cache, isUpdate, method, arguments);
                     }
                     Set<Object> evicted = evictedBeforeTask();
                     return isInFurtherFilter()
@@ -135,11 +135,19 @@ final class BranchCaches implements SmartInitializingSingleton {
         }
     }
 
-    /** Stores a miss after the commit, unless its entry has changed since `start`. */
-    private void storeMiss(Cache cache, Object[] arguments, Object value, long start) {
-        if (hasWritten()) {
-            return;
+    /**
+     * Stores a miss after the commit, unless its entry has changed since the work began. The value
+     * may be that old, because it may come from a snapshot or from the session of an ORM.
+     */
+    private void storeMiss(Cache cache, Object[] arguments, Object value) {
+        Part part = OtherConnection.currentPart();
+        if (hasWritten() || (part != null && part.hasCalled())) {
+            return; // a callee's answer may be uncommitted too
         }
+        long start =
+                Math.min(
+                        Attempt.current().cacheTime(),
+                        part == null ? Long.MAX_VALUE : part.cacheTime());
         BooleanSupplier isStale =
                 () ->
                         changes.hasChanged(entry(cache, arguments), start)
@@ -156,8 +164,7 @@ final class BranchCaches implements SmartInitializingSingleton {
         Attempt.current().defer(new AtDecision(store));
     }
 
-    private Object inBranch(
-            Cache given, boolean isUpdate, long start, Method method, Object[] arguments)
+    private Object inBranch(Cache given, boolean isUpdate, Method method, Object[] arguments)
             throws Throwable {
         // A transaction-aware cache would evict only after the decision has been answered.
         Cache cache =
@@ -183,7 +190,7 @@ final class BranchCaches implements SmartInitializingSingleton {
                     new AtDecision(
                             clears ? any -> cache.clear() : any -> cache.evict(arguments[0])));
         } else if (name.startsWith("put")) {
-            storeMiss(cache, arguments, arguments[1], start);
+            storeMiss(cache, arguments, arguments[1]);
         } else if ((name.equals("get") || name.equals("retrieve")) && !hasWritten()) {
             if (arguments.length == 1) {
                 return Proxies.forward(cache, method, arguments);
@@ -195,7 +202,7 @@ final class BranchCaches implements SmartInitializingSingleton {
                         : CompletableFuture.completedFuture(hit.get());
             } else if (arguments[1] instanceof Callable) {
                 Object value = bypass(cache, false, method, arguments);
-                storeMiss(cache, arguments, value, start);
+                storeMiss(cache, arguments, value);
                 return value;
             }
         }

@@ -2,7 +2,7 @@ package concordat.spring;
 
 import concordat.InboxConsumer;
 import concordat.Participants;
-import concordat.internal.inbox.ListenerState;
+import concordat.internal.events.Listeners;
 import concordat.internal.shared.Threads;
 
 import org.springframework.beans.factory.ListableBeanFactory;
@@ -44,7 +44,7 @@ public class ConsumersAutoConfiguration {
                             Executors.newScheduledThreadPool(1, Threads.named("concordat-inbox")));
                     ListenerErrorHandler.install(beans);
                     for (Participants service : beans.getBeanProvider(Participants.class)) {
-                        Runnable review = ListenerState.of(service.events())::review;
+                        Runnable review = () -> Listeners.review(service.events());
                         timer.get().scheduleWithFixedDelay(review, 5, 5, TimeUnit.SECONDS);
                     }
                 };

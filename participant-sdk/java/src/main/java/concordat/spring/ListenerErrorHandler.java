@@ -3,8 +3,8 @@ package concordat.spring;
 import concordat.Events;
 import concordat.Participants;
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Listeners;
 import concordat.internal.events.Outages;
-import concordat.internal.inbox.ListenerState;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Reflection;
 
@@ -133,7 +133,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         String group = KafkaUtils.getConsumerGroupId();
         String fate = "the inbox has parked ";
         try {
-            events.get().park(ListenerState.lastNameOr(group), record, causeOf(thrown));
+            events.get().park(Listeners.lastNameOr(group), record, causeOf(thrown));
         } catch (RuntimeException e) {
             if (Outages.isOutage(e)) {
                 throw notHandled(e);
@@ -172,7 +172,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         first.forEach(consumer::seek);
         String reason = Failure.of(causeOf(thrown)).reason();
         LOG.warn(container.getGroupId() + " repeats the records from " + first + ": " + reason);
-        ListenerState.storeFailure();
+        Listeners.storeFailure(thrown);
         pause(container, PAUSE_MS);
         return true;
     }

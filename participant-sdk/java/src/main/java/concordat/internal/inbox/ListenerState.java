@@ -1,36 +1,29 @@
 package concordat.internal.inbox;
 
-import concordat.Events;
 import concordat.internal.adapters.SilenceLimit;
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Listeners;
 import concordat.internal.participant.Database;
 import concordat.internal.shared.Log;
 
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Function;
 
-/**
- * Shows operators the records that block Spring's listeners. A listener has its own threads, so its
- * error handler learns here what once() has last done. Thread-safe.
- */
+/** Shows operators the records that block Spring's listeners. Thread-safe. */
 public final class ListenerState {
     private static final int MOST_NAMES = 100;
     private static final String END_FAILURES =
             """
             UPDATE concordat_inbox_state s SET failing_since = NULL
-             WHERE consumer = ? AND failing_since IS NOT NULL AND EXISTS (
+             WHERE consumer = ? AND failing_since IS NOT NULL
+               AND (error_at < %2$s - INTERVAL '15' MINUTE OR EXISTS (
                 SELECT 1 FROM concordat_inbox_position p
                  WHERE p.consumer = s.consumer AND p.topic = s.topic AND p.%1$s = s.%1$s
-                   AND p.next_offset > s.error_offset AND p.updated_at > s.error_at)
+                   AND p.next_offset > s.error_offset AND p.updated_at > s.error_at))
             """;
-    private static final ThreadLocal<String> NAME = new ThreadLocal<>();
-    private static final ThreadLocal<Runnable> FAILURE = new ThreadLocal<>();
-    private static volatile Function<Events, ListenerState> accessor;
 
     private final Inbox inbox;
     private final Set<String> names = ConcurrentHashMap.newKeySet();
@@ -39,43 +32,16 @@ public final class ListenerState {
         this.inbox = inbox;
     }
 
-    /** Lets the starter reach the state without a public method of {@link Events}. */
-    public static void setAccessor(Function<Events, ListenerState> ofEvents) {
-        accessor = ofEvents;
-    }
-
-    public static ListenerState of(Events events) {
-        return accessor.apply(events);
-    }
-
-    public static String lastNameOr(String other) {
-        return Objects.toString(NAME.get(), other);
-    }
-
     public void begin(String consumer) {
-        NAME.set(consumer);
-        FAILURE.remove();
+        Listeners.begin(consumer);
         if (names.size() < MOST_NAMES) {
             names.add(consumer);
         }
     }
 
-    /**
-     * Keeps the failure for {@link #storeFailure}, because the listener's transaction may still be
-     * open.
-     */
     public void noteFailure(String consumer, InboxRecord record, Throwable thrown) {
         byte[] reason = Parking.reasonOf(thrown);
-        FAILURE.set(() -> store(consumer, record, reason));
-    }
-
-    /** Stores the failure of this thread's last once(), if the database can take it. */
-    public static void storeFailure() {
-        Runnable store = FAILURE.get();
-        FAILURE.remove();
-        if (store != null) {
-            store.run();
-        }
+        Listeners.noteFailure(thrown, () -> store(consumer, record, reason));
     }
 
     private void store(String consumer, InboxRecord record, byte[] reason) {
@@ -111,7 +77,8 @@ public final class ListenerState {
     }
 
     /**
-     * Updates the gauges, and ends the failures of partitions that have gone on, in any process.
+     * Updates the gauges, and ends the failures of partitions that have gone on, in any process. A
+     * blocked listener stores its failure at each attempt, so an old one is over too.
      */
     public void review() {
         for (String consumer : names) {
@@ -125,7 +92,10 @@ public final class ListenerState {
     }
 
     private void endFailures(Connection connection, String consumer) throws SQLException {
-        String sql = END_FAILURES.formatted(Database.isMysql(connection) ? "part" : "partition");
+        String sql =
+                Database.isMysql(connection)
+                        ? END_FAILURES.formatted("part", "UTC_TIMESTAMP(6)")
+                        : END_FAILURES.formatted("partition", "now()");
         if (!inbox.upkeep().hasOldSchema()) {
             SilenceLimit.run(connection, () -> Database.queryAll(connection, sql, consumer));
         }

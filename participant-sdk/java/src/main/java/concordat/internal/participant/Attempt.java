@@ -10,6 +10,7 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Orm;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.WorkTransaction.Remains;
+import concordat.internal.shared.CacheChanges;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.CallerHooks;
 import concordat.internal.shared.Doubts;
@@ -94,6 +95,7 @@ public final class Attempt implements Transactions.Context {
     private final List<Transactions.Completion> evictions = new ArrayList<>();
     private final List<BranchState> laterStates = new ArrayList<>();
     private final PendingOutcome outcome = new PendingOutcome();
+    private final long cacheTime = CacheChanges.now();
     private CallerHooks caller; // or null
     private Attempt enclosing; // or null
     private Steps steps;
@@ -314,6 +316,11 @@ public final class Attempt implements Transactions.Context {
     public void deferEviction(Transactions.Completion eviction) {
         evictions.add(eviction);
         defer(eviction);
+    }
+
+    /** Returns the time of {@link CacheChanges} at which the attempt began. */
+    public long cacheTime() {
+        return cacheTime;
     }
 
     public boolean hasEvictions() {

@@ -79,6 +79,11 @@ public final class Failure {
         return causes.get(0);
     }
 
+    /** The exception itself counts as a cause. */
+    public boolean hasCause(Throwable cause) {
+        return causes.contains(cause);
+    }
+
     public <T> Optional<T> find(Class<T> type) {
         return causes.stream().filter(type::isInstance).map(type::cast).findFirst();
     }

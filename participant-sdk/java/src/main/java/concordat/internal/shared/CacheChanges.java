@@ -1,4 +1,4 @@
-package concordat.spring;
+package concordat.internal.shared;
 
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
@@ -7,19 +7,20 @@ import java.util.concurrent.atomic.AtomicLongArray;
  * Remembers when this process has last evicted or updated each cache entry. Entries share a fixed
  * number of slots, so an unchanged one may count as changed. Thread-safe.
  */
-final class CacheChanges {
-    private final AtomicLong clock = new AtomicLong();
+public final class CacheChanges {
+    private static final AtomicLong CLOCK = new AtomicLong();
+
     private final AtomicLongArray changedAt = new AtomicLongArray(4096);
 
-    long now() {
-        return clock.get();
+    public static long now() {
+        return CLOCK.get();
     }
 
-    void note(Object entry) {
-        changedAt.accumulateAndGet(slotOf(entry), clock.incrementAndGet(), Math::max);
+    public void note(Object entry) {
+        changedAt.accumulateAndGet(slotOf(entry), CLOCK.incrementAndGet(), Math::max);
     }
 
-    boolean hasChanged(Object entry, long since) {
+    public boolean hasChanged(Object entry, long since) {
         return changedAt.get(slotOf(entry)) > since;
     }
 

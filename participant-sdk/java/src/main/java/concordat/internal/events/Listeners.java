@@ -1,0 +1,57 @@
+package concordat.internal.events;
+
+import concordat.Events;
+import concordat.internal.shared.Failure;
+
+import java.util.Objects;
+import java.util.function.Consumer;
+
+/**
+ * Connects Spring's listeners with the inbox. A listener has its own threads, so its error handler
+ * learns here what once() has last done. Thread-safe.
+ */
+public final class Listeners {
+    private record LastFailure(Throwable thrown, Runnable store) {}
+
+    private static final ThreadLocal<String> NAME = new ThreadLocal<>();
+    private static final ThreadLocal<LastFailure> FAILURE = new ThreadLocal<>();
+    private static volatile Consumer<Events> review;
+
+    private Listeners() {}
+
+    /** Lets the starter call {@link #review} without a public method of {@link Events}. */
+    public static void setReview(Consumer<Events> ofEvents) {
+        review = ofEvents;
+    }
+
+    /** Updates the gauges, and ends the stored failures that are over. */
+    public static void review(Events events) {
+        review.accept(events);
+    }
+
+    public static void begin(String consumer) {
+        NAME.set(consumer);
+        FAILURE.remove();
+    }
+
+    public static String lastNameOr(String other) {
+        return Objects.toString(NAME.get(), other);
+    }
+
+    /** Keeps a failure for later, because the listener's transaction may still be open. */
+    public static void noteFailure(Throwable thrown, Runnable store) {
+        FAILURE.set(new LastFailure(thrown, store));
+    }
+
+    /**
+     * Stores the failure of this thread's last once(), if that has caused `thrown`. A failure that
+     * the application has caught blocks nothing.
+     */
+    public static void storeFailure(Throwable thrown) {
+        LastFailure last = FAILURE.get();
+        FAILURE.remove();
+        if (last != null && Failure.of(thrown).hasCause(last.thrown)) {
+            last.store.run();
+        }
+    }
+}
