@@ -119,7 +119,8 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 func (c caller) open(ctx context.Context, xid string, options TransactionOptions) error {
 	found, err := c.groups.joinedOwner(xid).openSaga(ctx, xid, options, true)
 	if failure := (*TransactionError)(nil); errors.As(err, &failure) {
-		return notBegun(xid, failure.Reason)
+		failure.kind = ErrNotBegun
+		return failure
 	}
 	if found.HTTPStatus != http.StatusCreated || client.HasOutcome(found) {
 		return notBegun(xid, "the coordinators have not opened a new transaction")

@@ -82,12 +82,14 @@ func (g *Groups) Route(ctx context.Context, xid, key string) (Route, error) {
 		"protocol": "3pc", "mode": "interactive", "timeout": "1ms", "metadata": map[string]string{movedTo: owner.Name},
 	})
 	found, err := old.Client.nodes.NewExchange(http.MethodPut, old.XID, "", []byte(claim)).Fetch(ctx, client.HasState)
+	isOutage := err != nil
 	if err == nil && found.IsRejection() && found.Code != "xid-reused" && found.Code != "xid-closed" {
 		err = errors.New(found.Rejection())
 	}
 	switch {
 	case err != nil:
-		return Route{}, notBegun(xid, "the group "+previous.Name+" has not released the xid: "+err.Error())
+		reason := "the group " + previous.Name + " has not released the xid: " + err.Error()
+		return Route{}, &TransactionError{XID: xid, Reason: reason, kind: ErrNotBegun, isOutage: isOutage}
 	case isClaim(found.Text): // a group that has aborted the xid after an inquiry answers any body with that abort
 		return g.in(owner, xid), nil
 	}

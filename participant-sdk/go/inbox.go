@@ -168,9 +168,7 @@ func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx
 			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
 		}
 	}
-	var failed *TransactionError
-	hasInvalidXID := errors.As(err, &failed) && failed.Reason == shared.InvalidXID
-	lacksCoordinator := errors.Is(err, ErrNotBegun) && !hasInvalidXID || errors.Is(err, ErrOutcomeUnknown)
+	lacksCoordinator := errors.Is(err, errOutage) || errors.Is(err, ErrOutcomeUnknown)
 	// HTTP clients and decoders return the same errors as a broken connection, so the connection itself is asked.
 	d.isBlamed = err != nil && !events.IsOutage(err) && !errors.Is(err, ErrTryLater) && !lacksCoordinator &&
 		!shared.IsConnectionLost(adapters.Ping(ctx, tx.Query))

@@ -29,12 +29,16 @@ var (
 	ErrSagaStopped = errors.New("stopped")
 )
 
+// errOutage matches a TransactionError for which a consumer waits.
+var errOutage = errors.New("no coordinator answers")
+
 // TransactionError is the error of a [Client]. An abort is an error, so that a caller cannot take it for a success.
 type TransactionError struct {
 	XID, Reason string
 	kind        error
 	cause       error // why this process has ended the transaction, if it has
 	isConflict  bool
+	isOutage    bool // no coordinator has answered
 	isForgotten bool // a participant has refused, and the coordinators no longer know why
 }
 
@@ -48,7 +52,9 @@ func answerOf(
 ) (*client.Document, error) {
 	found, failed := request.Until(ctx, isEnough)
 	if failed != nil {
-		return nil, &TransactionError{XID: failed.XID, Reason: failed.Reason, kind: failed.Kind}
+		return nil, &TransactionError{
+			XID: failed.XID, Reason: failed.Reason, kind: failed.Kind, isOutage: !failed.IsRejected,
+		}
 	}
 	return found, nil
 }
@@ -68,7 +74,7 @@ func (e *TransactionError) Unwrap() error { return e.kind }
 // Is reports whether the target is [ErrConflict] and a conflict has aborted the transaction. It also matches the error
 // for which this process has ended the transaction.
 func (e *TransactionError) Is(target error) bool {
-	return target == ErrConflict && e.isConflict || errors.Is(e.cause, target)
+	return target == ErrConflict && e.isConflict || target == errOutage && e.isOutage || errors.Is(e.cause, target)
 }
 
 // As looks into the error for which this process has ended the transaction, such as a [RefusalError].
@@ -114,7 +120,10 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 	if d.Outcome != shared.Aborted {
 		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
-	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), d.IsReasonForgotten()}
+	return nil, &TransactionError{
+		XID: xid, Reason: d.AbortReason(), kind: ErrAborted,
+		isConflict: d.IsConflict(), isForgotten: d.IsReasonForgotten(),
+	}
 }
 
 func statusOf(d *client.Document, xid string) *Status {

@@ -175,6 +175,19 @@ func (c eventCases[Tx]) unknown(t *testing.T) {
 	equal(t, metric(service, "concordat_inbox_records_total", labels), 2)
 }
 
+// notBegunAt returns the errors of a submission and of a joined transaction.
+func notBegunAt(t *testing.T, url string, deadline time.Duration) []error {
+	client := concordat.NewClient(url, concordat.ClientOptions{Deadline: deadline})
+	failures := []error{
+		errorOf(client.Submit(t.Context(), "x", branches)),
+		client.Transaction(t.Context(), concordat.TransactionOptions{}, func(context.Context) error { return nil }),
+	}
+	for _, err := range failures {
+		equal(t, errors.Unwrap(err), concordat.ErrNotBegun)
+	}
+	return failures
+}
+
 func (c eventCases[Tx]) park(t *testing.T) {
 	cursor := newService(c.store, concordat.Options{}).Cursor("parking", "order", 0)
 	must(t, cursor.Resume(t.Context()))
@@ -194,7 +207,7 @@ func (c eventCases[Tx]) park(t *testing.T) {
 			}), number)
 		}
 	}
-	for _, outage := range []error{concordat.ErrNotBegun, concordat.ErrOutcomeUnknown} {
+	for _, outage := range append(notBegunAt(t, nobody(), 20*time.Millisecond), concordat.ErrOutcomeUnknown) {
 		contains(t, process(func(context.Context, Tx) error { return outage }), outage.Error())
 	}
 	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
@@ -249,6 +262,11 @@ func (c eventCases[Tx]) failures(t *testing.T, vectors []failureVector) {
 	equal(t, len(vectors) > 0, true)
 	thrown := map[string]error{
 		"TryLater": concordat.ErrTryLater, "OutcomeUnknown": concordat.ErrOutcomeUnknown, "Refused": concordat.Refuse("no"),
+	}
+	rejecting, _ := coordinator(t, answer{400, `{"effect": "none"}`})
+	for number, err := range notBegunAt(t, rejecting, time.Minute) {
+		name := fmt.Sprint("rejection ", number)
+		thrown[name], vectors = err, append(vectors, failureVector{Thrown: name})
 	}
 	cursor := newService(c.store, concordat.Options{}).Cursor("failing", "order", 0)
 	cursor.Offset, cursor.MaxAttempts = 0, 1

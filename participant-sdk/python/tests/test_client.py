@@ -15,6 +15,7 @@ from decimal import Decimal
 
 import pytest
 from concordat_sdk import Aborted, AsyncClient, Client, Conflict, NotBegun, OutcomeUnknown, Refused, TryLater
+from concordat_sdk._internal.events.cursor import _is_outage
 from opentelemetry import trace
 from support import Node
 
@@ -65,6 +66,21 @@ def submit(request: pytest.FixtureRequest):
 
 def slowly(node: Node, clock: Clock, seconds: float, answer: tuple) -> None:
     node.respond = lambda _: clock.advance(seconds) or answer
+
+
+@pytest.mark.parametrize(("status", "waits"), [(503, True), (429, True), (400, False), (403, False)])
+def test_a_record_waits_only_if_no_coordinator_answers(node: Node, status: int, waits: bool) -> None:
+    node.respond = lambda _: (status, {"effect": "none"})
+    client = Client([node.url], deadline=3)
+    with pytest.raises(NotBegun) as submission:
+        client.submit("x", branches=BRANCHES)
+    with pytest.raises(NotBegun) as saga:
+        client.saga("x", lambda _: None)
+    with pytest.raises(NotBegun) as joined, client.transaction():
+        pass
+    with pytest.raises(NotBegun) as invalid:
+        client.submit("x", branches=BRANCHES, conflict_retries=-1)
+    assert [_is_outage(one.value) for one in (submission, saga, joined, invalid)] == [waits, waits, waits, False]
 
 
 def test_a_submission_has_the_types_of_the_application(node: Node) -> None:

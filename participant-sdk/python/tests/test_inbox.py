@@ -285,7 +285,7 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert take(shop.effect(shop.failure("25006", 1290))) == 0
     if not hasattr(shop.app, "pool"):  # these pools may have several connections
         assert session() != before
-    assert [take(mock.Mock(side_effect=kind("xid"))) for kind in (NotBegun, OutcomeUnknown)] == [0, 0]
+    assert take(mock.Mock(side_effect=OutcomeUnknown("xid"))) == 0
     kill = "KILL CONNECTION_ID()" if shop.is_mysql else "SELECT pg_terminate_backend(pg_backend_pid())"
     outages = [shop.failure("40P01", 1213), shop.failure("53100", 1114), kill]
     assert [take(shop.effect(text)) for text in (*outages, insert("a"))] == [0, 0, 0, 1]

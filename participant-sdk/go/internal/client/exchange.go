@@ -73,6 +73,7 @@ func (c *Nodes) tryToReturn() {
 type failure struct {
 	XID, Reason string
 	Kind        error
+	IsRejected  bool // the request is at fault, and not an outage
 }
 
 // Exchange repeats one idempotent request at the nodes of the group.
@@ -116,10 +117,10 @@ func (c *Nodes) NewExchange(method, xid, action string, body []byte) *Exchange {
 // Until sends the request until an answer is enough. The context must have a deadline.
 func (e *Exchange) Until(ctx context.Context, isEnough func(*Document) bool) (enough *Document, _ *failure) {
 	if len(e.Nodes.Coordinators) == 0 {
-		return nil, &failure{e.Failure.XID, NoCoordinators, ErrNotBegun}
+		return nil, &failure{XID: e.Failure.XID, Reason: NoCoordinators, Kind: ErrNotBegun, IsRejected: true}
 	}
 	if !shared.ValidXID.MatchString(e.Failure.XID) {
-		return nil, &failure{e.Failure.XID, shared.InvalidXID, ErrNotBegun}
+		return nil, &failure{XID: e.Failure.XID, Reason: shared.InvalidXID, Kind: ErrNotBegun, IsRejected: true}
 	}
 	deadline, _ := ctx.Deadline()
 	lastStart := deadline.Add(-min(shortestAttempt, time.Until(deadline)/4))
@@ -222,5 +223,6 @@ func (e *Exchange) classify(response shared.HTTPResponse, found *Document) verdi
 	if found.Retryable || response.Accepted() { // a 200 without a state is the page of a proxy
 		return tryNextNode
 	}
+	e.Failure.IsRejected = found.IsRejection()
 	return stopRequests
 }

@@ -132,6 +132,7 @@ class _Progress:
     may_have_effect: bool = False
     why: str = "there was no time"
     rejection: str | None = None  # the problem's code
+    rejection_status: int = 0
 
 
 class Exchange:
@@ -283,7 +284,9 @@ class Exchange:
         progress = await self._repeat("PUT", xid, "", body, end, is_reached)
         status = progress.status
         if status is None or not (_is_decided(status) or is_reached(status)):
-            raise (OutcomeUnknown if progress.may_have_effect or transaction.is_begun else NotBegun)(xid, progress.why)
+            if progress.may_have_effect or transaction.is_begun:
+                raise OutcomeUnknown(xid, progress.why)
+            raise NotBegun._after(progress.rejection_status, xid, progress.why)
         seconds = min(end - time.monotonic(), LAST_ATTEMPT)
         if transaction.wait_for is None and status.outcome == "committed" and not status.completed and seconds > 0:
             response = await self._send(self._first, "PUT", xid, body, LAST_HOLD_SECONDS, seconds)
@@ -317,7 +320,7 @@ class Exchange:
                 continue
             progress.why = response.body.get("detail") or response.why
             if kind is _Kind.REJECTED:
-                progress.rejection = response.body.get("code")
+                progress.rejection, progress.rejection_status = response.body.get("code"), response.status
                 break
             if (failures := failures + 1) % nodes == 0:
                 await self.back_off(failures // nodes, end)

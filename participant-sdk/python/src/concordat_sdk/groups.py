@@ -115,7 +115,9 @@ class _Groups(Generic[C]):
         path = f"/v1/transactions/{old.xid}"
         response = await old.client._exchange.request("PUT", path, body, expects=("state", "outcome"))
         if not response.is_success and response.code not in ("xid-reused", "xid-closed"):
-            raise NotBegun(xid, f"the group {previous.name} has not released the xid: {response.detail}")
+            raise NotBegun._after(
+                response.status, xid, f"the group {previous.name} has not released the xid: {response.detail}"
+            )
         # A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
         return self._in(owner, xid) if response.is_success and _is_claim(response.body) else old
 

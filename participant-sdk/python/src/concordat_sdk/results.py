@@ -49,6 +49,15 @@ class OutcomeUnknown(TransactionError):
 class NotBegun(TransactionError):
     """The call has begun nothing: no coordinator could be reached, or the submission is invalid."""
 
+    _is_outage = False
+
+    @classmethod
+    def _after(cls, status: int, xid: str, reason: str) -> NotBegun:
+        """`status` is that of the last answer, or 0. A consumer waits unless a node has rejected the request."""
+        error = cls(xid, reason)
+        error._is_outage = status in (0, 408, 425, 429) or status >= 500
+        return error
+
 
 class SagaStopped(TransactionError):
     """This run of a saga's function has decided nothing. Another run can continue until the saga's timeout."""

@@ -220,7 +220,7 @@ async def run_saga(
     with tracing.span("run saga", {"concordat.xid": xid}):
         opened = await transaction.open(timeout, metadata)
         if not opened.is_success:
-            raise NotBegun(xid, opened.detail)
+            raise NotBegun._after(opened.status, xid, opened.detail)
         result_of(read_status(xid, opened.body))  # raises Aborted
         this_run = _Run(transaction, xid)
         saga = kind(this_run, datetime.datetime.fromisoformat(opened.body["created_at"]))

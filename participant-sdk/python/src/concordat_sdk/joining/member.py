@@ -118,7 +118,7 @@ class Member:
         with _opening(xid), tracing.span(f"transaction {function}", {"concordat.xid": xid}):
             opened = await transaction.open(timeout, metadata, joined=True)
             if opened.status != 201:
-                raise NotBegun(xid, opened.detail)
+                raise NotBegun._after(opened.status, xid, opened.detail)
             try:
                 async with part.running() as handle:
                     yield handle

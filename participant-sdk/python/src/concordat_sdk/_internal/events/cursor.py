@@ -16,7 +16,6 @@ from concordat_sdk._internal.events.checks import warn_once
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.inbox import span
 from concordat_sdk.database import PING
-from concordat_sdk.exchange import XID
 from concordat_sdk.results import NotBegun, OutcomeUnknown
 from concordat_sdk.store import Value, resolved
 
@@ -217,13 +216,11 @@ class Cursor:
 def _is_outage(error: Exception) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(map(_is_outage, error.exceptions))
-    if any(isinstance(cause, errors.TryLater) for cause in errors.causes(error)):
-        return True
     if any(
-        isinstance(cause, (NotBegun, OutcomeUnknown)) and XID.fullmatch(str(cause.xid))
+        isinstance(cause, (errors.TryLater, OutcomeUnknown)) or (isinstance(cause, NotBegun) and cause._is_outage)
         for cause in errors.causes(error)
     ):
-        return True  # the coordinators do not answer, whereas an invalid xid is the record's fault
+        return True
     has_code = errors.sqlstate(error).startswith(OUTAGE_STATES) or errors.error_number(error) in OUTAGE_NUMBERS
     is_conflict = bool(errors.error_code(error)) and errors.is_conflict(error)
     return has_code or is_conflict or errors.is_unavailable(error) or errors.is_login_rejected(error)
