@@ -1,8 +1,26 @@
 #include "participant-sdk/relay/engine/row_table.hpp"
 
+#include "participant-sdk/base/daemon/event_log.hpp"
+
 #include <algorithm>
+#include <cstdlib>
 
 namespace concordat::relay {
+namespace {
+
+// A relay that went on could delete an event that Kafka lacks, or reorder a key. Stopping is safe,
+// because the rows stay in the outbox. A waiting row may change only when it is next in its batch.
+void assert_state(const Row& row, Row::State expected) {
+    const bool is_next = &row == row.batch->rows.data() + row.batch->next;
+    if (row.state != expected || (expected == Row::State::waiting && !is_next)) {
+        daemon::log_event(
+            daemon::Severity::error, "terminated",
+            {{"reason", "a row of the outbox is in an impossible state"}, {"id", row.id}});
+        std::abort();
+    }
+}
+
+} // namespace
 
 // Once the first of them was made anew, each is in a batch of its own.
 std::vector<const Row*> RowTable::rows_on_trial() const {
@@ -39,6 +57,7 @@ void RowTable::count_payload(Batch& batch, std::size_t bytes) noexcept {
 }
 
 void RowTable::set_aside(Row& row, Topic& topic) {
+    assert_state(row, Row::State::waiting);
     ++row.batch->next;
     row.state = Row::State::set_aside;
     row.topic = &topic;
@@ -48,6 +67,7 @@ void RowTable::set_aside(Row& row, Topic& topic) {
 }
 
 void RowTable::put_alone(Batch& batch, Row& row) {
+    assert_state(row, Row::State::waiting);
     std::unique_ptr<Batch> alone = batch.row_alone(row);
     bytes_ += alone->bytes;
     waiting_.push_front(alone.get());
@@ -78,6 +98,7 @@ void RowTable::set_stalled(Topic& topic, bool stalled) noexcept {
 }
 
 void RowTable::acknowledge(Row& row) {
+    assert_state(row, Row::State::sent);
     acknowledged_.push_back(row.batch->identity(row));
     finish(row);
 }
@@ -89,6 +110,7 @@ void RowTable::drop(Row& row) {
 }
 
 void RowTable::give_up(Row& row) {
+    assert_state(row, Row::State::sent);
     note_dropped(row.id);
     forget(row.id, row.bucket);
     finish(row);
@@ -153,6 +175,7 @@ void RowTable::take_from_queue(Row& row) {
         --row.topic->set_aside;
         row.topic->partitions.waits_no_more(row.partition);
     } else {
+        assert_state(row, Row::State::waiting);
         ++row.batch->next;
     }
 }
