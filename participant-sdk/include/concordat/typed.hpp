@@ -19,6 +19,8 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cmath>
 #include <concepts>
 #include <cstddef>
@@ -267,6 +269,11 @@ template <class Value>
         return value == nullptr ? std::nullopt : std::optional<std::string>(value);
     } else if constexpr (std::convertible_to<const Value&, std::string_view>) {
         return std::string(std::string_view(value));
+    } else if constexpr (std::floating_point<Value> && PQXX_VERSION_MAJOR >= 8) {
+        // clang cannot link this conversion of conda-forge's libpqxx, which g++ has built.
+        std::array<char, 64> text{};
+        return std::string(text.data(),
+                           std::to_chars(text.data(), text.data() + text.size(), value).ptr);
     } else {
         return pqxx::to_string(value);
     }
