@@ -106,6 +106,14 @@ install_reference_tools() {
     ln -sfn "$cache/typedoc-0.28.20/node_modules" "$root/build/tools/typedoc"
 }
 
+# For scripts/manual. The site bundles Mermaid's small build. The full package brings the licences of the libraries in it.
+install_site_tools() {
+    install_once sphinx-9.0.4 from_pypi 'sphinx==9.0.4 myst-parser==5.2.1 furo==2025.12.19'
+    install_once mermaid-12.4.0 from_npm '@mermaid-js/tiny@12.4.0 mermaid@12.4.0'
+    ln -sfn "$cache/sphinx-9.0.4" "$root/build/tools/sphinx"
+    ln -sfn "$cache/mermaid-12.4.0/node_modules" "$root/build/tools/mermaid"
+}
+
 install_once() { # name source package
     locked "$cache/$1" install_unless_complete "$cache/$1" "$2" "$3"
 }
@@ -139,7 +147,11 @@ from_conda_forge() { # folder packages
 
 from_go_module() { download go env PATH="$links:$PATH" GOBIN="$1/bin" go install "$2"; } # folder package
 
-from_pypi() { pip_install "$root/build/venv" --target "$1" "$2"; } # folder package
+from_pypi() { # folder packages
+    local wanted
+    read -ra wanted <<<"$2"
+    pip_install "$root/build/venv" --target "$1" "${wanted[@]}"
+}
 
 from_npm() { # folder packages
     local wanted

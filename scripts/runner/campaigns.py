@@ -174,7 +174,7 @@ _PARTS = (
         targets=("bin/concordatd", "bin/order-service", "bin/inventory-service"),
         needs=("pytest", "postgres", "arm64"),
     ),
-    _part("release", _tests("package/campaign_release.py")),
+    _part("release", _tests("package/campaign_release.py", "package/campaign_manual.py")),
     _part("console", shell("build/venv/bin/python tests/bench/console.py")),
     _part("bare", shell("tests/package/readme_on_bare_debian bookworm bookworm+tools trixie"), build=None),
     _part(
