@@ -8,7 +8,7 @@
 // start to take effect when an earlier PersistHardState is durable; Send may overtake the
 // durability of PersistEntries (a leader replicates in parallel with its own disk).
 //
-// libraft's rules that are enforced here, numbered as in the design and in the tests:
+// libraft's rules that are enforced here, numbered as in the tests:
 //   2  events are validated, for the packaged library has its assertions compiled out
 //   3  obligations come out in the order in which they must be met
 //   4  memory handed to and from the core has one owner at every moment
