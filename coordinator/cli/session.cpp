@@ -174,6 +174,7 @@ Session::Impl::Result Session::Impl::exchange(const std::string& server,
     answer.group = result->headers.find("Concordat-Group").value_or("");
     answer.body = std::move(result->body);
     answer.server = server;
+    answer.is_of_repetition = result->is_of_repetition;
     return answer;
 }
 
@@ -232,6 +233,9 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
             is_unknown ? ExitCode::outcome_unknown : exit_code_for(answer->status);
         const bool next_may_help =
             (answer->status == 503 || answer->status == 504) && (!is_unknown || request.repeatable);
+        if (answer->is_of_repetition && request.method != "GET") {
+            worst = ExitCode::outcome_unknown;
+        }
         // What this server refuses says nothing of what another one may have begun before, unless
         // it knows the transaction.
         const bool knows = code == ExitCode::conflict || code == ExitCode::not_found;

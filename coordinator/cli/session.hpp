@@ -47,7 +47,8 @@ struct ApiAnswer {
     std::string body;
     std::string etag;
     std::string server;
-    std::string group{}; ///< that has answered, if there are several
+    std::string group{};           ///< that has answered, if there are several
+    bool is_of_repetition = false; ///< see transport::Response
 };
 
 class Session {

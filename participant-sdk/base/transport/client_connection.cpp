@@ -20,6 +20,18 @@ constexpr int greatest_age_in_idle_timeouts = 3;
 // Not zero, so that an overloaded server does not pay for a handshake with every refusal.
 constexpr std::chrono::seconds greatest_age_after_server_error{1};
 
+// Whatever becomes of a repetition, the first request may have had its effect.
+Client::Callback for_repetition(Client::Callback callback) {
+    return [callback = std::move(callback)](Client::Result result) mutable {
+        if (result) {
+            result->is_of_repetition = true;
+        } else {
+            result.error().effect = Effect::unknown;
+        }
+        callback(std::move(result));
+    };
+}
+
 } // namespace
 
 ClientConnection::ClientConnection(std::shared_ptr<ClientShared> shared, IoLoop& loop,
@@ -324,6 +336,9 @@ void ClientConnection::on_broken(const error_code& cause) {
         const auto self = shared_from_this();
         const auto pool = pool_;
         Pending again = std::move(pending_);
+        if (!surely_unsent) {
+            again.callback = for_repetition(std::move(again.callback));
+        }
         close();
         pool->on_closed(*this);
         pool->resubmit(std::move(again));

@@ -118,6 +118,8 @@ struct Response {
     std::string content_type = "application/json"; // sent with a non-empty body; "" sends none
     bool close = false; // server: close after this answer. client: the peer will close
     std::optional<CertificateLife> certificate{}; // client: that of the server, with TLS
+    // client: it answers a repetition, and the peer may have acted on the first request too
+    bool is_of_repetition = false;
 };
 
 } // namespace concordat::transport

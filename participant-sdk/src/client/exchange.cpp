@@ -127,6 +127,7 @@ public:
                 if (result->status >= 200 && result->status < 300) {
                     co_return Answer{result->status, std::move(result->body)};
                 }
+                may_have_had_effect = may_have_had_effect || result->is_of_repetition;
                 last = read_problem(result->status, result->body);
                 pause = std::min(transport::retry_after(result->headers).value_or(milliseconds{0}),
                                  options_.backoff_cap);

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/transport/keep_alive.hpp"
+#include "participant-sdk/base/transport/server.hpp"
 #include "tests/unit/transport/client_fixture.hpp"
 
 #include <gtest/gtest.h>
@@ -82,6 +83,34 @@ TEST_F(ClientTest, retries_idempotent_requests_on_a_stale_connection) {
     ASSERT_TRUE(exchange(server.origin(), get("/1")).has_value());
     expect_error(exchange(server.origin(), get("/2")), Kind::reset, Effect::unknown);
     client_.reset();
+}
+
+TEST_F(ClientTest, keeps_the_effect_unknown_when_the_repetition_cannot_connect) {
+    Inbox<Responder> held;
+    Server server(
+        threads_, {.address = "127.0.0.1"},
+        [&held](Request&& request, Responder respond) {
+            if (request.method == "GET") {
+                respond({});
+            } else {
+                held.put(std::move(respond));
+            }
+        },
+        [](const ProtocolError&) { return Response{}; });
+    ASSERT_TRUE(server.start());
+    const Origin origin{false, "127.0.0.1", server.port()};
+    client({.max_connections_per_origin = 1});
+    ASSERT_TRUE(exchange(origin, get("/1")).has_value());
+    const std::jthread crash([&] {
+        const auto unanswered = held.take();
+        server.stop(std::chrono::milliseconds{0});
+    });
+    OutboundRequest order = post("/2", "");
+    order.idempotent = true;
+    const auto result = exchange(origin, std::move(order));
+    ASSERT_FALSE(result.has_value());
+    EXPECT_EQ(result.error().effect, Effect::unknown) << result.error().detail;
+    EXPECT_EQ(client_->statistics().stale_retries, 1U);
 }
 
 // Once a byte of the answer has come the peer has surely acted: a break after it is never retried.
