@@ -41,7 +41,7 @@ public:
     // it. Errors but need_more are final.
     std::size_t feed(std::string_view bytes, ParseError& error) {
         if (bytes.size() < shortest_chunked_rest_bytes && this->is_header_done() &&
-            this->chunked()) {
+            this->chunked() && !has_last_chunk_) {
             error = boost::beast::http::error::need_more;
             return 0;
         }
@@ -73,7 +73,14 @@ private:
         body_.append(bytes.data(), bytes.size());
         return bytes.size();
     }
-    void on_chunk_header_impl(std::uint64_t, View, ParseError&) final {}
+    // Newer versions of Beast take the last chunk before its trailer has come, and count the
+    // trailer against the limit that the head has used up.
+    void on_chunk_header_impl(std::uint64_t size, View, ParseError&) final {
+        if (size == 0) {
+            has_last_chunk_ = true;
+            this->header_limit(smallest_buffer_bytes);
+        }
+    }
     std::size_t on_chunk_body_impl(std::uint64_t, View bytes, ParseError&) final {
         body_.append(bytes.data(), bytes.size());
         return bytes.size();
@@ -83,6 +90,7 @@ private:
     Headers& headers_;
     std::string& body_;
     std::size_t announced_bytes_ = 0;
+    bool has_last_chunk_ = false;
     bool head_done_ = false;
 };
 
