@@ -9,6 +9,7 @@ import com.sun.net.httpserver.HttpServer;
 import concordat.Aborted;
 import concordat.Client;
 import concordat.Committed;
+import concordat.NotBegun;
 import concordat.OutcomeUnknown;
 import concordat.Submission;
 
@@ -22,6 +23,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import java.io.IOException;
 import java.math.BigDecimal;
@@ -41,6 +44,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 class ClientTest {
     private static final String BUSY =
             "503 {\"effect\": \"none\", \"retryable\": true, \"detail\": \"busy\"}";
+    private static final String LOST = "the connection closes without an answer";
     private static final String UNDECIDED = "202 {\"state\": \"preparing\"}";
     private static final String DONE =
             "200 {\"state\": \"committed\", \"outcome\": \"committed\", \"branches\": [{\"step\": "
@@ -71,6 +75,9 @@ class ClientTest {
                                                 StandardCharsets.UTF_8));
                         traceparent = exchange.getRequestHeaders().getFirst("traceparent");
                         String answer = answers.size() > 1 ? answers.pop() : answers.peek();
+                        if (answer.equals(LOST)) {
+                            return;
+                        }
                         byte[] body = answer.substring(4).getBytes(StandardCharsets.UTF_8);
                         exchange.sendResponseHeaders(
                                 Integer.parseInt(answer.substring(0, 3)), body.length);
@@ -202,6 +209,23 @@ class ClientTest {
                                 .completed())
                 .isTrue();
         assertThat(sent.get(1)).contains("A-1");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"127.0.0.1", "concordat_node_1"})
+    void aLostAnswerLeavesTheOutcomeUnknown(String host) {
+        answers.addAll(List.of(BUSY, LOST, BUSY, "403 {\"effect\": \"none\"}"));
+        Client client = new Client(url.replace("127.0.0.1", host));
+        assertThat(catchThrowable(() -> client.submit("x", order())))
+                .isInstanceOf(OutcomeUnknown.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"127.0.0.1", "concordat_node_1"})
+    void aRejectedTokenBeginsNothing(String host) {
+        answers.add("401 {\"effect\": \"none\"}");
+        Client client = new Client(url.replace("127.0.0.1", host));
+        assertThat(catchThrowable(() -> client.submit("x", order()))).isInstanceOf(NotBegun.class);
     }
 
     @Test

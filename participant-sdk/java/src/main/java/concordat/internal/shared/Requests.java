@@ -210,6 +210,9 @@ public final class Requests {
             if (request.body != null) {
                 connection.setRequestProperty("Content-Type", "application/json");
                 connection.setDoOutput(true);
+                // Otherwise the JDK silently repeats a request that may have had an effect.
+                connection.setFixedLengthStreamingMode(
+                        request.body.getBytes(StandardCharsets.UTF_8).length);
             }
             connection.connect();
             isConnected = true;
@@ -227,6 +230,10 @@ public final class Requests {
             }
         }
         int status = connection.getResponseCode();
+        if (status == 401 && body != null) { // the JDK discards this answer to a streamed request
+            return Response.of(
+                    uri, status, "{\"effect\": \"none\"}".getBytes(StandardCharsets.UTF_8));
+        }
         try (InputStream input =
                 status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
             return Response.of(uri, status, input == null ? new byte[0] : input.readAllBytes());
