@@ -1,4 +1,4 @@
-"""What a project is told whose compiler, language version or libraries do not suit the SDK: docs/operating/systems.md."""
+"""What a project is told whose compiler, language version or libraries do not suit the SDK."""
 
 import os
 import subprocess
@@ -19,16 +19,34 @@ def run(*command, cwd, succeeds=True, **environment):
 @pytest.mark.parametrize(("version", "message"), [("7.7.0", "cannot borrow a connection"), ("7.8.1", "does not link")])
 def test_cmake_rejects_a_libpqxx_that_cannot_work(version, message, tmp_path):
     (tmp_path / "libpqxx.pc").write_text(f"Name: libpqxx\nDescription: without a library\nVersion: {version}\n")
-    told = run("cmake", "-S", SOURCE, "-B", "build", "-G", "Ninja", "-DCONCORDAT_COMPONENTS=postgres",
-               cwd=tmp_path, succeeds=False, PKG_CONFIG_PATH=str(tmp_path))
+    told = run(
+        "cmake",
+        "-S",
+        SOURCE,
+        "-B",
+        "build",
+        "-G",
+        "Ninja",
+        "-DCONCORDAT_COMPONENTS=postgres",
+        cwd=tmp_path,
+        succeeds=False,
+        PKG_CONFIG_PATH=str(tmp_path),
+    )
     assert f"libpqxx {version} {message}" in told
 
 
 @pytest.mark.parametrize(("compiler", "oldest"), [("GNU", 12), ("Clang", 19)])
 def test_cmake_rejects_an_old_compiler(compiler, oldest, tmp_path):
     for version in (oldest, oldest - 1):
-        told = run("cmake", f"-DCMAKE_CXX_COMPILER_ID={compiler}", f"-DCMAKE_CXX_COMPILER_VERSION={version}.1.0",
-                   "-P", SOURCE / "cmake/ConcordatRequirements.cmake", cwd=tmp_path, succeeds=version == oldest)
+        told = run(
+            "cmake",
+            f"-DCMAKE_CXX_COMPILER_ID={compiler}",
+            f"-DCMAKE_CXX_COMPILER_VERSION={version}.1.0",
+            "-P",
+            SOURCE / "cmake/ConcordatRequirements.cmake",
+            cwd=tmp_path,
+            succeeds=version == oldest,
+        )
     assert "needs at least g++ 12 or clang 19" in told
 
 
@@ -36,8 +54,16 @@ def test_cmake_rejects_an_old_compiler(compiler, oldest, tmp_path):
 def test_the_first_error_of_an_older_project_names_the_language_version(standard, tmp_path):
     for header in ("client", "service", "typed", "participant", "postgres", "mysql", "outbox", "inbox"):
         (tmp_path / "main.cpp").write_text(f"#include <concordat/{header}.hpp>\n")
-        told = run("g++", f"-std={standard}", "-fsyntax-only", "-Wfatal-errors", f"-I{SOURCE}/participant-sdk/include",
-                   "main.cpp", cwd=tmp_path, succeeds=False)
+        told = run(
+            "g++",
+            f"-std={standard}",
+            "-fsyntax-only",
+            "-Wfatal-errors",
+            f"-I{SOURCE}/participant-sdk/include",
+            "main.cpp",
+            cwd=tmp_path,
+            succeeds=False,
+        )
         assert "Concordat needs -std=c++23" in told
 
 
@@ -45,11 +71,13 @@ def test_the_recipe_leaves_a_project_at_its_language_version(installed, tmp_path
     page = SOURCE / "docs/operating/systems.md"
     (tmp_path / "orders.cpp").write_text(*snippets.of(page))
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(shop CXX)\n" + snippets.of(page, "cmake")[0])
+        "cmake_minimum_required(VERSION 3.25)\nproject(shop CXX)\n" + snippets.of(page, "cmake")[0]
+    )
     (tmp_path / "main.cpp").write_text(
         "#include <string>\nstatic_assert(__cplusplus == 201703L);\n"
         "std::string submit_order(const std::string&, const std::string&);\n"
-        'int main() { return submit_order("order-1", "{}").empty(); }\n')
+        'int main() { return submit_order("order-1", "{}").empty(); }\n'
+    )
     told = run("cmake", "-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={installed}", cwd=tmp_path)
     assert "To keep your code at C++17, see docs/operating/systems.md" in told
     run("cmake", "--build", "build", cwd=tmp_path)
