@@ -7661,10 +7661,11 @@ components:
         archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, no-backup,
         short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, lax-sql-mode, parked-records,
         blocked-consumer, lost-records, no-access-file, no-tls, no-secret, participant-without-tls, file-refused,
+        many-aborts, certificate-expires,
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
-        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes or clean-up-behind.
-        Later versions may add values.
+        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind
+        or slow-service. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
