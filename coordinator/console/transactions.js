@@ -156,7 +156,7 @@ export async function search(place, typed, live) {
   const whole = page.transactions.find((/** @type {any} */ one) => one.xid === text) || exact;
   const found = whole ? [whole, ...others] : others;
   // order-170 must not pass for order-17, so the beginning of an xid gets a list.
-  if (found.length === 1 && (whole || text.includes("="))) {
+  if (found.length === 1 && (whole || !found[0].xid.startsWith(text))) {
     location.replace(`#/transactions/${encodeURIComponent(found[0].xid)}`);
   } else {
     await show(place, wanted, live, { ...page, transactions: found });
