@@ -86,7 +86,7 @@ TEST_F(ClientTest, retries_idempotent_requests_on_a_stale_connection) {
 }
 
 TEST_F(ClientTest, keeps_the_effect_unknown_when_the_repetition_cannot_connect) {
-    Inbox<Responder> held;
+    test::Inbox<Responder> held;
     Server server(
         threads_, {.address = "127.0.0.1"},
         [&held](Request&& request, Responder respond) {
