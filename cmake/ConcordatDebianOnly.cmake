@@ -5,6 +5,8 @@ set(CMAKE_FIND_USE_PACKAGE_REGISTRY OFF)
 set(ENV{PKG_CONFIG_LIBDIR} "/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/pkgconfig:/usr/lib/pkgconfig:/usr/share/pkgconfig")
 set(Python3_EXECUTABLE /usr/bin/python3)
 set(CONCORDAT_REQUIRE_JEMALLOC ON) # releases are built this way, and must not lose it unnoticed
+# This keeps a release's programs small. Packed relocations need glibc 2.36, which other systems may lack.
+string(APPEND CMAKE_EXE_LINKER_FLAGS_RELWITHDEBINFO " -Wl,--gc-sections,-z,pack-relative-relocs")
 
 # The compiler searches /usr/local/include before /usr/include, and has no option that removes a single folder.
 # So it gets the whole list, but only where a header of Debian is hidden: other options would miss the compiler's cache.

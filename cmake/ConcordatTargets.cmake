@@ -127,6 +127,10 @@ function(concordat_add_library target)
         ${target}
         PUBLIC ${ARG_PUBLIC}
         PRIVATE ${ARG_PRIVATE} "$<BUILD_INTERFACE:concordat::build_options>")
+    if(concordat_dep::fmt IN_LIST ARG_PRIVATE AND CMAKE_CURRENT_SOURCE_DIR MATCHES "/participant-sdk/src/[a-z]+$")
+        # The SDK's archives get their own copy of fmt under another name, so that a service may use any version.
+        target_compile_definitions(${target} PRIVATE FMT_HEADER_ONLY fmt=concordat_fmt)
+    endif()
     if(ARG_ALIAS)
         add_library(${ARG_ALIAS} ALIAS ${target})
         string(REGEX REPLACE "^.*::" "" export_name "${ARG_ALIAS}")
@@ -142,10 +146,6 @@ function(concordat_add_library target)
     if(ARG_INSTALL)
         set_property(GLOBAL APPEND PROPERTY CONCORDAT_INSTALLED_LIBRARIES ${target})
         set_target_properties(${target} PROPERTIES CONCORDAT_COMPONENT "${ARG_INSTALL}")
-        if(concordat_dep::fmt IN_LIST ARG_PRIVATE)
-            # The archive gets its own copy of fmt under another name, so that a service may use any version.
-            target_compile_definitions(${target} PRIVATE FMT_HEADER_ONLY fmt=concordat_fmt)
-        endif()
         # For <concordat/component.hpp>. The project's own targets link what they need.
         string(TOUPPER "CONCORDAT_LINKED_${ARG_INSTALL}" linked)
         if(PROJECT_IS_TOP_LEVEL)
