@@ -24,7 +24,7 @@ MAIN = """
 void work_of_application();
 int main(int argc, char** argv) {
     auto node = concordat::testing::DevNode::start().value();
-    const std::string url = node.url();
+    const std::string url = node->url();
     concordat::Client client({.coordinators = {"http://localhost" + url.substr(url.rfind(':'))}});
     client.begin({}).value();
     work_of_application();
