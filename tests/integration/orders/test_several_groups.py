@@ -200,9 +200,12 @@ def test_a_restore_point_has_one_name_and_the_state_of_each_group(tmp_path):
         assert {call("GET", f"{groups.url('a')}/v1/transactions/{xid}").member("outcome") for xid in xids} == {
             "committed"
         }
+        # A restored group repeats its unfinished commits, and would refuse the cut for them before b is asked.
+        urls = [f"{groups.url('a')}/v1/transactions/{xid}" for xid in xids]
+        wait_until(lambda: all(call("GET", url).json.get("finished_at") for url in urls), "all commits are delivered")
         groups["b"].close()
         state.unlink()
         failed = groups.command(
-            "restore-point", "nightly", *database_options(bank.urls), "--state", state, "--attempts=1"
+            "restore-point", "nightly", *database_options(bank.urls), "--state", state, "--limit=2s", "--attempts=1"
         )
-        assert (failed.returncode, "group b" in failed.stderr, state.exists()) == (7, True, False)
+        assert (failed.returncode, "group b" in failed.stderr, state.exists()) == (7, True, False), failed.stderr
