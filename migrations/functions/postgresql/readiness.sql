@@ -29,7 +29,7 @@ BEGIN
         WHEN missing IS NOT NULL THEN format('the role %I lacks rights: as the owner of the tables, GRANT %s TO %1$I', current_user, missing)
         WHEN current_setting('max_prepared_transactions')::integer < prepares THEN
             format('max_prepared_transactions is %s and must be at least %s for every replica of the service: ALTER SYSTEM SET '
-                   'max_prepared_transactions = 200, and restart the server', current_setting('max_prepared_transactions'), prepares)
+                   'max_prepared_transactions = 300, and restart the server', current_setting('max_prepared_transactions'), prepares)
         WHEN owners IS NOT NULL THEN
             format('prepared branches belong to %s, and no other role can finish them: GRANT %1$s TO %2$I; ALTER ROLE %2$I SET role = %1$s',
                    owners, session_user)
