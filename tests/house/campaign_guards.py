@@ -28,8 +28,8 @@ def clone(tmp_path_factory):
 def run(clone, test):
     for report in clone.glob(REPORTS):
         report.unlink()
-    folder = test.split("/")[1]
-    word = folder if folder in ("unit", "golden") else test  # scripts/test cannot choose a single test in C++.
+    file = test.partition("::")[0]
+    word = file if file.endswith(".cpp") else test  # guards.toml does not name the suite of a C++ test.
     return subprocess.run([clone / "scripts/test", word], capture_output=True, text=True, check=False)
 
 
