@@ -3,7 +3,7 @@
 openapi: 3.1.0
 info:
   title: Concordat
-  version: 0.7.0
+  version: 0.8.0
   summary: Distributed transactions over HTTP.
   description: |-
     The HTTP API of the Concordat coordinator, and the routes that its participants serve.
@@ -4053,7 +4053,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.7.0
+                    version: 0.8.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4260,7 +4260,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.7.0
+                    version: 0.8.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4400,7 +4400,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.7.0
+                    version: 0.8.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4490,7 +4490,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.7.0
+                    version: 0.8.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4716,7 +4716,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: true
-                    version: 0.7.0
+                    version: 0.8.0
                     level: 1
                     nodes:
                     - id: 1
