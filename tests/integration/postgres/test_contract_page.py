@@ -10,7 +10,7 @@ from pathlib import Path
 
 import manual
 import pytest
-from stack import Program, free_ports, program, wait_until
+from stack import Program, call, free_ports, program, wait_until
 
 PAGE = "docs/reference/contract.md"
 
@@ -51,3 +51,19 @@ def test_the_whole_participant_passes_the_check(option, least):
     assert (done.returncode, [finding for finding in findings if finding["verdict"] == "wrong"]) == (0, [])
     skipped = [finding["check"] for finding in findings if finding["verdict"] == "skipped"]
     assert len(findings) - len(skipped) >= least, f"These checks were skipped: {skipped}"
+
+
+@pytest.mark.usefixtures("participant")
+def test_an_undo_can_remove_only_its_own_order():
+    Path("orders-secret").write_text("renewed\n", encoding="ascii")
+    order = {"id": 17, "quantity": 1}
+
+    def step(xid, branch, payload):
+        url = f"http://127.0.0.1:{os.environ['PORT']}/v1/branches/{xid}/{branch}/commit-one-phase"
+        body = {"operation": "commit-one-phase", "epoch": 1, "payload": payload}
+        return call("POST", url, body, headers={"Authorization": "Bearer renewed"}).member("outcome")
+
+    assert step("first", 0, order) == "committed"
+    assert step("second", 0, order) == "aborted"
+    assert step("first", 32768, {"branch": 0, "payload": order}) == "committed"
+    assert step("third", 0, order) == "committed"
