@@ -1,8 +1,8 @@
 // Explores the courses with consecutive seeds, and goes on after a violation.
 //
 // Each run is a process of its own, so a failed assertion or an endless loop costs only that run.
-// The next run belongs to the course that has used the least processor time. Short courses
-// therefore get more seeds than long ones.
+// The next run belongs to the course that has used the least of its share of processor time. Short
+// courses therefore get more seeds than long ones.
 
 #include "tests/simulation/story_teller.hpp"
 #include "tests/simulation/world.hpp"
@@ -36,6 +36,11 @@ struct Exploration {
     std::uint64_t violations = 0;
     double seconds = 0; ///< The processor time of the runs that have ended.
 };
+
+/// `trouble` combines every kind of fault, and one of its runs takes as long as ten others.
+double shares_of(Course course) {
+    return course == Course::trouble ? 10 : 1;
+}
 
 struct Options {
     std::uint64_t minutes = 10;
@@ -96,7 +101,7 @@ bool explore(Options& options) {
     std::map<pid_t, std::pair<Exploration*, std::uint64_t>> running;
     for (;;) {
         Exploration& next = *std::ranges::min_element(options.courses, {}, [&](const auto& one) {
-            return std::pair{one.runs >= options.runs, one.seconds};
+            return std::pair{one.runs >= options.runs, one.seconds / shares_of(one.course)};
         });
         if (running.size() < options.jobs && next.runs < options.runs && Clock::now() < end) {
             const std::uint64_t seed = options.seed + next.runs++;
