@@ -15,6 +15,7 @@ from git_files import SOURCE, all_files
 
 DOCS = SOURCE / "docs"
 CONTENTS = DOCS / "README.md"
+SETTINGS = DOCS / "reference/concordatd.yaml"
 TOOLS = SOURCE / "build/tools"
 PICTURES = (".png", ".svg")
 # The first alternative skips code, in which a C++ lambda looks like a link.
@@ -57,6 +58,16 @@ def with_site_links(page: Path) -> str:
     return LINK.sub(replace, page.read_text("utf-8")) + footer
 
 
+def settings_page() -> str:
+    """Gives each setting of the sample file a heading with its full name, by which the search finds it."""
+    page = "# Settings of concordatd\n\n`concordatd --sample-config` prints these settings as a file.\n"
+    for section, lines in re.findall(r"^(\w+):\n((?:  .*\n)+)", SETTINGS.read_text("utf-8"), re.MULTILINE):
+        for meaning, name, default in re.findall(r"  # (.*)\n  (\w+): (.*)", lines):
+            text = re.sub(r"[^\w\s]", lambda sign: f"&#{ord(sign[0])};", meaning)  # It is not Markdown.
+            page += f"\n## {section}.{name}\n\n{text}\n\nDefault: `{default}`\n"
+    return page
+
+
 def plain_page(title: str, text: str) -> bytes:
     head = '<!doctype html><meta charset="utf-8"><meta name="viewport" content="width=device-width">'
     return f"{head}<title>{title}</title><h3>{title}</h3><pre>{html.escape(text)}</pre>".encode()
@@ -87,6 +98,8 @@ def collect(pages: Path, site: Path) -> None:
                 sys.exit(f"manual: {name} links to missing files: {', '.join(missing)}")
             files.extend(linked.difference(files))
             write(pages / address(file).with_suffix(".md"), with_site_links(file).encode())
+        elif file == SETTINGS:
+            write(pages / address(file).with_suffix(".md"), settings_page().encode())
         elif file.suffix in PICTURES:
             write(pages / address(file), file.read_bytes())
         else:

@@ -1,10 +1,13 @@
 """The settings of Sphinx for scripts/manual. They make it read Markdown as GitHub does."""
 
 import html
+import re
+from collections import Counter, defaultdict
 from typing import Any
 
 import versions
 from docutils import nodes  # type: ignore[import-untyped]
+from sphinx import addnodes  # type: ignore[import-not-found]
 
 project = "Concordat"
 html_title = f"Concordat {versions.current()}"
@@ -20,6 +23,9 @@ smartquotes = False  # they would turn --flag into a dash
 highlight_language = "none"
 suppress_warnings = ["toc.not_included", "misc.highlighting_failure", "myst.header"]
 
+# For each setting, flag and function: how often each page and section names it.
+_mentions: defaultdict[str, Counter[tuple[str, str]]] = defaultdict(Counter)
+
 
 def adapt_page(_app: Any, page: Any) -> None:
     for section in page.findall(nodes.section):
@@ -31,6 +37,29 @@ def adapt_page(_app: Any, page: Any) -> None:
             )
 
 
+def count_names(app: Any, page: Any) -> None:
+    if app.env.docname.startswith(("internals/", "repository/", "zh/")):
+        return
+    for section in page.findall(nodes.section):
+        text = " ".join(
+            code.astext()
+            for part in section.children
+            if not isinstance(part, nodes.section)
+            for code in part.findall(lambda node: isinstance(node, nodes.literal | nodes.literal_block))
+        )
+        for name in re.findall(r"--[\w-]+|[\w.]+_\w+", text):
+            _mentions[name][app.env.docname, section["slug"]] += 1
+
+
+def index_names(_app: Any, page: Any, page_name: str) -> None:
+    """Sphinx does not count matches. An index entry makes it rank first the section that repeats a name most often."""
+    for name, places in _mentions.items():
+        on_page = Counter(home for home, _ in places.elements())  # decides between equal sections
+        count, _, home, anchor = max((count, on_page[place[0]], *place) for place, count in places.items())
+        if home == page_name and count > 1:
+            page += addnodes.index(entries=[("single", name, anchor, "main", None)])
+
+
 def add_scripts(app: Any, name: str, _template: str, context: dict[str, Any], _page: Any) -> None:
     if 'class="mermaid"' in context.get("body", ""):
         app.add_js_file("mermaid.tiny.js")
@@ -40,4 +69,6 @@ def add_scripts(app: Any, name: str, _template: str, context: dict[str, Any], _p
 
 def setup(app: Any) -> None:
     app.connect("doctree-read", adapt_page, priority=100)  # before Sphinx collects the anchors
+    app.connect("doctree-read", count_names)
+    app.connect("doctree-resolved", index_names)
     app.connect("html-page-context", add_scripts)

@@ -14,6 +14,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
+import yaml
 from needs import SOURCE
 from playwright.sync_api import Browser, Page, sync_playwright
 
@@ -72,8 +73,8 @@ def test_the_site_has_the_licences_of_what_it_bundles(site):
 
 @pytest.mark.parametrize(
     ("words", "found"),
-    [("fencing token", "guides/locks"), ("max_prepared_transactions", "operating/postgresql")],
-    ids=["words", "setting"],
+    [("fencing token", "guides/locks"), ("transaction stuck", "operating/trouble"), ("disk full", "operating/trouble")],
+    ids=["words", "stuck", "disk"],
 )
 def test_search_finds_a_page(page, words, found):
     page.goto("concepts.html")
@@ -82,9 +83,25 @@ def test_search_finds_a_page(page, words, found):
     page.locator(f'#search-results a[href^="{found}.html"]').first.wait_for()
 
 
-def test_search_puts_a_matching_heading_first(page):
-    page.goto("search.html?q=fencing+token")
-    assert page.locator("#search-results a").first.get_attribute("href").endswith("#fencing-tokens")
+@pytest.mark.parametrize(
+    ("words", "section"),
+    [
+        ("fencing token", "#fencing-tokens"),
+        ("node.drain_notice", "concordatd.yaml.html#nodedrain_notice"),
+        ("max_prepared_transactions", "postgresql.html#prepared-transactions"),
+    ],
+    ids=["heading", "setting", "repeated_name"],
+)
+def test_search_puts_the_section_of_a_subject_first(page, words, section):
+    page.goto(f"search.html?q={words}")
+    assert page.locator("#search-results a").first.get_attribute("href").endswith(section)
+
+
+def test_each_setting_has_a_heading(page):
+    sample = yaml.safe_load((SOURCE / "docs/reference/concordatd.yaml").read_text("utf-8"))
+    page.goto("reference/concordatd.yaml.html")
+    headings = [text.removesuffix("¶") for text in page.locator("article h2").all_text_contents()]
+    assert headings == [f"{section}.{name}" for section, names in sample.items() for name in names]
 
 
 def test_each_diagram_is_drawn(page, site):
