@@ -1,6 +1,7 @@
 """A field that the last release does not store names a new feature level, or the reason why it needs none.
 
 A node of that release skips an unknown field, and so drops it from its state. Only a higher level makes it refuse.
+This reads only the comments in the schema. It does not show that the code returns the level that they name.
 """
 
 import re
