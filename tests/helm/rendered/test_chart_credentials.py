@@ -57,7 +57,7 @@ def test_prepares_are_ordered_only_on_request_and_not_with_an_earlier_image(gene
     assert "transactions" not in settings_of(render(FROM_INIT))
     ordered = {**FROM_INIT, "config": {"transactions": {"prepare_in_order": True}}}
     assert settings_of(render(ordered))["transactions"] == {"prepare_in_order": True}
-    assert "transactions" not in settings_of(render({**ordered, "image": {"tag": "0.6.0"}}))
+    assert "transactions" not in settings_of(render({**ordered, "image": {"tag": "0.7.0"}}))
 
 
 def test_an_earlier_image_gets_no_protected_names() -> None:
