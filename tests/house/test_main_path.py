@@ -62,5 +62,5 @@ def test_the_outbox_guide_starts_the_relay_as_the_tutorial_does() -> None:
 def test_every_box_of_the_diagram_has_a_label(page: str) -> None:
     """Mermaid would draw a misspelt name as a further box."""
     [diagram] = manual.blocks(page, "mermaid")
-    arrows = re.sub(r"\[.*?\]|\|.*?\|", "", diagram.removeprefix("flowchart LR\n"))
+    arrows = re.sub(r"^flowchart (LR|TB)\n|\[.*?\]|\|.*?\|", "", diagram)
     assert set(re.findall(r"\w+", arrows)) == set(re.findall(r"(\w+)\[", diagram))
