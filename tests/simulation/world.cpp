@@ -223,6 +223,9 @@ void World::lose_all_and_restore() {
     timeline_.run_until(timeline_.now() + timeline_.between(1'000, 15'000));
     heal();
     timeline_.run_until(timeline_.now() + 20'000); // most is settled by then
+    if (!has_leader_within(longest_recovery)) {    // The operator needs one.
+        throw Violation("the group does not take work" + describe());
+    }
     end_doubts();
     come_to_rest();
 }
