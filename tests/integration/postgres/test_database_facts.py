@@ -180,8 +180,9 @@ def test_only_a_listed_standby_counts_and_a_promotion_shows_at_once(shop, server
         return shop.facts()["standbys"], shop.facts()["synchronous_subscribers"]
 
     shop.execute("SELECT pg_create_logical_replication_slot('changes', 'pgoutput')")
-    assert counted("*") == (0, ["changes"]), "a subscriber that is away can return before the standby"
-    assert counted("") == (0, [])
+    with_all, with_none = counted("*"), counted("")  # A failure between them would block the fixture's commits.
+    assert with_all == (0, ["changes"]), "a subscriber that is away can return before the standby"
+    assert with_none == (0, [])
     with (
         Standby(server) as standby,
         psycopg.connect(shop.url, replication="database", application_name="Reports") as subscriber,
