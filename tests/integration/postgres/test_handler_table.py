@@ -151,6 +151,12 @@ def test_all_paths_agree(served, tested, name):
         assert (TABLE[name] in reason, notes) == (True, []), reason
 
 
+def test_the_commit_waits_for_a_refusal_that_only_the_sdk_can_see(served):
+    """PostgreSQL 15 cannot fail this MERGE when it changes no row, so a COMMIT behind it would succeed."""
+    reason = served.submit("single branch", "require merge desk")
+    assert (reason, served.take_notes()) == ("out of stock", [])
+
+
 def test_mixed_paths_keep_their_plans(served, server):
     """Statements such as BEGIN are never planned, so they do not count as calls."""
     names = ("require plain lamp", "require plain desk", "require merge lamp", "read then write", "read then throw")
