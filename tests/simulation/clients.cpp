@@ -251,7 +251,9 @@ void World::repeat_something() {
     const std::string& name = finished_orders_[timeline_.pick(finished_orders_.size())];
     const Order& order = orders_.at(name);
     if (!order.xid || core::parse_server_xid(*order.xid) ||
-        exempt::other_body.covers(order.receipts.has_value())) {
+        exempt::other_body.covers(order.receipts.has_value()) ||
+        exempt::undo_elsewhere.covers(ledger_.sagas().would_resume_after_undo(order.xid->value()) &&
+                                      ledger_.has_expired(*order.xid))) {
         return;
     }
     timeline_.inject(Fault::request_repeated, "client", order.xid->value());

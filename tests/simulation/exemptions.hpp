@@ -37,6 +37,8 @@ inline constexpr Exemption late_inquiry{"#a-wrong-answer-to-a-late-retry"};
 inline constexpr Exemption other_body{"#late-retries-of-interactive-transactions"};
 /// Clients do not retry an expired saga that calls an external HTTP API.
 inline constexpr Exemption forgotten_plain_saga{"#late-retries-at-external-http-apis"};
+/// Nor one that would continue after a step which another participant has undone.
+inline constexpr Exemption undo_elsewhere{"#late-retries-of-sagas"};
 /// A confirmed step on `hold` may stay when the second use of its xid aborts.
 inline constexpr Exemption confirmed_hold{"#without-database-ids"};
 /// Without ids, a refused connection counts as a sent call in the second use of an xid.

@@ -505,6 +505,7 @@ void SagaLedger::ended(const std::string& xid, core::BranchNumber branch, core::
     Saga& saga = sagas_.at(xid);
     const core::StepRun run = core::step_run_of(branch);
     const std::string& name = saga.steps.at(run.step).spec.step->name;
+    saga.steps[run.step].has_outcome |= !run.undo;
     if (outcome == core::Outcome::aborted) {
         if (run.undo || saga.decision == core::Outcome::committed) {
             needing_help_.emplace(xid, name);

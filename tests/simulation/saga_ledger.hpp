@@ -70,6 +70,11 @@ public:
     [[nodiscard]] bool must_stay(const std::string& xid) const {
         return knows(xid) && sagas_.at(xid).must_stay();
     }
+    /// Another participant has undone a step, so its own still reports it as done. A retry would
+    /// continue with a step that no call has ever reached.
+    [[nodiscard]] bool would_resume_after_undo(const std::string& xid) const {
+        return knows(xid) && sagas_.at(xid).would_resume_after_undo();
+    }
     /// A step on hold is prepared, or rolled back, or had nothing to change.
     void reserved(const std::string& xid, core::BranchNumber branch);
     void released(const std::string& xid) const;
@@ -124,6 +129,7 @@ private:
         bool is_done = false;
         bool is_undone = false;
         bool is_sealed = false;
+        bool has_outcome = false; ///< at its participant, which includes a refusal
         bool is_logged_as_done = false;
         bool is_settled = false;
         bool may_be_settled = false;
@@ -173,6 +179,20 @@ private:
         core::Digest digest; ///< of its first use
         bool has_other_body = false;
 
+        [[nodiscard]] bool would_resume_after_undo() const {
+            core::StepSet seem_done = 0;
+            bool hides_undo = false;
+            bool can_continue = false;
+            for (std::size_t i = 0; i < steps.size(); ++i) {
+                const Step& step = steps[i];
+                const bool is_hidden =
+                    step.is_undone && core::who_undoes(step.spec) != step.spec.participant;
+                hides_undo |= is_hidden;
+                can_continue |= !step.has_outcome && (step.before & ~seem_done) == 0;
+                seem_done |= is_hidden || (step.is_done && !step.is_undone) ? core::step_bit(i) : 0;
+            }
+            return hides_undo && can_continue;
+        }
         /// No later use of its name may undo it.
         [[nodiscard]] bool must_stay() const { return was_committed && has_ids; }
     };
