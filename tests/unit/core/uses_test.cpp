@@ -27,7 +27,7 @@ protected:
         turn();
     }
     /// Two branches, or two steps side by side.
-    void submit(Protocol protocol) {
+    void submit(Protocol protocol, const Undo& compensation = {}) {
         BeginRequest request;
         request.xid = pay;
         request.digest = "body";
@@ -37,7 +37,7 @@ protected:
                 {ParticipantName{name}, std::make_shared<const std::string>("1"), std::nullopt});
             if (protocol == Protocol::saga) {
                 request.branches.back().step =
-                    std::make_shared<const Step>(Step{.name = name, .undo = Undo{}});
+                    std::make_shared<const Step>(Step{.name = name, .undo = compensation});
             }
         }
         ask(std::move(request));
@@ -208,6 +208,14 @@ TEST_F(Uses, an_abort_without_a_proof_undoes_nothing_and_raises_alarms) {
     EXPECT_EQ(state(), TransactionState::aborted);
     EXPECT_EQ(latest(undo), nullptr);
     EXPECT_EQ(core.figures().heuristic_alarms, 2U);
+}
+
+TEST_F(Uses, a_commit_raises_an_alarm_if_another_database_may_have_undone_a_step) {
+    submit(Protocol::saga, Undo{.participant = ParticipantName{"b"}});
+    answer(0, done, FirstUse{earlier, true});
+    answer(1, done, FirstUse{own, true});
+    EXPECT_EQ(state(), TransactionState::committed);
+    EXPECT_EQ(core.figures().heuristic_alarms, 1U);
 }
 
 TEST_F(Uses, own_work_proves_nothing_for_a_saga_from_the_backup) {
