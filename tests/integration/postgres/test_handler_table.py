@@ -155,6 +155,7 @@ def test_the_commit_waits_for_a_refusal_that_only_the_sdk_can_see(served):
     """PostgreSQL 15 cannot fail this MERGE when it changes no row, so a COMMIT behind it would succeed."""
     reason = served.submit("single branch", "require merge desk")
     assert (reason, served.take_notes()) == ("out of stock", [])
+    assert TABLE["require a call"] in str(served.submit("single branch", "require a call"))  # on every version
 
 
 def test_mixed_paths_keep_their_plans(served, server):
