@@ -1,6 +1,7 @@
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "tests/unit/http/api_fixture.hpp"
 
+#include <atomic>
 #include <thread>
 
 namespace concordat::http {
@@ -20,8 +21,12 @@ TEST_F(ApiTest, refuses_when_the_core_is_full) {
 TEST_F(ApiTest, refuses_new_transactions_when_it_is_overloaded) {
     ApiOptions options;
     options.max_busy_transactions = 1;
+    std::atomic<std::size_t> admitted = 0;
     make_node(options).reply =
-        [](const core::ClientRequest& request) -> std::optional<core::Reply> {
+        [&admitted](const core::ClientRequest& request) -> std::optional<core::Reply> {
+        if (std::holds_alternative<core::BeginRequest>(request)) {
+            ++admitted;
+        }
         if (std::holds_alternative<core::GetRequest>(request)) {
             return core::TransactionReply{};
         }
@@ -33,8 +38,11 @@ TEST_F(ApiTest, refuses_new_transactions_when_it_is_overloaded) {
     std::vector<std::future<transport::Client::Result>> submitted;
     do {
         submitted.push_back(start_exchange("POST", "/v1/transactions", submission));
-    } while (submitted.size() < 50 &&
-             submitted.back().wait_for(20ms) == std::future_status::timeout);
+        // Each request is refused or admitted before the next one, so only the last is refused.
+        while (submitted.back().wait_for(20ms) == std::future_status::timeout &&
+               admitted < submitted.size()) {
+        }
+    } while (submitted.size() < 50 && admitted == submitted.size());
     ASSERT_EQ(submitted.back().wait_for(0ms), std::future_status::ready);
     const auto refusal = submitted.back().get();
     ASSERT_TRUE(refusal);

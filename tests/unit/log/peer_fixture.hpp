@@ -70,12 +70,14 @@ inline std::vector<VotingMember> two_members() {
 }
 
 /// Sends until something arrives: what is given to a connection that is not there yet, or just
-/// ends, is lost.
+/// ends, is lost. A snapshot that is still on its way is not sent again, which would restart it.
 inline bool send_until_received(PeerTransport& from, Inbox& to, const Message& message) {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{20};
     while (std::chrono::steady_clock::now() < deadline) {
         if (from.is_connected(message.to)) {
-            from.send(message);
+            if (!from.health(message.to).gets_snapshot) {
+                from.send(message);
+            }
             if (to.wait([&] { return !to.messages.empty(); }, std::chrono::seconds{1})) {
                 return true;
             }
