@@ -6,6 +6,9 @@
 
 #if defined(__x86_64__)
 #    include <nmmintrin.h>
+#elif defined(__AARCH64EL__)
+#    include <arm_acle.h>
+#    include <sys/auxv.h>
 #endif
 
 namespace concordat::log {
@@ -52,6 +55,15 @@ __attribute__((target("sse4.2"))) std::uint32_t by_instruction(std::string_view 
     }
     return narrow;
 }
+#elif defined(__AARCH64EL__)
+__attribute__((target("+crc"))) std::uint32_t by_instruction(std::string_view data,
+                                                             std::uint32_t state) noexcept {
+    for (std::uint64_t word = 0; data.size() >= sizeof word; data.remove_prefix(sizeof word)) {
+        std::memcpy(&word, data.data(), sizeof word);
+        state = __crc32cd(state, word);
+    }
+    return by_table(data, state);
+}
 #endif
 
 } // namespace
@@ -59,6 +71,11 @@ __attribute__((target("sse4.2"))) std::uint32_t by_instruction(std::string_view 
 std::uint32_t crc32c(std::string_view data, std::uint32_t seed) noexcept {
 #if defined(__x86_64__)
     static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
+    if (has_instruction) {
+        return ~by_instruction(data, ~seed);
+    }
+#elif defined(__AARCH64EL__)
+    static const bool has_instruction = (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
     if (has_instruction) {
         return ~by_instruction(data, ~seed);
     }

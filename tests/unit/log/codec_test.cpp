@@ -400,6 +400,19 @@ TEST(Crc32c, matches_published_values) {
     EXPECT_EQ(crc32c("456789", crc32c("123")), crc32c("123456789"));
 }
 
+// The processor's instruction takes eight bytes at once, and other code takes the rest.
+TEST(Crc32c, is_the_same_wherever_the_data_is_split) {
+    std::string bytes;
+    for (char byte = 0; byte < 32; ++byte) {
+        bytes += byte;
+    }
+    const std::string_view data = bytes;
+    for (std::size_t split = 0; split <= data.size(); ++split) {
+        // RFC 3720, appendix B.4, has this value too.
+        EXPECT_EQ(crc32c(data.substr(split), crc32c(data.substr(0, split))), 0x46dd794eU) << split;
+    }
+}
+
 TEST(LogFormat, gives_records_back_and_ends_at_zeros) {
     // The three ways a read can end: a record, the end, damage.
     const SegmentHeader header{3, 10, 99, 7, true};
