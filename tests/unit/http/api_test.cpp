@@ -21,11 +21,11 @@ TEST_F(ApiTest, refuses_when_the_core_is_full) {
 TEST_F(ApiTest, refuses_new_transactions_when_it_is_overloaded) {
     ApiOptions options;
     options.max_busy_transactions = 1;
-    std::atomic<std::size_t> admitted = 0;
+    const auto admitted = std::make_shared<std::atomic<std::size_t>>(0);
     make_node(options).reply =
-        [&admitted](const core::ClientRequest& request) -> std::optional<core::Reply> {
+        [admitted](const core::ClientRequest& request) -> std::optional<core::Reply> {
         if (std::holds_alternative<core::BeginRequest>(request)) {
-            ++admitted;
+            ++*admitted;
         }
         if (std::holds_alternative<core::GetRequest>(request)) {
             return core::TransactionReply{};
@@ -40,9 +40,9 @@ TEST_F(ApiTest, refuses_new_transactions_when_it_is_overloaded) {
         submitted.push_back(start_exchange("POST", "/v1/transactions", submission));
         // Each request is refused or admitted before the next one, so only the last is refused.
         while (submitted.back().wait_for(20ms) == std::future_status::timeout &&
-               admitted < submitted.size()) {
+               *admitted < submitted.size()) {
         }
-    } while (submitted.size() < 50 && admitted == submitted.size());
+    } while (submitted.size() < 50 && *admitted == submitted.size());
     ASSERT_EQ(submitted.back().wait_for(0ms), std::future_status::ready);
     const auto refusal = submitted.back().get();
     ASSERT_TRUE(refusal);

@@ -47,7 +47,9 @@ TEST_F(EncryptedPeers, talk_when_their_certificates_name_their_hosts) {
     InstallSnapshot snapshot;
     snapshot.data = std::make_shared<const std::string>(3UL << 20, 's');
     EXPECT_TRUE(send_until_received(*second, inbox1_, {2, 1, snapshot}));
-    EXPECT_EQ(*std::get<InstallSnapshot>(inbox1_.messages.at(0).body).data, *snapshot.data);
+    EXPECT_TRUE(inbox1_.wait([&] { // This holds the lock, because a second copy may still arrive.
+        return *std::get<InstallSnapshot>(inbox1_.messages.at(0).body).data == *snapshot.data;
+    }));
 }
 
 TEST_F(EncryptedPeers, refuse_certificates_for_other_hosts) {

@@ -89,7 +89,7 @@ TEST(PeerTransport, trap_12_streams_a_large_snapshot_in_pieces_between_other_mes
     ASSERT_TRUE(send_until_received(*first, inbox2, {1, 2, TimeoutNow{4, 1, 1}}));
     first->send({1, 2, install});
     first->send({1, 2, TimeoutNow{4, 2, 2}});
-    // Under an emulator, the checksums of this snapshot alone can take longer than the usual limit.
+    // Under an emulator, this transfer can take longer than the usual limit.
     ASSERT_TRUE(inbox2.wait([&] { return inbox2.messages.size() == 3; }, std::chrono::minutes{3}));
     EXPECT_TRUE(std::holds_alternative<TimeoutNow>(inbox2.messages[1].body)) << "not held up";
     const auto& received = std::get<InstallSnapshot>(inbox2.messages[2].body);

@@ -182,14 +182,22 @@ TEST_F(TlsTest, begins_few_handshakes_at_once) {
 TEST_F(TlsTest, opens_as_many_connections_as_are_wanted) {
     constexpr std::size_t requests = 100;
     Inbox<Responder> held;
-    serve_tls({}, [&held](Request&&, Responder respond) { held.put(std::move(respond)); });
+    ServerOptions options;
+    options.header_timeout = 1h; // Under an emulator, the handshakes outlast the default limits.
+    serve_tls(options, [&held](Request&&, Responder respond) { held.put(std::move(respond)); });
     Client client(threads_, {.max_connections_per_origin = requests,
+                             .connect_timeout = 1h,
+                             .request_timeout = 1h,
                              .tls = Certificates::load({"", "", certificates_.path("ca.pem")})});
     Calls calls;
     for (std::size_t request = 0; request < requests; ++request) {
         client.send({true, "127.0.0.1", server_->port()}, get("/"), calls.callback());
     }
-    EXPECT_TRUE(eventually([&] { return held.size() == requests; }));
+    std::size_t arrived = 0;
+    while (arrived < requests && eventually([&] { return held.size() > arrived; })) {
+        ++arrived;
+    }
+    EXPECT_EQ(held.size(), requests);
     client.stop();
     server_->stop();
 }
