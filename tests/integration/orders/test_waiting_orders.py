@@ -62,7 +62,12 @@ def test_waiting_orders_are_bounded_leave_reads_alone_and_are_answered_at_a_stop
 
     wait_until(lambda: len(shop.postgres.prepared_transactions()) == MOST_WAITING, "all have reached the coordinator")
     shop.orders.process.terminate()
-    assert {answer_of(one.data)[0] for one in waiting.get_map().values()} == {202}
+    answers = [answer_of(one.data) for one in waiting.get_map().values()]
+    verdicts = {(status, body.get("outcome", body.get("code"))) for status, body in answers}
+    # The callbacks get half a second, in which at least one must answer. The server then answers the rest itself.
+    # Neither answer may claim that an order had no effect, because each has a prepared branch.
+    assert verdicts - {(503, "outcome-unknown")} == {(202, "unknown")}
+    assert shop.orders.process.wait(90) == 0
 
 
 def test_the_caller_gets_the_abort_that_names_the_dead_service(stack, tmp_path):
