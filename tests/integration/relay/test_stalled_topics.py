@@ -143,6 +143,7 @@ def test_refused_row_is_found_beside_a_stalled_topic(half_dead):
     """The search for it sends few rows at a time and waits for each: not for the one that tries the stalled topic."""
     outbox, stuck, small = half_dead.outbox, half_dead.stuck, half_dead.small
     # The producer waits, so that the three rows share a batch. A row that is refused alone needs no search.
+    # The stall timeout leaves room for that wait.
     with outbox.relay(kafka__stall_timeout="2s", kafka__linger="300ms") as relay:
         outbox.publish_many(stuck, 100)
         wait_until(lambda: relay.event("topic_stalled"), relay.log)

@@ -108,20 +108,22 @@ TEST(SubmitAsync, a_token_stops_one_call) {
 
 // Purpose: a pause between two attempts ends with the token, and with the client.
 TEST(SubmitAsync, a_stop_ends_a_pause) {
-    Node node({{504, unknown}, {504, unknown}, {200, committed}});
+    Node node({{504, unknown}, {504, unknown}, {504, unknown}, {200, committed}});
     ClientOptions options = patient_options_for(node);
     options.backoff_initial = options.backoff_cap = 1000h;
-    options.max_connections = 1; // so get() returns after both answers have been read
+    options.max_connections = 1; // so get() returns after all answers have been read
     Client client(options);
     const std::stop_source stop;
     auto first = submit_later(client, submission(), stop.get_token());
     auto second = submit_later(client);
-    node.wait_for_requests(2);
+    auto third = submit_later(client);
+    node.wait_for_requests(3);
     ASSERT_TRUE(client.get(Xid::random()));
     stop.request_stop();
     expect_error(first.get(), "stopped", Effect::unknown);
     client.stop();
     expect_error(second.get(), "stopped", Effect::unknown);
+    expect_error(third.get(), "stopped", Effect::unknown);
     expect_error(submit_later(client).get(), "stopped", Effect::none);
 }
 

@@ -519,7 +519,7 @@ TEST(ParticipantServer, interrupts_a_route_that_waits_for_coordinators) {
             std::chrono::minutes(5))[0];
     });
     arrived.get_future().wait();
-    server.stop(std::chrono::seconds(2));
+    server.stop(std::chrono::seconds(8)); // the route has the last quarter of it to answer
     caller.join();
     end.set_value();
     ASSERT_TRUE(answer);
