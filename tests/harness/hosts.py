@@ -67,7 +67,7 @@ class Hosts:
 
     def _boot(self, machine):
         root = self.folder / machine.name
-        for name in ("etc/default", "etc/cron.daily", "etc/systemd/system", "lib"):
+        for name in ("etc/default", "etc/cron.daily", "etc/sysctl.d", "etc/systemd/system", "lib"):
             (root / name).mkdir(parents=True)
         for unit in (SOURCE / "cmake/package").glob("*/*.service"):
             shutil.copy(unit, root / "etc/systemd/system")

@@ -96,6 +96,8 @@ class Patroni(_Servers):
 
     def configure(self):
         self.hosts.run("db-1", "mkdir /mnt/backup/wal")
+        for machine in (*self.MACHINES[:3], *self.BALANCERS):
+            self.hosts.run(machine, manual.block(PATRONI, "tcp_retries2"))
         for machine in self.MACHINES[3:]:
             self.start(machine)
         self.start("db-1")

@@ -74,7 +74,9 @@ void advise_on_connections(const Service& service, Report& report) {
                           rough(database->keeps_silent_client),
                       "With the service's role as NAME, run ALTER ROLE NAME SET "
                       "tcp_keepalives_idle = 5; ALTER ROLE NAME SET tcp_keepalives_interval = 2; "
-                      "ALTER ROLE NAME SET tcp_user_timeout = 10000. Then restart the service");
+                      "ALTER ROLE NAME SET tcp_keepalives_count = 3. On the server's machine, set "
+                      "net.ipv4.tcp_retries2 = 5. If you cannot, give the role tcp_user_timeout = "
+                      "10000, which also cuts off slow readers. Then restart the service");
     }
 }
 

@@ -35,10 +35,11 @@ EXCEPTION WHEN insufficient_privilege THEN
 END $$;
 
 -- How long the server can keep this session and its locks after the client's machine has vanished. NULL if the client
--- is on the server's machine. Without tcp_user_timeout, Linux repeats an unacknowledged answer for 925 seconds.
+-- is on the server's machine. Without tcp_user_timeout, the kernel's tcp_retries2 limits the wait for an unacknowledged
+-- answer. SQL cannot read that setting, so only the keepalives count then.
 CREATE OR REPLACE FUNCTION concordat_silent_client_seconds() RETURNS bigint
 LANGUAGE sql AS $$
-    SELECT CASE WHEN limit_ms > 0 THEN greatest(idle + pause, limit_ms / 1000) ELSE greatest(idle + pause * probes, 925) END
+    SELECT CASE WHEN limit_ms > 0 THEN greatest(idle + pause, limit_ms / 1000) ELSE idle + pause * probes END
       FROM (SELECT current_setting('tcp_keepalives_idle')::bigint, current_setting('tcp_keepalives_interval')::bigint,
                    current_setting('tcp_keepalives_count')::bigint, current_setting('tcp_user_timeout')::bigint
            ) AS tcp (idle, pause, probes, limit_ms)

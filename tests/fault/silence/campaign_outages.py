@@ -8,6 +8,7 @@ from language import LANGUAGES
 from machines import in_own_network
 from outages import lose_a_replica_at_work, report, statements_in_flight, under_load, wait_for_business
 from reference_installation import ReferenceInstallation, fetch_packages
+from slow_reader import read_slowly
 
 
 def switch_over(site, standby):
@@ -32,6 +33,9 @@ def silence_the_zone(site, _standby):
 
 def patroni_fails_over(folder, servers):
     with ReferenceInstallation(folder, shipping="cpp", servers=servers) as site, under_load(site) as customers:
+        for balancer in servers.BALANCERS:
+            with site.servers.connect(server=balancer) as connection:
+                read_slowly(connection)
         for event in (switch_over, kill_the_primary, silence_the_zone):
             standby, began = site.servers.wait_for_standbys(), time.monotonic()
             lost = event(site, standby)

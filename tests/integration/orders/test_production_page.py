@@ -4,12 +4,14 @@ import json
 import re
 
 import manual
+import psycopg
 from database_servers import Pair
 from hosts import Hosts
 from kafka import KafkaBroker
 from machines import in_own_network
 from reference_installation import AS_OPERATOR, TOPIC, start_kafka
 from relay_process import records
+from slow_reader import read_slowly
 from stack import wait_until
 
 PAGE = "docs/operating/production.md"
@@ -43,7 +45,10 @@ def test_the_shop_goes_to_production(tmp_path):
         silence = "SELECT concordat_silent_client_seconds()"
         assert int(select("orders", silence)) >= 925
         as_service = "PGPASSWORD=$(cat /etc/concordat/services/order/password) psql -At -h db-1 -U order_service"
-        assert hosts.run("admin", f"{as_service} orders -c '{silence}'") == "10\n"
+        assert hosts.run("admin", f"{as_service} orders -c '{silence}'") == "11\n"
+        password = hosts.run("admin", "cat /etc/concordat/services/order/password").strip()
+        with psycopg.connect(host="db-1", dbname="orders", user="order_service", password=password) as connection:
+            read_slowly(connection)
 
         # The service that was added later is a known caller.
         as_payment = "concordat --token-file /etc/concordat/services/payment/token participant list"

@@ -63,8 +63,10 @@ std::expected<void, std::string> Database::open() {
         // The offset follows the commit: a commit that a crash may take back would lose the record.
         pqxx::nontransaction work(session->view->connection());
         work.exec(postgres::sql_durable_commits);
+        // Only the keepalives, because any handler may stream a result.
         work.exec(std::string("SELECT set_config(name, value, false) FROM (") +
-                  postgres::sql_missing_tcp_limits + ") AS missing");
+                  postgres::sql_missing_tcp_limits +
+                  ") AS missing WHERE name <> 'tcp_user_timeout'");
         const auto missing =
             work.exec_params(postgres::sql_missing_rights, "{concordat_inbox,concordat_inbox}",
                              "{SELECT,INSERT}")

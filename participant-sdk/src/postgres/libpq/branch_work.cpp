@@ -112,7 +112,7 @@ public:
     // is destroyed, a ROLLBACK. A pqxx::work could not be ended by PREPARE TRANSACTION.
     pqxx::transaction_base& transaction() override {
         repeat_refusal();
-        check(session_.send_queue());
+        check(session_.allow_streams());
         if (!loan_) {
             session_.lend();
             loan_.emplace(session_);

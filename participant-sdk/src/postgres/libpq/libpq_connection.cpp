@@ -157,6 +157,7 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
         guard();
     }
     work_.has_used_session = true;
+    work_.has_savepoint |= is_savepoint(statement.sql);
     if (may_change_meaning(statement.sql)) {
         lend();
     }
@@ -181,6 +182,20 @@ SqlDone LibpqConnection::send_queue() {
     return is_empty && !work_.failed_opening ? SqlDone() : send({});
 }
 
+// A failed transaction takes no SET, but the queue may repair it. A rollback to an earlier
+// savepoint takes the SET back, so work that has one repeats it.
+SqlDone LibpqConnection::allow_streams() {
+    if (SqlDone repaired = is_in_transaction() ? SqlDone() : send_queue(); !repaired) {
+        return repaired;
+    }
+    if (!settings_.supplies_tcp_limit || work_.allows_streams || !is_in_transaction()) {
+        return send_queue();
+    }
+    work_.queue.push_back({{"SET LOCAL tcp_user_timeout = 0"}, Request::Kind::uncached_work});
+    work_.allows_streams = !work_.has_savepoint;
+    return send_queue();
+}
+
 void LibpqConnection::lend() {
     work_.has_used_session = work_.is_opaque = true;
     if (!may_retry_) { // the work may deallocate the SDK's statements, which only a retry repairs
@@ -192,6 +207,7 @@ SqlDone LibpqConnection::pass_on(Commands commands) {
     Commands all{{"CLOSE ALL"},     {"DEALLOCATE ALL"},  {"DISCARD SEQUENCES"}, {"RESET ALL"},
                  settings_.restore, {sql_guard_setting}, {sql_guard_cursor}};
     append(all, std::move(commands));
+    work_.allows_streams = false;
     pipeline_.cache().clear();
     return execute(std::move(all));
 }

@@ -54,6 +54,8 @@ public:
     void drop_queue() noexcept { work_.queue.clear(); }
     /// Sends the queue while the work goes on.
     [[nodiscard]] SqlDone send_queue();
+    /// As send_queue(), and lets the work read slowly for the rest of its transaction.
+    [[nodiscard]] SqlDone allow_streams();
     /// Call it before the work gets handle(), with which it can do anything to the session.
     void lend();
     void take_back() { pipeline_.drain(); }
@@ -72,6 +74,8 @@ private:
         std::optional<SqlError> failed_opening;
         bool is_guarded = false;
         bool has_used_session = false;
+        bool has_savepoint = false;
+        bool allows_streams = false;
         bool uses_cache = false; ///< with values, so their types must be checked at the end
         bool is_opaque = false;  ///< it may have changed what a text means, or prepared statements
     };

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/postgres/libpq/pipeline.hpp"
 
 #include "participant-sdk/src/postgres/libpq/answer_limit.hpp"
+#include "participant-sdk/src/postgres/libpq/silent_peers.hpp"
 #include "participant-sdk/src/postgres/libpq/statement_text.hpp"
 
 #include <poll.h>
@@ -73,20 +74,55 @@ Pipeline::Pipeline(Handle handle, std::stop_token stop)
         this);
 }
 
+// Only the last piece ends with a Sync message, so the server treats all pieces as one pipeline.
 Answers Pipeline::exchange(std::span<const Request> requests) {
     drain();
-    std::vector<Sent> sent;
-    sent.reserve(requests.size());
-    const auto is_sent = [&](const Request& request) { return send(request, sent); };
-    if (is_lost_ || PQenterPipelineMode(handle()) == 0 || !std::ranges::all_of(requests, is_sent) ||
-        PQpipelineSync(handle()) == 0) {
+    if (is_lost_ || PQenterPipelineMode(handle()) == 0) {
         return {.error = give_up()};
     }
-    const Deadline deadline = deadline_of(answer_limit(requests.size(), statement_timeout_));
     standby_may_lack_it_ = false;
     Answers answers;
     answers.results.reserve(requests.size());
-    for (std::size_t at = 0; is_usable();) {
+    for (bool is_last = false; !is_last && is_usable();) {
+        const auto piece = requests.first(answers.error ? 0 : piece_length(requests));
+        requests = requests.subspan(piece.size());
+        is_last = requests.empty() || answers.error;
+        exchange_piece(piece, is_last, answers);
+    }
+    return checked(std::move(answers));
+}
+
+// The first request may have any size, because the server is idle and reads it at once.
+std::size_t Pipeline::piece_length(std::span<const Request> requests) const {
+    constexpr std::size_t framing_bytes = 64;
+    std::size_t bytes = 0;
+    for (std::size_t at = 1; at < requests.size(); ++at) {
+        const Command& command = requests[at].command;
+        const bool is_prepared = requests[at].kind != Request::Kind::uncached_work &&
+                                 cache_.find(command.sql) != nullptr;
+        bytes += framing_bytes + (is_prepared ? 0 : command.sql.size());
+        for (const auto& value : command.values) {
+            bytes += sizeof(std::int32_t) + (value ? value->size() : 0);
+        }
+        if (bytes > most_bytes_ahead) {
+            return at;
+        }
+    }
+    return requests.size();
+}
+
+void Pipeline::exchange_piece(std::span<const Request> piece, bool is_last, Answers& answers) {
+    std::vector<Sent> sent;
+    sent.reserve(piece.size());
+    const auto is_sent = [&](const Request& request) { return send(request, sent); };
+    if (!std::ranges::all_of(piece, is_sent) ||
+        (is_last ? PQpipelineSync(handle()) == 0
+                 : PQsendFlushRequest(handle()) == 0 || PQflush(handle()) != 0)) {
+        answers.error = give_up();
+        return;
+    }
+    const Deadline deadline = deadline_of(answer_limit(piece.size(), statement_timeout_));
+    for (std::size_t at = 0; is_usable() && (is_last || at < sent.size());) {
         const auto result = next_result(deadline);
         if (!result) {
             answers.error = result.error();
@@ -100,7 +136,6 @@ Answers Pipeline::exchange(std::span<const Request> requests) {
             take(at < sent.size() ? sent[at] : Sent(), *result, answers);
         }
     }
-    return checked(std::move(answers));
 }
 
 Answers Pipeline::exchange(const std::string& statements) {

@@ -51,7 +51,8 @@ public:
     Pipeline(const Pipeline&) = delete;
     Pipeline& operator=(const Pipeline&) = delete;
 
-    /// Waits for as long as the server's limit of a statement allows, and a little longer.
+    /// Waits for as long as the server's limit of a statement allows, and a little longer. Many
+    /// requests travel in pieces, each after the answers to the one before (see silent_peers.hpp).
     [[nodiscard]] Answers exchange(std::span<const Request> requests);
     [[nodiscard]] Answers exchange(const std::string& statements);
     /// Reads what libpqxx has left unread, and fails a COPY that it has left open.
@@ -74,6 +75,8 @@ private:
     using Deadline = std::chrono::steady_clock::time_point;
     struct Sent;
 
+    [[nodiscard]] std::size_t piece_length(std::span<const Request> requests) const;
+    void exchange_piece(std::span<const Request> piece, bool is_last, Answers& answers);
     [[nodiscard]] bool send(const Request& request, std::vector<Sent>& sent);
     void take(const Sent& sent, PGresult* result, Answers& answers);
     [[nodiscard]] bool blame_cache(const Sent& sent, const PGresult* error);

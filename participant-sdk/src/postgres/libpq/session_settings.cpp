@@ -55,6 +55,7 @@ std::expected<SessionSettings, SqlError> settings_for(Connection& connection,
     };
     for (std::size_t row = 0; row < tcp_limits.size(); ++row) {
         keep(tcp_limits.text(row, 0), tcp_limits.text(row, 1));
+        settings.supplies_tcp_limit |= tcp_limits.text(row, 0) == "tcp_user_timeout";
     }
     for (std::size_t row = 0; row < present.size(); ++row) {
         const std::string_view name = present.text(row, 0);

@@ -33,6 +33,7 @@ struct SessionSettings {
     Command restore{sql_reset_role};
     std::chrono::milliseconds lock_timeout{0};      ///< zero: none
     std::chrono::milliseconds statement_timeout{0}; ///< zero: none
+    bool supplies_tcp_limit = false; ///< tcp_user_timeout is the SDK's choice, not the operator's
 };
 
 /// Compares a new session with what is wanted. It changes nothing.

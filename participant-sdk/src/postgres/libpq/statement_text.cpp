@@ -158,6 +158,10 @@ bool may_end_transaction(std::string_view sql) {
     return is_any(first_word(sql), {"commit", "end", "rollback", "abort", "prepare", ""});
 }
 
+bool is_savepoint(std::string_view sql) {
+    return is_any(first_word(sql), {"savepoint"});
+}
+
 bool reads_clock_early(std::string_view sql) {
     Tokens tokens(sql);
     for (std::string_view token = tokens.next(); !token.empty(); token = tokens.next()) {

@@ -22,6 +22,9 @@ namespace concordat::postgres {
 /// It is also true for a text that begins with no word.
 [[nodiscard]] bool may_end_transaction(std::string_view sql);
 
+/// Whether it creates a savepoint.
+[[nodiscard]] bool is_savepoint(std::string_view sql);
+
 /// 'now' or 'today' as a literal, which the server reads when it prepares the statement.
 [[nodiscard]] bool reads_clock_early(std::string_view sql);
 

@@ -15,7 +15,8 @@
 // reservation style `confirm` and `release` hold the steps of the second phase. `result` is what a
 // step of a saga gives; with --undo its undo has a function of its own, which notes it as an item.
 // {"later": ms} throws TryLater. {"hooks": "name"} adds hooks that print a line, and one that
-// throws.
+// throws. {"stream": "table", "pause_ms": N} reads a table of one text column, and pauses after
+// each row.
 // --try PAYLOAD tells how the work votes in a test of its own, and ends.
 
 #include "participant-sdk/base/command_line/command_line.hpp"
@@ -38,6 +39,8 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <thread>
+#include <tuple>
 #include <vector>
 
 namespace {
@@ -103,6 +106,21 @@ concordat::Statement statement_of(const Json& step, const char* name) {
     return statement;
 }
 
+void stream(const Json& step, concordat::PostgresBranch& branch) {
+    const auto table = step["stream"].get<std::string>();
+    const std::chrono::milliseconds pause(step["pause_ms"].get<long>());
+#if PQXX_VERSION_MAJOR < 7
+    pqxx::stream_from rows(branch.transaction(), table);
+    for (std::tuple<std::string> row; rows >> row;) {
+        std::this_thread::sleep_for(pause);
+    }
+#else
+    for ([[maybe_unused]] auto row : branch.transaction().stream<std::string>("TABLE " + table)) {
+        std::this_thread::sleep_for(pause);
+    }
+#endif
+}
+
 void run_steps(const Json& payload, const char* name, concordat::PostgresBranch& branch) {
     for (const Json& step : payload.value(name, Json::array())) {
         if (step.is_string()) {
@@ -127,6 +145,8 @@ void run_steps(const Json& payload, const char* name, concordat::PostgresBranch&
             if (branch.is_step()) {
                 branch.transaction().exec(step["if_step"].get<std::string>());
             }
+        } else if (step.contains("stream")) {
+            stream(step, branch);
         } else if (step.contains("fence")) {
             concordat::fence(branch, step["fence"].get<std::string>(),
                              step["token"].get<std::uint64_t>());
