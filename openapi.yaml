@@ -19,6 +19,9 @@ info:
     In names of routes and fields, `group` means a cluster or shard, `cut` a consistent snapshot, `plain` an external
     HTTP API, and `recheck` a scan for lost commits.
 
+    Joined transactions and sharding are beta, and `x-stability` marks where they begin. docs/reference/stability.md
+    says what a program may rely on.
+
     With sharding, a node forwards each request to the shards that it concerns, and the response names its shard in the
     header Concordat-Group. A request with that header concerns only the named shard, unless it begins a transaction,
     uses locks or takes a consistent snapshot.
@@ -3485,6 +3488,7 @@ paths:
   /v1/groups:
     get:
       operationId: listGroups
+      x-stability: beta
       summary: List the shards that this cluster knows
       tags:
       - cluster
@@ -3535,6 +3539,7 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
     put:
       operationId: storeGroups
+      x-stability: beta
       summary: Store the list of shards in this cluster
       description: '`concordat group add` sends this to the first shard, and then to the others. The new list must start
         with the names of the current list, and must contain this cluster''s id. It needs feature level 6.'
@@ -3610,6 +3615,7 @@ paths:
   /v1/groups/lookup:
     get:
       operationId: lookUpTransaction
+      x-stability: beta
       summary: 'Protocol: ask whether this shard has a transaction'
       description: Nodes of other shards send this request, with their caller's credentials. The read is linearizable.
       tags:
@@ -7292,6 +7298,7 @@ components:
             pivot, unless the step has `hold`.
       additionalProperties: false
     JoinedRequest:
+      x-stability: beta
       type: object
       description: The request whose work a step of a joined transaction stands for. It is only shown to operators.
       properties:
@@ -7307,6 +7314,7 @@ components:
           maxLength: 200
       additionalProperties: false
     JoinedRequestView:
+      x-stability: beta
       type: object
       description: The fields of a JoinedRequest, as responses show them.
       required:
@@ -7845,6 +7853,7 @@ components:
             (interactive).
         joined:
           type: boolean
+          x-stability: beta
           description: Makes an interactive saga a joined transaction, to which the called endpoints add their own steps.
         branches:
           type: array
@@ -10430,7 +10439,8 @@ components:
         silent_client_seconds:
           type: [integer, 'null']
           description: How long the server can keep the service's session after its machine has vanished. It is null if both are on
-            one machine. Only PostgreSQL has it, from migration 000034 on.
+            one machine. It assumes that the kernel's tcp_retries2 allows no more time than the keepalives. Only PostgreSQL has it,
+            from migration 000034 on.
         archiver:
           type: [object, 'null']
           description: PostgreSQL's archiver.

@@ -71,9 +71,9 @@ function(concordat_install_sdk)
         "${PROJECT_SOURCE_DIR}/cmake/concordat-config.cmake.in"
         "${PROJECT_BINARY_DIR}/concordat-config.cmake"
         INSTALL_DESTINATION "${package_folder}")
-    # Programs that were written against a released version keep working.
+    # Programs that were written against a released version keep working, also with a new major one.
     write_basic_package_version_file(
-        "${PROJECT_BINARY_DIR}/concordat-config-version.cmake" COMPATIBILITY SameMajorVersion)
+        "${PROJECT_BINARY_DIR}/concordat-config-version.cmake" COMPATIBILITY AnyNewerVersion)
     install(
         FILES "${PROJECT_BINARY_DIR}/concordat-config.cmake"
               "${PROJECT_BINARY_DIR}/concordat-config-version.cmake"

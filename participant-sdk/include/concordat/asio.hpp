@@ -29,6 +29,7 @@
 
 namespace concordat {
 
+/// Internal: see docs/reference/stability.md.
 namespace asio_detail {
 
 #if BOOST_ASIO_VERSION >= 102000

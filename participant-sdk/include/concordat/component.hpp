@@ -1,5 +1,7 @@
 #pragma once
 
+// Internal: programs need not include this header, or use its macros.
+//
 // Names the component that is missing in a target's link, where one of its functions is called: the
 // linker would only say that a symbol is undefined.
 //

@@ -1,6 +1,7 @@
 #pragma once
 
 // Several groups of coordinators as one. docs/guides/groups.md has the rules.
+// Sharding is beta: see docs/reference/stability.md.
 //
 //   auto groups = concordat::Groups::open({{"a", {"http://a1:8700"}}, {"b", {"http://b1:8700"}}});
 //   auto done = (*groups)->submit({.branches = {{"orders", R"({"sku":"a"})"}}});

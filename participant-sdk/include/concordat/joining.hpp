@@ -1,6 +1,7 @@
 #pragma once
 
 // Endpoints that join their caller's transaction, and the caller (docs/sdk/cpp.md).
+// Joining is beta: see docs/reference/stability.md.
 //
 //   service.join("POST /debit", [](concordat::PostgresBranch& branch, const auto& request) { … });
 //

@@ -48,8 +48,8 @@ struct ServiceOptions {
     std::optional<std::chrono::milliseconds> drain_notice{};
     /// How long stop() waits for prepared branches, which keep their locks while no replica runs.
     std::chrono::milliseconds drain_patience{10'000};
-    JoiningOptions joining{}; ///< for join() and joining()
-    /// All groups, in place of `client.coordinators`, for a service that takes part in several.
+    JoiningOptions joining{}; ///< for join() and joining(), which are beta
+    /// Beta. All groups, in place of `client.coordinators`, for a service that works in several.
     /// client() then reaches no coordinator: give the list to Groups::open().
     std::vector<Group> groups{};
     bool strict = false; ///< calls set_strict(), which makes each doubt of the process an error
@@ -70,7 +70,7 @@ public:
     Service& operation(const std::string& name, PostgresWork work, PostgresWork undo = {});
     /// Instead of work(), for databases without prepared transactions.
     Service& reserve(ReservationWork work);
-    /// Adds an endpoint that joins its caller's transaction, and calls enable_joining().
+    /// Beta. Adds an endpoint that joins its caller's transaction, and calls enable_joining().
     Service& join(std::string pattern, JoinedRoute::Handler handler,
                   JoinedRoute::Calls calls = JoinedRoute::Calls::once);
     /// Lets the service's database take part in joined transactions. The service is a participant

@@ -52,6 +52,7 @@ private:
 /// Runs the service's functions in one transaction of libpqxx, which is rolled back at the end. It
 /// needs no right to create databases, but its votes can differ from those of production: each
 /// statement runs at once, no deferred constraint is checked, and the session is never reset.
+/// TemporaryDatabase supersedes it.
 class Database {
 public:
     explicit Database(const std::string& url);

@@ -39,6 +39,7 @@
 
 namespace concordat {
 
+/// Internal: see docs/reference/stability.md.
 namespace typing {
 
 using Json = nlohmann::json;

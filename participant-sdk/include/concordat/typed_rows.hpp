@@ -23,6 +23,7 @@
 
 namespace concordat {
 
+/// Internal: see docs/reference/stability.md.
 namespace typing {
 
 // The errors quote no value, because clients read the reason of a no.
