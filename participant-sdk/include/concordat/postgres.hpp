@@ -83,7 +83,7 @@ struct PostgresError {
     std::string detail;
 };
 
-/// The session behind a branch; the SDK's own.
+/// Internal: the session behind a branch.
 class BranchSession {
 public:
     BranchSession() = default;
@@ -141,6 +141,7 @@ public:
     /// commit() commits nothing, and after its abort() the vote is no. What add() has put off comes
     /// first if it was put off before this call. The session is as new for every branch: settings,
     /// session locks, prepared statements, temporary tables and LISTEN of one are gone in the next.
+    /// A stream may be read slowly: see docs/operating/silent-machines.md.
     [[nodiscard]] pqxx::transaction_base& transaction() const {
         return session_ != nullptr ? session_->transaction() : *transaction_;
     }
@@ -186,6 +187,7 @@ using PostgresSecondPhase = std::function<void(PostgresBranch&)>;
 ///
 /// Tables of an earlier version serve this one, too. So while others use them, branches in doubt of
 /// this very service among them, it succeeds, and a thread upgrades them as soon as they are free.
+/// If the role may not upgrade them, it succeeds with a warning.
 CONCORDAT_OF_POSTGRES [[nodiscard]] std::expected<void, PostgresError>
 apply_participant_schema(const std::string& url, const std::string& password_file = {});
 /// The same for programs that only make tables: afterwards none is missing. A table that others

@@ -90,3 +90,23 @@ def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, w
     assert service.prepare("undone", work).vote == "no"
     assert (service.prepare("new", work, EVENT).vote, service.commit("new").outcome) == ("yes", "committed")
     assert (database.count(), database.execute("SELECT count(*) FROM concordat_outbox")) == (3, [(2,)])
+
+
+@pytest.mark.parametrize("may_create", [False, True], ids=["uses_the_schema", "creates_in_the_schema"])
+@pytest.mark.parametrize("commit", released.since("0.5.0"))
+@pytest.mark.sampled("commit")
+def test_a_service_starts_on_older_tables_that_it_may_not_upgrade(empty_database, commit, may_create):
+    database, role = empty_database, f"guest_of_{empty_database.name}"
+    database.execute(released.text(commit, "migrations/participant.sql"))
+    database.execute(f"CREATE ROLE {role} LOGIN")
+    database.execute(f"GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {role}")
+    database.execute(f"GRANT {'ALL' if may_create else 'USAGE'} ON SCHEMA public TO {role}")
+    before = catalogue(database)
+    service = database.service(url=database.url.replace("concordat@", f"{role}@"))
+    assert service.prepare("x", "INSERT INTO item VALUES ('a', 1)").vote == "yes"
+    assert (service.commit("x").outcome, database.count()) == ("committed", 1)
+    assert catalogue(database) == before
+    service.process.terminate()
+    is_older = released.release_of(commit).last_migration < int(NAMES[-1][:6])
+    assert ("schema_outdated" in service.process.stderr.read()) == is_older
+    assert apply(database.url).returncode == 0

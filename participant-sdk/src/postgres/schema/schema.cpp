@@ -1,3 +1,4 @@
+#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/postgres/schema/migrations.hpp"
 #include "participant-sdk/src/postgres/schema/schema_upgrade.hpp"
@@ -92,7 +93,11 @@ std::expected<void, PostgresError> apply_participant_schema(const std::string& u
     if (!made && !made.error().may_wait) {
         return std::unexpected(std::move(made.error().error));
     }
-    if (!made) {
+    if (!made && made.error().error.sqlstate == postgres::sqlstate::insufficient_privilege) {
+        wire::log({LogLevel::warning, "schema_outdated",
+                   "the role may not upgrade Concordat's tables, so the service uses them as they "
+                   "are; let their owner run `concordat schema apply --database URL`"});
+    } else if (!made) {
         postgres::upgrade_schema_later(place);
     }
     return {};

@@ -70,10 +70,10 @@ PostgresError error_of(const SqlError& error) {
     return {error.sqlstate, error.message};
 }
 
-// Others held a lock for too long, or somebody's limit ended the attempt.
+// Others held a lock for too long, a time limit ended the attempt, or the owner must make it.
 bool may_pass(std::string_view state) {
     return state == sqlstate::lock_not_available || state == sqlstate::deadlock_detected ||
-           state == sqlstate::query_canceled;
+           state == sqlstate::query_canceled || state == sqlstate::insufficient_privilege;
 }
 
 std::expected<Missing, SqlError> look_for_missing(Connection& connection, Urgency urgency) {

@@ -36,7 +36,7 @@ enum class Urgency : std::uint8_t {
 struct UpgradeFailure {
     PostgresError error;
     /// The tables are there in an earlier form, which this version works with, and the attempt may
-    /// succeed later.
+    /// succeed later or under another role.
     bool may_wait = false;
 };
 
