@@ -32,7 +32,7 @@ class Release:
     commit: str
     last_migration: int  # for PostgreSQL
     last_mysql_migration: int  # 0 if it has none
-    programs: tuple[str, ...] = PROGRAMS  # what the job `upgrades` builds and runs of it
+    programs: tuple[str, ...] = PROGRAMS  # what the jobs `upgrades` and `compatibility` build and run of it
     options: tuple[str, ...] = ("-DCONCORDAT_TOGETHER=16",)  # tell its CMake files to compile sources together
     alone: tuple[str, ...] = ()  # sources with a name that another one of their folder has, too
 
@@ -60,6 +60,7 @@ RELEASES = (
     Release("0.5.0", "8b047cc", 22, 14, programs=(*PROGRAMS, "branch_service")),
     Release("0.6.0", "a9d3697", 30, 21),
     Release("0.7.0", "509c043a", 32, 23),
+    Release("0.8.0", "e744193f", 34, 24, programs=(*PROGRAMS, "concordat")),
 )
 VERSIONS = {one.commit: one.version for one in RELEASES}
 # The commits of which the job `upgrades` runs a whole installation.
