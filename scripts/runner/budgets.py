@@ -39,6 +39,7 @@ BUDGETS = {
     "costs": 30,
     "upgrades": 30,
     "format": 25,
+    "compatibility": 25,
     "clients": 20,
     "unit-races": 15,
     "linearizability": 15,

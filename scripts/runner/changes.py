@@ -6,6 +6,7 @@ fault.
 
 from __future__ import annotations
 
+import re
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
@@ -84,6 +85,12 @@ _BY_SUFFIX = {
     "lint": (".cpp", ".hpp", ".py", ".sh", ""),
     "format": (".py", ".java", ".ts", ".mts", ".cts", ".mjs", ".cjs", ".js", ".go"),
 }
+# These files define the public surface, so they also concern the job `compatibility`.
+_PUBLIC = re.compile(
+    r"openapi\.yaml|helm/.*/values\.|migrations/participant|coordinator/(app|cli)/"
+    r"|participant-sdk/(include/|relay/|examples/|src/service/|.*-names\.txt)"
+    r"|(coordinator|participant-sdk)/.*[mM]etrics\."
+)
 
 
 class NoBase(Exception):
@@ -97,6 +104,8 @@ def concerned(paths: Iterable[str]) -> set[str]:
         row = next((row for prefix, row in CONCERNS.items() if path.startswith(prefix)), None)
         jobs.update(row if row is not None else _owners(path) or NAMES)
         jobs.update(job for job, suffixes in _BY_SUFFIX.items() if PurePosixPath(path).suffix in suffixes)
+        if _PUBLIC.match(path):
+            jobs.add("compatibility")
     return jobs
 
 

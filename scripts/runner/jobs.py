@@ -262,6 +262,14 @@ JOBS = (
         wants=(needs.history,),
         seeded=True,
     ),
+    Job(
+        "compatibility",
+        Pytest(("compatibility",)),
+        ("pytest", "history", "doxygen", "postgres", "mariadb"),
+        programs(BUILD_PROGRAMS, *_SHOP, "concordat-relay", "shipping-service"),
+        after=("build-released",),
+        wants=(needs.history,),
+    ),
     Job("simulation", ctest(RELEASE, "simulation"), targets=_SIMULATOR, seeded=True, background=True),
     Job(
         "mutants",

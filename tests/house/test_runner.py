@@ -221,6 +221,11 @@ def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, ca
     ("path", "jobs"),
     [
         ("CHANGELOG.md", set()),
+        ("openapi.yaml", {"clients", "compatibility"}),
+        (
+            "participant-sdk/include/concordat/tls.hpp",
+            {"unit-sanitized", "postgres", "package", "compatibility", "lint"},
+        ),
         ("participant-sdk/go/client.go", {"lint-libraries", "languages", "scenes", "silence", "consumers", "format"}),
         ("participant-sdk/src/mysql/session.cpp", {"mysql", "inbox", "scenes", "unit-sanitized", "lint"}),
         ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
