@@ -44,9 +44,10 @@ type CutError struct {
 	// if none has answered.
 	Code string
 	// Reason is a text for people.
-	Reason string
-	status int
-	cause  error
+	Reason   string
+	status   int
+	cause    error
+	isOutage bool
 }
 
 // Error returns the code and the reason.
@@ -116,6 +117,7 @@ func requestCut(ctx context.Context, request *client.Exchange) (cut Cut, failure
 	case found.IsRejection():
 		failure = &CutError{
 			Code: cmp.Or(found.Code, "unavailable"), Reason: found.Rejection(), status: found.HTTPStatus,
+			isOutage: found.IsOutage(),
 		}
 	}
 	return cut, failure

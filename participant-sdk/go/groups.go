@@ -84,7 +84,7 @@ func (g *Groups) Route(ctx context.Context, xid, key string) (Route, error) {
 	found, err := old.Client.nodes.NewExchange(http.MethodPut, old.XID, "", []byte(claim)).Fetch(ctx, client.HasState)
 	isOutage := err != nil
 	if err == nil && found.IsRejection() && found.Code != "xid-reused" && found.Code != "xid-closed" {
-		err = errors.New(found.Rejection())
+		err, isOutage = errors.New(found.Rejection()), found.IsOutage()
 	}
 	switch {
 	case err != nil:

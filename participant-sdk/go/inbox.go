@@ -168,9 +168,8 @@ func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx
 			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
 		}
 	}
-	lacksCoordinator := errors.Is(err, errOutage) || errors.Is(err, ErrOutcomeUnknown)
 	// HTTP clients and decoders return the same errors as a broken connection, so the connection itself is asked.
-	d.isBlamed = err != nil && !events.IsOutage(err) && !errors.Is(err, ErrTryLater) && !lacksCoordinator &&
+	d.isBlamed = err != nil && !events.IsOutage(err) && !asksToWait(err) &&
 		!shared.IsConnectionLost(adapters.Ping(ctx, tx.Query))
 	return err
 }

@@ -23,9 +23,9 @@ var (
 	// ErrLockDeadlock means that the lock's holder waits for a lock that the context holds.
 	ErrLockDeadlock = locks.ErrDeadlock
 	// ErrLockLost means that another process may hold the lock now.
-	ErrLockLost = errors.New("the lock is lost")
+	ErrLockLost = client.Outage("the lock is lost")
 	// ErrLocksClosed means that [Locks.Close] has been called.
-	ErrLocksClosed = errors.New("the locks are closed")
+	ErrLocksClosed = client.Outage("the locks are closed")
 )
 
 // Exclusive names a lock for one holder. A name matches [A-Za-z0-9._:/-]{1,128}.

@@ -29,17 +29,24 @@ var (
 	ErrSagaStopped = errors.New("stopped")
 )
 
-// errOutage matches a TransactionError for which a consumer waits.
-var errOutage = errors.New("no coordinator answers")
-
 // TransactionError is the error of a [Client]. An abort is an error, so that a caller cannot take it for a success.
 type TransactionError struct {
 	XID, Reason string
 	kind        error
 	cause       error // why this process has ended the transaction, if it has
 	isConflict  bool
-	isOutage    bool // no coordinator has answered
+	isOutage    bool // the cause is not the request's
 	isForgotten bool // a participant has refused, and the coordinators no longer know why
+}
+
+// asksToWait is true if a consumer's record must wait after this error of its handler.
+func asksToWait(err error) bool {
+	if cut := (*CutError)(nil); errors.As(err, &cut) && cut.isOutage {
+		return true
+	}
+	isOwnNotBegun := errors.Is(err, ErrNotBegun) && !errors.As(err, new(*TransactionError)) // the handler has made it
+	return isOwnNotBegun || errors.Is(err, client.ErrOutage) || errors.Is(err, ErrOutcomeUnknown) ||
+		errors.Is(err, ErrTryLater)
 }
 
 func notBegun(xid, reason string) error {
@@ -74,7 +81,8 @@ func (e *TransactionError) Unwrap() error { return e.kind }
 // Is reports whether the target is [ErrConflict] and a conflict has aborted the transaction. It also matches the error
 // for which this process has ended the transaction.
 func (e *TransactionError) Is(target error) bool {
-	return target == ErrConflict && e.isConflict || target == errOutage && e.isOutage || errors.Is(e.cause, target)
+	return target == ErrConflict && e.isConflict || target == client.ErrOutage && e.isOutage ||
+		errors.Is(e.cause, target)
 }
 
 // As looks into the error for which this process has ended the transaction, such as a [RefusalError].

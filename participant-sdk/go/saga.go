@@ -152,11 +152,11 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	case err != nil:
 		return s.stopped(fmt.Errorf("%s has not ended: %w", subject, err))
 	case found.IsRejection():
-		return s.abortedOrStopped(ctx, subject+" is rejected: "+found.Rejection())
+		return s.abortedOrStopped(ctx, found.Failure(subject+" is rejected: "))
 	case found.Phase == "refused":
 		return Refuse(cmp.Or(found.LastError, subject+" is refused"))
 	case !slices.Contains(donePhases, found.Phase):
-		return s.abortedOrStopped(ctx, subject+" is "+found.Phase)
+		return s.abortedOrStopped(ctx, errors.New(subject+" is "+found.Phase))
 	case result == nil || found.Result == nil:
 		return nil
 	}
@@ -186,7 +186,7 @@ func (s *Saga) commit(ctx context.Context, done []string) error {
 		_, err = resultOf(found, s.XID)
 		return err
 	case found.HTTPStatus == http.StatusConflict:
-		return s.abortedOrStopped(ctx, "the commit is rejected: "+found.Rejection())
+		return s.abortedOrStopped(ctx, found.Failure("the commit is rejected: "))
 	}
 	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.Rejection()))
 }
@@ -213,11 +213,11 @@ func (s *Saga) stopped(cause error) error {
 }
 
 // abortedOrStopped reads the saga, because an abort explains an unexpected answer.
-func (s *Saga) abortedOrStopped(ctx context.Context, answer string) error {
+func (s *Saga) abortedOrStopped(ctx context.Context, answer error) error {
 	if status, err := s.client.Status(ctx, s.XID); err == nil && status.Outcome == shared.Aborted {
 		return &TransactionError{XID: s.XID, Reason: status.Reason, kind: ErrAborted, isConflict: status.Conflict}
 	}
-	return s.stopped(errors.New(answer))
+	return s.stopped(answer)
 }
 
 // TransactionOptions configures a transaction that runs as a function. Every field is optional.

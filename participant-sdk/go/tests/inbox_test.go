@@ -9,6 +9,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -44,6 +46,12 @@ type onceVector struct {
 type failureVector struct {
 	Thrown, PostgreSQL, MySQL string
 	Waits                     bool
+}
+
+type answerVector struct {
+	Status int
+	Code   string
+	Waits  bool
 }
 
 // eventCases run on each database.
@@ -88,12 +96,13 @@ func (c eventCases[Tx]) run(t *testing.T) {
 		Publish  []publishVector
 		Once     []onceVector
 		Failures []failureVector
+		Answers  []answerVector
 	}
 	text, err := os.ReadFile("../../contract/event-vectors.json")
 	must(t, err)
 	must(t, json.Unmarshal(text, &vectors))
 	equal(t, len(vectors.Publish) > 0 && len(vectors.Once) > 0, true)
-	c.failures(t, vectors.Failures)
+	c.failures(t, vectors.Failures, vectors.Answers)
 	for _, vector := range vectors.Publish {
 		t.Run(vector.Name, func(t *testing.T) { c.publish(t, vector) })
 	}
@@ -207,7 +216,8 @@ func (c eventCases[Tx]) park(t *testing.T) {
 			}), number)
 		}
 	}
-	for _, outage := range append(notBegunAt(t, nobody(), 20*time.Millisecond), concordat.ErrOutcomeUnknown) {
+	unanswered := notBegunAt(t, nobody(), 20*time.Millisecond)
+	for _, outage := range append(unanswered, concordat.ErrNotBegun, concordat.ErrOutcomeUnknown) {
 		contains(t, process(func(context.Context, Tx) error { return outage }), outage.Error())
 	}
 	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
@@ -258,17 +268,49 @@ func (c eventCases[Tx]) retry(t *testing.T) {
 	equal(t, column(t, c.db, "SELECT consumer FROM concordat_inbox_retry"), nil)
 }
 
-func (c eventCases[Tx]) failures(t *testing.T, vectors []failureVector) {
-	equal(t, len(vectors) > 0, true)
+// errorsAfter returns the error of each kind of call that gets this answer.
+func errorsAfter(t *testing.T, vector answerVector) []error {
+	node := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		if strings.HasSuffix(request.URL.Path, "/open") {
+			_, _ = fmt.Fprint(response, `{"state": "active"}`)
+			return
+		}
+		response.WriteHeader(vector.Status)
+		_, _ = fmt.Fprintf(response, `{"code": %q, "effect": "none"}`, vector.Code)
+	}))
+	defer node.Close()
+	deadline := time.Minute
+	if isRepeated := vector.Status >= 500 || vector.Status == 408 || vector.Status == 429; isRepeated {
+		deadline = 10 * time.Millisecond
+	}
+	ctx, client := t.Context(), concordat.NewClient(node.URL, concordat.ClientOptions{Deadline: deadline})
+	locks := client.Locks(concordat.LocksOptions{Owner: "shop"})
+	defer locks.Close()
+	hold := func(ctx context.Context, saga *concordat.Saga) error { return saga.Hold(ctx, "orders", 1) }
+	return []error{
+		errorOf(client.Submit(ctx, "x", branches)),
+		client.Abort(ctx, "x"),
+		client.Saga(ctx, "x", concordat.TransactionOptions{}, hold),
+		client.Saga(ctx, "open", concordat.TransactionOptions{}, hold),
+		client.Transaction(ctx, concordat.TransactionOptions{}, func(context.Context) error { return nil }),
+		client.Cut(ctx, concordat.CutOptions{Attempts: 1}, nil),
+		errorOf(locks.State(ctx, "till")),
+	}
+}
+
+func (c eventCases[Tx]) failures(t *testing.T, vectors []failureVector, answers []answerVector) {
+	equal(t, len(vectors) > 0 && len(answers) > 0, true)
 	thrown := map[string]error{
 		"TryLater": concordat.ErrTryLater, "OutcomeUnknown": concordat.ErrOutcomeUnknown, "Refused": concordat.Refuse("no"),
 	}
-	rejecting, _ := coordinator(t, answer{400, `{"effect": "none"}`})
-	for number, err := range notBegunAt(t, rejecting, time.Minute) {
-		name := fmt.Sprint("rejection ", number)
-		thrown[name], vectors = err, append(vectors, failureVector{Thrown: name})
+	for _, answer := range answers {
+		for call, err := range errorsAfter(t, answer) {
+			name := fmt.Sprintf("call %d after %d %s", call, answer.Status, answer.Code)
+			thrown[name], vectors = err, append(vectors, failureVector{Thrown: name, Waits: answer.Waits})
+		}
 	}
-	cursor := newService(c.store, concordat.Options{}).Cursor("failing", "order", 0)
+	quiet, _ := logged()
+	cursor := newService(c.store, quiet).Cursor("failing", "order", 0)
 	cursor.Offset, cursor.MaxAttempts = 0, 1
 	must(t, cursor.Resume(t.Context()))
 	for _, vector := range vectors {

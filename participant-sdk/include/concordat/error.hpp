@@ -12,6 +12,7 @@
 // This header needs no library, so any component may use it. Threading: values.
 
 #include <concordat/client.hpp>
+#include <concordat/transaction.hpp>
 #include <concordat/vocabulary.hpp>
 
 #include <concepts>
@@ -153,6 +154,31 @@ inline constexpr Spellings<7> spellings<ErrorKind>{
 [[nodiscard]] inline ErrorCode code_of(const ClientError& error) noexcept {
     return vocabulary::word_from<ErrorCode>(error.code).value_or(ErrorCode::other);
 }
+
+namespace inbox {
+
+/// Whether a consumer's record must wait after this error, because the cause is not the record's or
+/// the effect is unknown. If so, the handler throws TryLater. A handler that calls value() of the
+/// client's result need not ask, because the consumer does.
+[[nodiscard]] inline bool must_wait(const ClientError& error) noexcept {
+    using enum ErrorCode;
+    const ErrorCode code = code_of(error);
+    if (error.effect == Effect::unknown || code == forbidden) {
+        return true;
+    }
+    const auto is_among = [](auto value, auto... listed) { return ((value == listed) || ...); };
+    return !is_among(error.http_status, 400, 403, 413, 414, 422, 431) &&
+           !is_among(code, invalid_request, transaction_not_found, participant_not_found,
+                     already_decided, registration_closed, nothing_to_settle, steps_differ,
+                     lock_deadlock, xid_closed, already_exists, not_done);
+}
+
+/// The same for the error of a saga function or a joined transaction.
+[[nodiscard]] inline bool must_wait(const TransactionError& error) noexcept {
+    return error.is_outage || error.kind == TransactionError::Kind::unknown;
+}
+
+} // namespace inbox
 
 /// The errors of all components convert to it implicitly.
 struct Error {

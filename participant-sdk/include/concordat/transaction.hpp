@@ -37,6 +37,8 @@ struct TransactionError {
     std::string xid{};
     /// With `stopped`: an earlier run has committed, and its results are forgotten. Do not repeat.
     bool already_committed = false;
+    /// The cause is not the request's, but for example a paused participant or a missing leader.
+    bool is_outage = false;
 
     /// The result with which a function aborts its transaction.
     [[nodiscard]] static std::unexpected<TransactionError> refusal(std::string reason) {

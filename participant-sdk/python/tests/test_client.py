@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import datetime
+import json
 import pickle
 import socket
 import ssl
@@ -14,11 +15,24 @@ from dataclasses import dataclass
 from decimal import Decimal
 
 import pytest
-from concordat_sdk import Aborted, AsyncClient, Client, Conflict, NotBegun, OutcomeUnknown, Refused, TryLater
+from concordat_sdk import (
+    Aborted,
+    AsyncClient,
+    Client,
+    Conflict,
+    CutError,
+    NotBegun,
+    OutcomeUnknown,
+    Refused,
+    SagaStopped,
+    TryLater,
+)
 from concordat_sdk._internal.events.cursor import _is_outage
+from concordat_sdk.locks import LockError, Locks
 from opentelemetry import trace
-from support import Node
+from support import SOURCE, Node
 
+ANSWERS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))["answers"]
 BRANCHES = [{"participant": "orders", "payload": {"order": "A-1"}}]
 BUSY = (503, {"code": "overloaded", "effect": "none", "retryable": True, "detail": "busy"})
 PREPARING = (202, {"state": "preparing"})
@@ -68,19 +82,29 @@ def slowly(node: Node, clock: Clock, seconds: float, answer: tuple) -> None:
     node.respond = lambda _: clock.advance(seconds) or answer
 
 
-@pytest.mark.parametrize(("status", "waits"), [(503, True), (429, True), (400, False), (403, False)])
-def test_a_record_waits_only_if_no_coordinator_answers(node: Node, status: int, waits: bool) -> None:
-    node.respond = lambda _: (status, {"effect": "none"})
+@pytest.mark.parametrize("answer", ANSWERS, ids=lambda answer: f"{answer['status']}-{answer.get('code')}")
+def test_each_call_follows_the_table_of_answers(node: Node, clock: Clock, answer: dict) -> None:
+    problem = (answer["status"], {"code": answer.get("code"), "effect": "none"})
+    opened = (200, {"state": "active", "created_at": "2026-01-01T00:00:00Z"})
+    node.respond = lambda request: opened if request.path.endswith("/open") else clock.advance(3) or problem
     client = Client([node.url], deadline=3)
-    with pytest.raises(NotBegun) as submission:
-        client.submit("x", branches=BRANCHES)
-    with pytest.raises(NotBegun) as saga:
-        client.saga("x", lambda _: None)
-    with pytest.raises(NotBegun) as joined, client.transaction():
-        pass
+    for kind, call in (
+        (NotBegun, lambda: client.submit("x", branches=BRANCHES)),
+        (NotBegun, lambda: client.saga("x", lambda _: None)),
+        (SagaStopped, lambda: client.saga("open", lambda saga: saga.hold("orders", 1))),
+        (NotBegun, lambda: client.transaction().__enter__()),
+        (CutError, lambda: client.cut(lambda _: None, attempts=1)),
+        (LockError, lambda: Locks([node.url], owner="shop", deadline=3).state("till")),
+    ):
+        with pytest.raises(kind) as failure:
+            call()
+        assert _is_outage(failure.value) == answer["waits"], kind
+
+
+def test_a_record_does_not_wait_after_an_invalid_call(node: Node) -> None:
     with pytest.raises(NotBegun) as invalid:
-        client.submit("x", branches=BRANCHES, conflict_retries=-1)
-    assert [_is_outage(one.value) for one in (submission, saga, joined, invalid)] == [waits, waits, waits, False]
+        Client([node.url]).submit("x", branches=BRANCHES, conflict_retries=-1)
+    assert not _is_outage(invalid.value)
 
 
 def test_a_submission_has_the_types_of_the_application(node: Node) -> None:

@@ -13,6 +13,7 @@ import pytest
 import scene_stores
 import sqlalchemy as sa
 from concordat_sdk import (
+    Aborted,
     AsyncEvents,
     Events,
     NotBegun,
@@ -29,15 +30,16 @@ from concordat_sdk._internal.events import checks
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor
 from concordat_sdk.concurrency import run
+from concordat_sdk.http_calls import request
 from concordat_sdk.kafka import _Partition
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.store import resolved
-from concordat_sdk.testing import Rehearsal
+from concordat_sdk.testing import DevNode, Rehearsal
 from confluent_kafka import Message
 from django.db import connections
 from mysql_server import MysqlServer
 from postgres import UNSYNCED, PostgresCluster
-from support import SOURCE
+from support import SOURCE, Node, orders_on
 from test_frameworks import django_store
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
@@ -285,7 +287,7 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert take(shop.effect(shop.failure("25006", 1290))) == 0
     if not hasattr(shop.app, "pool"):  # these pools may have several connections
         assert session() != before
-    assert take(mock.Mock(side_effect=OutcomeUnknown("xid"))) == 0
+    assert [take(mock.Mock(side_effect=kind("xid"))) for kind in (NotBegun, OutcomeUnknown)] == [0, 0]
     kill = "KILL CONNECTION_ID()" if shop.is_mysql else "SELECT pg_terminate_backend(pg_backend_pid())"
     outages = [shop.failure("40P01", 1213), shop.failure("53100", 1114), kill]
     assert [take(shop.effect(text)) for text in (*outages, insert("a"))] == [0, 0, 0, 1]
@@ -310,6 +312,33 @@ def test_the_vectors_of_failures(shop):
         assert cursor.offset == offset
         shop.wait(cursor.take(message_at(offset), repaired))
         assert repaired.called == case["waits"], case
+
+
+@pytest.mark.parametrize("shop", ["psycopg"], indirect=True)
+def test_a_record_waits_for_a_paused_participant(shop):
+    cursor, _ = start_cursor(shop)
+    with DevNode() as node, Node() as orders:
+
+        def submit(*_):
+            node.client.submit("order-17", branches=[{"participant": "orders", "payload": {}}])
+
+        def join():
+            service = orders_on(shop.server.url("shop"), name="orders", coordinators=[node.url])
+            with service.recovering(), service.transaction() as connection:
+                connection.execute(insert("a"))
+
+        orders.answers = [(200, {"status": 200, "outcome": "committed"})]
+        registration = f"{node.url}/v1/participants/orders"
+        request("PUT", registration, {}, json.dumps({"base_url": orders.url}))
+        request("POST", f"{registration}/pause", {}, "{}")
+        with pytest.raises(Aborted) as joined:
+            join()
+        for kind, handler in (NotBegun, submit), (Aborted, mock.Mock(side_effect=joined.value)):
+            with pytest.raises(kind, match="paused"):
+                shop.wait(cursor.take(message_at(0), handler))
+        request("POST", f"{registration}/resume", {}, "{}")
+        shop.wait(cursor.take(message_at(0), submit))
+        assert node.client.status("order-17").outcome == "committed"
 
 
 def test_a_parked_record_is_applied_from_its_row(shop):

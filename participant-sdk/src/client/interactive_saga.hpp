@@ -47,12 +47,15 @@ public:
         : exchange_(exchange), options_(options), xid_(std::move(xid)) {}
 
     [[nodiscard]] const Xid& xid() const noexcept { return xid_; }
-    [[nodiscard]] std::unexpected<TransactionError> error(TransactionError::Kind kind,
-                                                          std::string detail) const {
+    [[nodiscard]] std::unexpected<TransactionError>
+    error(TransactionError::Kind kind, std::string detail, bool is_outage = false) const {
         if (kind == TransactionError::Kind::unknown) {
             detail = "the outcome of " + xid_.value() + " is unknown: " + detail;
         }
-        return std::unexpected(TransactionError{kind, std::move(detail), xid_.value()});
+        return std::unexpected(TransactionError{.kind = kind,
+                                                .detail = std::move(detail),
+                                                .xid = xid_.value(),
+                                                .is_outage = is_outage});
     }
 
     /// As a part of the calling thread's trace.

@@ -2,6 +2,7 @@
 
 #include "participant-sdk/src/client/documents.hpp"
 
+#include <concordat/error.hpp>
 #include <concordat/status.hpp>
 
 namespace concordat {
@@ -29,7 +30,8 @@ TransactionResult<void> SagaRun::run(const std::function<TransactionResult<void>
     // Another kind comes from another transaction, and must not pass for this saga's outcome.
     return result.error().kind == Kind::refused
                ? abort(result.error().detail)
-               : requests_.error(Kind::stopped, result.error().detail);
+               : requests_.error(Kind::stopped, result.error().detail,
+                                 inbox::must_wait(result.error()));
 }
 
 TransactionResult<void> SagaRun::open(const TransactionOptions& options) {
@@ -38,7 +40,7 @@ TransactionResult<void> SagaRun::open(const TransactionOptions& options) {
     if (!status) {
         const bool had_no_effect = status.error().effect == Effect::none;
         return requests_.error(had_no_effect ? Kind::not_begun : Kind::unknown,
-                               status.error().detail);
+                               status.error().detail, inbox::must_wait(status.error()));
     }
     if (status->outcome == Outcome::aborted) {
         return requests_.error(Kind::aborted, why_aborted(*status));
@@ -91,8 +93,9 @@ TransactionResult<std::string> SagaRun::result_of(const StepOrder& order) const 
     const auto step = requests_.await_step(write_step(order));
     if (!step) {
         const std::string why = about + step.error().code + ": " + step.error().detail;
-        return step.error().http_status == 409 ? aborted_or_stopped(why)
-                                               : requests_.error(Kind::stopped, why);
+        const bool is_outage = inbox::must_wait(step.error());
+        return step.error().http_status == 409 ? aborted_or_stopped(why, is_outage)
+                                               : requests_.error(Kind::stopped, why, is_outage);
     }
     const BranchPhase phase = phase_of(*step);
     if (phase == BranchPhase::done || phase == BranchPhase::prepared ||
@@ -103,11 +106,12 @@ TransactionResult<std::string> SagaRun::result_of(const StepOrder& order) const 
                                          : aborted_or_stopped(about + "it is " + step->state);
 }
 
-std::unexpected<TransactionError> SagaRun::aborted_or_stopped(std::string why) const {
+std::unexpected<TransactionError> SagaRun::aborted_or_stopped(std::string why,
+                                                              bool is_outage) const {
     const auto status = requests_.read();
     return status && status->outcome == Outcome::aborted
                ? requests_.error(Kind::aborted, why_aborted(*status))
-               : requests_.error(Kind::stopped, std::move(why));
+               : requests_.error(Kind::stopped, std::move(why), is_outage);
 }
 
 std::optional<TransactionError> SagaRun::close() {

@@ -37,7 +37,8 @@ private:
     using Kind = TransactionError::Kind;
     [[nodiscard]] TransactionResult<void> open(const TransactionOptions& options);
     [[nodiscard]] TransactionResult<std::string> result_of(const StepOrder& order) const;
-    [[nodiscard]] std::unexpected<TransactionError> aborted_or_stopped(std::string why) const;
+    [[nodiscard]] std::unexpected<TransactionError>
+    aborted_or_stopped(std::string why, bool is_outage = false) const;
     /// Refuses later steps. Returns the error that takes the place of a decision.
     std::optional<TransactionError> close();
     [[nodiscard]] TransactionResult<void> abort(const std::string& reason) const;

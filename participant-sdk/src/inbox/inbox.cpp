@@ -8,10 +8,10 @@
 #include "participant-sdk/src/inbox/recent_ids.hpp"
 #include "participant-sdk/src/inbox/store.hpp"
 #include "participant-sdk/src/inbox/upkeep.hpp"
+#include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/inbox/warnings.hpp"
 
 #include <concordat/inbox.hpp>
-#include <concordat/votes.hpp>
 
 #include <fmt/format.h>
 
@@ -444,7 +444,7 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
         return Outcome::committed;
     } catch (const std::exception& failure) {
         error.detail = failure.what();
-        in_effect = in_effect && dynamic_cast<const TryLater*>(&failure) == nullptr;
+        in_effect = in_effect && !asks_to_wait(failure);
     } catch (...) {
         error.detail = threw_no_exception;
     }

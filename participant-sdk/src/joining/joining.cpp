@@ -6,6 +6,7 @@
 #include "participant-sdk/src/joining/callees.hpp"
 #include "participant-sdk/src/joining/part_runner.hpp"
 
+#include <concordat/error.hpp>
 #include <concordat/joining.hpp>
 
 #include <algorithm>
@@ -229,11 +230,14 @@ public:
         }
         const auto admission = parts_.admit();
         if (!admission) {
-            return saga.error(Kind::not_begun, admission.error().detail);
+            return saga.error(Kind::not_begun, admission.error().detail,
+                              is_outage(admission.error()));
         }
         if (const auto opened = saga.open(options, true); !opened || opened->status != 201) {
-            return saga.error(Kind::not_begun, opened ? "the coordinators have not opened it"
-                                                      : opened.error().detail);
+            return saga.error(Kind::not_begun,
+                              opened ? "the coordinators have not opened it"
+                                     : opened.error().detail,
+                              !opened && inbox::must_wait(opened.error()));
         }
         PartRunner::Result receipts;
         try {
@@ -249,7 +253,7 @@ public:
         }
         // No commit was sent, so the outcome is certain even without an answer.
         std::ignore = saga.abort(InteractiveSaga::completion_wait);
-        return saga.error(Kind::aborted, receipts.error().detail);
+        return saga.error(Kind::aborted, receipts.error().detail, is_outage(receipts.error()));
     }
 
     ClientResult<HttpResponse> call(const OutgoingRequest& request) {
@@ -264,6 +268,10 @@ public:
     }
 
 private:
+    static bool is_outage(const PartFailure& failure) {
+        return failure.kind == PartFailure::Kind::unavailable;
+    }
+
     /// What is wrong with work that takes this kind of branch; empty if nothing is.
     [[nodiscard]] std::string check_kind(std::string_view work, AnyBranch kind) const {
         const store::JoinedDatabase* const database = parts_.database();
@@ -315,7 +323,8 @@ private:
             receipts = std::unexpected(worked.error());
         }
         if (!receipts) {
-            return saga.error(TransactionError::Kind::aborted, receipts.error().detail);
+            return saga.error(TransactionError::Kind::aborted, receipts.error().detail,
+                              is_outage(receipts.error()));
         }
         outer.settle(*number, *receipts);
         return {};
@@ -446,8 +455,10 @@ TransactionResult<void> Joining::run(std::string_view name,
                                      AnyBranch kind, const TransactionOptions& options) {
     const auto as_part = [&work](AnyBranch branch) {
         const auto worked = work(branch);
+        using enum PartFailure::Kind;
         return worked ? PartResult()
-                      : part_failure(PartFailure::Kind::part_failed, worked.error().detail);
+                      : part_failure(worked.error().is_outage ? unavailable : part_failed,
+                                     worked.error().detail);
     };
     return impl_->run_caller(name, as_part, kind, options);
 }

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
 import { pool } from "./database.js";
 
-const WITHOUT_DATABASE = ["client", "node", "places", "public_names", "statements"];
+const WITHOUT_DATABASE = ["client", "node", "outages", "places", "public_names", "statements"];
 const WITH_NODE = ["node", "options", "stop"];
 
 function reasonToSkip(file: string): string | false {

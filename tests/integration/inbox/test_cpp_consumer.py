@@ -120,7 +120,7 @@ def test_the_vectors_of_failures(shipping, inbox):
         return f"SELECT fail_{number}()"  # a handler may not send SIGNAL itself
 
     waits = {case.get("thrown") or statement(n, case): case["waits"] for n, case in enumerate(VECTORS["failures"])}
-    del waits["OutcomeUnknown"]  # the client returns it as a value
+    waits |= {"409 participant-paused": True, "422 xid-reused": False}  # tests/unit/client has all answers
     shipping.create("order")
     for value in waits:
         shipping.send(value)

@@ -4,4 +4,5 @@ concordat_add_test(
     PRIVATE concordat::client concordat::transport concordat_tracing concordat_certificates concordat_dep::boost concordat_dep::json
     LABEL unit)
 target_compile_definitions(
-    unit_client PRIVATE CONCORDAT_LEASE_VECTORS="${PROJECT_SOURCE_DIR}/participant-sdk/contract/lease-vectors.json")
+    unit_client PRIVATE CONCORDAT_LEASE_VECTORS="${PROJECT_SOURCE_DIR}/participant-sdk/contract/lease-vectors.json"
+                        CONCORDAT_EVENT_VECTORS="${PROJECT_SOURCE_DIR}/participant-sdk/contract/event-vectors.json")

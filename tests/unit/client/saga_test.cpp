@@ -1,5 +1,6 @@
 #include "tests/unit/client/scripted_node.hpp"
 
+#include <concordat/error.hpp>
 #include <concordat/saga.hpp>
 
 #include <gtest/gtest.h>
@@ -47,6 +48,23 @@ TEST(SagaFunction, a_refusal_is_not_aborted_without_the_coordinators) {
         ASSERT_FALSE(done);
         EXPECT_EQ(done.error().kind, kind);
         EXPECT_TRUE(node.requests().back().ends_with("/abort"));
+    }
+}
+
+// Purpose: a consumer learns from the error of a saga whether its record must wait.
+TEST(SagaFunction, tells_an_outage_from_a_fault_of_the_request) {
+    const auto waits = [](Node& node) {
+        const auto hold = [](const Saga& saga) { return saga.hold("p", "1"); };
+        return inbox::must_wait(
+            Client(patient_options_for(node)).saga(Xid::random(), hold).error());
+    };
+    for (const auto& [body, is_outage] :
+         {std::pair{R"({"code":"participant-paused","effect":"none"})", true},
+          std::pair{R"({"code":"registration-closed","effect":"none"})", false}}) {
+        Node at_opening({{409, body}, {200, active}});
+        Node at_step({{201, active}, {409, body}, {200, active}});
+        EXPECT_EQ(waits(at_opening), is_outage) << body;
+        EXPECT_EQ(waits(at_step), is_outage) << body;
     }
 }
 

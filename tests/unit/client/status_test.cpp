@@ -3,6 +3,10 @@
 #include <concordat/error.hpp>
 #include <concordat/status.hpp>
 
+#include <nlohmann/json.hpp>
+
+#include <fstream>
+
 namespace concordat {
 namespace {
 
@@ -65,6 +69,19 @@ TEST(ErrorOfClient, has_a_kind_without_an_answer) {
     EXPECT_TRUE(away.retryable);
     client.stop();
     EXPECT_EQ(Error(client.submit(submission()).error()).kind, ErrorKind::stopped);
+}
+
+// Purpose: a consumer's record waits after the same answers as in the other languages.
+TEST(MustWait, follows_the_table_of_answers) {
+    const auto vectors = nlohmann::json::parse(std::ifstream(CONCORDAT_EVENT_VECTORS));
+    for (const auto& row : vectors.at("answers")) {
+        ClientError error;
+        error.code = row.value("code", "bad-answer");
+        error.http_status = row.at("status").get<int>();
+        EXPECT_TRUE(inbox::must_wait(error)) << "the effect is unknown: " << row;
+        error.effect = Effect::none;
+        EXPECT_EQ(inbox::must_wait(error), row.at("waits").get<bool>()) << row;
+    }
 }
 
 } // namespace

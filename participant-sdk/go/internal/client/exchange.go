@@ -158,9 +158,9 @@ func (e *Exchange) Fetch(ctx context.Context, isEnough func(*Document) bool) (an
 	case answer != nil:
 		return answer, nil
 	case ctx.Err() != nil:
-		return nil, fmt.Errorf("the wait for the coordinators has ended: %w", context.Cause(ctx))
+		return nil, outageError{fmt.Errorf("the wait for the coordinators has ended: %w", context.Cause(ctx))}
 	}
-	return nil, errors.New("no coordinator has answered in time: " + e.Failure.Reason)
+	return nil, Outage("no coordinator has answered in time: " + e.Failure.Reason)
 }
 
 // repeat makes attempts for as long as the judge wants them.
@@ -223,6 +223,6 @@ func (e *Exchange) classify(response shared.HTTPResponse, found *Document) verdi
 	if found.Retryable || response.Accepted() { // a 200 without a state is the page of a proxy
 		return tryNextNode
 	}
-	e.Failure.IsRejected = found.IsRejection()
+	e.Failure.IsRejected = !found.IsOutage()
 	return stopRequests
 }

@@ -48,6 +48,10 @@ func (e partError) Error() string { return e.cause.Error() }
 
 func (e partError) Unwrap() error { return e.cause }
 
+func (e partError) Is(target error) bool {
+	return target == client.ErrOutage && e.status == http.StatusServiceUnavailable
+}
+
 func PartUnavailable(cause error) error {
 	return partError{http.StatusServiceUnavailable, "unavailable", cause}
 }

@@ -17,7 +17,7 @@ const Wait = 5 * time.Second // short enough to notice a dead node
 var (
 	ErrTaken        = errors.New("the lock is taken")
 	ErrDeadlock     = errors.New("the wait for the lock would be a deadlock")
-	ErrSessionEnded = errors.New("the session was not renewed in time")
+	ErrSessionEnded = client.Outage("the session was not renewed in time")
 
 	lockErrors = map[string]error{
 		"lock-taken": ErrTaken, "lock-deadlock": ErrDeadlock, "session-ended": ErrSessionEnded,
@@ -25,11 +25,16 @@ var (
 )
 
 // lockRejection is an answer that no repetition of the request changes.
-type lockRejection struct{ code, detail string }
+type lockRejection struct {
+	code, detail string
+	isOutage     bool
+}
 
 func (e lockRejection) Error() string { return "concordat: " + e.detail }
 
 func (e lockRejection) Unwrap() error { return lockErrors[e.code] }
+
+func (e lockRejection) Is(target error) bool { return target == client.ErrOutage && e.isOutage }
 
 func HasCode(err error, codes ...string) bool {
 	var rejection lockRejection
@@ -54,7 +59,7 @@ func FetchAnswer[Answer any](ctx context.Context, request *client.Exchange, memb
 	case err != nil:
 		return answer, fmt.Errorf("concordat: %w", err)
 	case found.IsRejection():
-		return answer, lockRejection{found.Code, found.Rejection()}
+		return answer, lockRejection{found.Code, found.Rejection(), found.IsOutage()}
 	}
 	err = json.Unmarshal(found.Text, &answer)
 	return answer, err

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from concordat_sdk import codec
+from concordat_sdk._internal import outages
 from concordat_sdk.concurrency import call_function, uninterrupted
 from concordat_sdk.exchange import Exchange, duration
 from concordat_sdk.http_calls import Response
@@ -65,7 +66,7 @@ async def run_cut(exchange: Exchange, function: Callable[[Cut], Any], body: str,
         if response.status != 409 or attempt == attempts:
             break
         await exchange.back_off(attempt + 1, math.inf)
-    raise CutError(response.code or "unavailable", response.detail)
+    raise outages.after(response.status, response.code, CutError(response.code or "unavailable", response.detail))
 
 
 async def _try_cut(

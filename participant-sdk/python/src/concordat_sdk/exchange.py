@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
 from concordat_sdk import codec, http_calls, tracing
-from concordat_sdk._internal import runs
+from concordat_sdk._internal import outages, runs
 from concordat_sdk._internal.token import Token
 from concordat_sdk.http_calls import Response, base_urls
 from concordat_sdk.joining.scope import current_xid
@@ -81,9 +81,9 @@ def transaction_of(xid: str, submission: Submission) -> Transaction:
     retries, timeout = submission.get("conflict_retries", 0), submission.get("timeout")
     check_xid(xid)
     if retries < 0:
-        raise NotBegun(xid, "conflict_retries must not be negative")
+        raise NotBegun._invalid(xid, "conflict_retries must not be negative")
     if retries and not XID.fullmatch(f"{xid}.{retries + 1}"):
-        raise NotBegun(xid, "the xid leaves no room for the numbers of its repetitions")
+        raise NotBegun._invalid(xid, "the xid leaves no room for the numbers of its repetitions")
     is_saga = submission.get("steps") is not None
     members = {
         "protocol": submission.get("protocol") or ("saga" if is_saga else None),
@@ -107,7 +107,7 @@ def is_xid(text: str) -> bool:
 def check_xid(xid: str) -> None:
     """Raises NotBegun for an invalid xid."""
     if not XID.fullmatch(xid):
-        raise NotBegun(xid, f"the xid {xid!r} does not match {XID.pattern}")
+        raise NotBegun._invalid(xid, f"the xid {xid!r} does not match {XID.pattern}")
 
 
 class _Kind(enum.Enum):
@@ -163,7 +163,7 @@ class Exchange:
     def _check_new(self, xid: str, conflict_retries: int = 0) -> None:
         if current_xid() and not self._has_warned:
             if self._requires_outside:
-                raise NotBegun(xid, _NESTED)
+                raise NotBegun._invalid(xid, _NESTED)
             self._has_warned = True
             logging.getLogger("concordat").warning("%s: %s", xid, _NESTED)
         if self._reserves_runs:
@@ -286,7 +286,7 @@ class Exchange:
         if status is None or not (_is_decided(status) or is_reached(status)):
             if progress.may_have_effect or transaction.is_begun:
                 raise OutcomeUnknown(xid, progress.why)
-            raise NotBegun._after(progress.rejection_status, xid, progress.why)
+            raise outages.after(progress.rejection_status, progress.rejection, NotBegun(xid, progress.why))
         seconds = min(end - time.monotonic(), LAST_ATTEMPT)
         if transaction.wait_for is None and status.outcome == "committed" and not status.completed and seconds > 0:
             response = await self._send(self._first, "PUT", xid, body, LAST_HOLD_SECONDS, seconds)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, Unpack
 
 from concordat_sdk import codec
+from concordat_sdk._internal import outages
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.client import AsyncClient, Client
 from concordat_sdk.concurrency import run
@@ -101,7 +102,7 @@ class _Groups(Generic[C]):
         if group := named_by(self._groups, xid):
             return Route(self._clients[group], xid)
         if SUFFIX.search(xid):
-            raise NotBegun(xid, f"the xid {xid} names a group that is not in the list")
+            raise NotBegun._invalid(xid, f"the xid {xid} names a group that is not in the list")
         return None
 
     async def _route(self, xid: str, key: str | None) -> Route[C]:
@@ -115,9 +116,8 @@ class _Groups(Generic[C]):
         path = f"/v1/transactions/{old.xid}"
         response = await old.client._exchange.request("PUT", path, body, expects=("state", "outcome"))
         if not response.is_success and response.code not in ("xid-reused", "xid-closed"):
-            raise NotBegun._after(
-                response.status, xid, f"the group {previous.name} has not released the xid: {response.detail}"
-            )
+            reason = f"the group {previous.name} has not released the xid: {response.detail}"
+            raise outages.after(response.status, response.code, NotBegun(xid, reason))
         # A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
         return self._in(owner, xid) if response.is_success and _is_claim(response.body) else old
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
 from concordat_sdk import codec
-from concordat_sdk._internal import numbers
+from concordat_sdk._internal import numbers, outages
 from concordat_sdk.errors import CONFLICT_MARK
 
 T = TypeVar("T")
@@ -49,14 +49,10 @@ class OutcomeUnknown(TransactionError):
 class NotBegun(TransactionError):
     """The call has begun nothing: no coordinator could be reached, or the submission is invalid."""
 
-    _is_outage = False
-
     @classmethod
-    def _after(cls, status: int, xid: str, reason: str) -> NotBegun:
-        """`status` is that of the last answer, or 0. A consumer waits unless a node has rejected the request."""
-        error = cls(xid, reason)
-        error._is_outage = status in (0, 408, 425, 429) or status >= 500
-        return error
+    def _invalid(cls, xid: str, reason: str) -> NotBegun:
+        """The library itself rejects the call, so a consumer does not wait."""
+        return outages.marked(cls(xid, reason), waits=False)
 
 
 class SagaStopped(TransactionError):

@@ -9,6 +9,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, NoReturn, TypeVar, overload
 
 from concordat_sdk import codec, tracing
+from concordat_sdk._internal import outages
 from concordat_sdk.concurrency import call_function, run
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused
 from concordat_sdk.exchange import Exchange, check_xid
@@ -107,7 +108,8 @@ class _Run:
                     if phase
                     else f"{'is rejected' if response.status else 'got no answer'}: {response.detail}"
                 )
-                self.stop(await self._aborted(response) or SagaStopped(self.xid, f"{title} {why}"))
+                stopped = SagaStopped(self.xid, f"{title} {why}")
+                self.stop(await self._aborted(response) or outages.after(response.status, response.code, stopped))
         except BaseException:
             self._ending = self._ending or SagaStopped(self.xid, f"{title} was interrupted")
             raise
@@ -220,7 +222,7 @@ async def run_saga(
     with tracing.span("run saga", {"concordat.xid": xid}):
         opened = await transaction.open(timeout, metadata)
         if not opened.is_success:
-            raise NotBegun._after(opened.status, xid, opened.detail)
+            raise outages.after(opened.status, opened.code, NotBegun(xid, opened.detail))
         result_of(read_status(xid, opened.body))  # raises Aborted
         this_run = _Run(transaction, xid)
         saga = kind(this_run, datetime.datetime.fromisoformat(opened.body["created_at"]))

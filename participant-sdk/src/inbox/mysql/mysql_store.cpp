@@ -1,12 +1,12 @@
 // The inbox on MySQL and MariaDB.
 
 #include "participant-sdk/src/inbox/cursors.hpp"
+#include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/mysql/address.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
 
 #include <concordat/mysql_inbox.hpp>
-#include <concordat/votes.hpp>
 
 #include <fmt/format.h>
 
@@ -168,8 +168,8 @@ public:
             transaction_ = &transaction;
             try {
                 work();
-            } catch (const TryLater&) {
-                is_put_off = true;
+            } catch (const std::exception& thrown) {
+                is_put_off = asks_to_wait(thrown);
                 throw;
             }
         };

@@ -13,7 +13,7 @@ const {
   XID,
   checkXid,
   hasConflictMark,
-  notBegunAfter,
+  markedBy,
 } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
@@ -214,12 +214,12 @@ class Client {
   async #run(xid, { members, waitFor, isBegun }, end) {
     const body = withWaitFor(members, waitFor ?? "completion");
     const put = { method: "PUT", path: `/v1/transactions/${xid}`, body };
-    let [mayBeBegun, why, lastStatus] = [isBegun, "there was no time", 0];
+    let [mayBeBegun, why, last] = [isBegun, "there was no time", { status: 0, body: {} }];
     /** @type {Status | undefined} */
     let decided;
     for await (const response of this.#exchange.attempts(put, end)) {
       mayBeBegun ||= response.isSent && response.body.effect !== "none";
-      [why, lastStatus] = [reasonOf(response), response.status];
+      [why, last] = [reasonOf(response), response];
       if (!isAccepted(response)) continue;
       const status = this.#statusOf(xid, response);
       if (status.completed || waitFor === "begun") return status;
@@ -229,7 +229,7 @@ class Client {
       decided = status;
     }
     if (decided) return decided;
-    throw mayBeBegun ? new OutcomeUnknown(xid, why) : notBegunAfter(lastStatus, xid, why);
+    throw mayBeBegun ? new OutcomeUnknown(xid, why) : markedBy(last, new NotBegun(xid, why));
   }
 
   /** Gives the participants one more second to commit. @param {Request} put @param {Status} decided */

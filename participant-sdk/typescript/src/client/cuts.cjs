@@ -1,5 +1,6 @@
 // Runs a function during a cut, so that its snapshots of several databases fit together.
 const { backOff, duration, reasonOf } = require("../shared/coordinators/exchange.cjs");
+const { markedBy } = require("../shared/outcomes.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 
 /** @import { Exchange } from "../shared/coordinators/exchange.cjs" */
@@ -32,7 +33,7 @@ async function runCut(exchange, work, { participants, limit, attempts = 5 }) {
     const { response, value } = await tryCut(exchange, work, body);
     if (response.ok) return /** @type {T} */ (value);
     if (response.status !== 409 || attempt === attempts)
-      throw new CutError(response.body.code ?? "unavailable", reasonOf(response));
+      throw markedBy(response, new CutError(response.body.code ?? "unavailable", reasonOf(response)));
     await backOff(attempt + 1, Infinity);
   }
 }

@@ -2,7 +2,7 @@
 const { Joining } = require("../joining/joining.cjs");
 const { Exchange, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { GroupList, groupNameIn } = require("../shared/coordinators/group_list.cjs");
-const { NotBegun, OutcomeUnknown, checkXid, notBegunAfter } = require("../shared/outcomes.cjs");
+const { NotBegun, OutcomeUnknown, checkXid, markedBy } = require("../shared/outcomes.cjs");
 const { Client } = require("./client.cjs");
 
 /** @import { Listed } from "../shared/coordinators/group_list.cjs" */
@@ -66,10 +66,9 @@ class Groups {
     const path = `/v1/transactions/${old.xid}`;
     const answer = await this.#link(previous).exchange.request({ method: "PUT", path, body });
     if (!answer.ok && answer.body.code !== "xid-reused" && answer.body.code !== "xid-closed")
-      throw notBegunAfter(
-        answer.status,
-        xid,
-        `the group ${previous.name} has not released the xid: ${reasonOf(answer)}`,
+      throw markedBy(
+        answer,
+        new NotBegun(xid, `the group ${previous.name} has not released the xid: ${reasonOf(answer)}`),
       );
     // A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
     return answer.ok && isClaim(answer.body) ? this.#in(owner, xid) : old;

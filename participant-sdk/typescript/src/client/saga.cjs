@@ -3,7 +3,7 @@ const { duration, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { abortedBy, checkCommitted } = require("../shared/coordinators/interactive.cjs");
 const { CONFLICT_MARK, Conflict, Refused, describe } = require("../shared/errors.cjs");
 const { validate } = require("../shared/json.cjs");
-const { Aborted, AlreadyCommitted, OutcomeUnknown, SagaStopped } = require("../shared/outcomes.cjs");
+const { Aborted, AlreadyCommitted, OutcomeUnknown, SagaStopped, markedBy } = require("../shared/outcomes.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Json, Saga, SagaOptions, Schema, StepOptions } from "../index.cjs" */
@@ -109,8 +109,8 @@ class SagaRun {
     const reason = answer.body.last_error ?? "refused";
     if (phase === "refused") throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason);
     if (!DONE.includes(phase)) {
-      const aborted = await this.#abortBehind(answer);
-      throw aborted ? this.#end(aborted) : this.#stop(`step ${name}: ${phase || reasonOf(answer)}`);
+      const stopped = new SagaStopped(this.#xid, `step ${name}: ${phase || reasonOf(answer)}`);
+      throw this.#end((await this.#abortBehind(answer)) ?? (phase ? stopped : markedBy(answer, stopped)));
     }
     this.#done.push(name);
     try {

@@ -13,7 +13,7 @@ const { Doubts } = require("../shared/doubts.cjs");
 const { checkIsolation } = require("../shared/lending/statement.cjs");
 const { beforeResponse } = require("../shared/lending/watch.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
-const { Aborted, NotBegun, XID } = require("../shared/outcomes.cjs");
+const { Aborted, NotBegun, XID, marked } = require("../shared/outcomes.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { awaitQueries, settlesWithin } = require("../shared/waiting.cjs");
@@ -180,9 +180,9 @@ class Joining {
       // No commit was sent, so the outcome is certain without an answer.
       await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
       await awaitHooks();
-      throw error instanceof Rejection
-        ? Object.assign(new Aborted(xid, error.message, false), { cause: error.cause })
-        : error;
+      if (!(error instanceof Rejection)) throw error;
+      const aborted = Object.assign(new Aborted(xid, error.message, false), { cause: error.cause });
+      throw marked(aborted, error.problem.code === "unavailable");
     });
     const answer = await group.commit(xid, [...part.receipts], part.tickets?.counts);
     if (answer.body.outcome || answer.body.code === "already-decided") await awaitHooks();

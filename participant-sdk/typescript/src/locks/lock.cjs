@@ -1,5 +1,6 @@
 // A granted claim, and the error of all calls about locks.
 const { currentPart } = require("../shared/context.cjs");
+const { marked } = require("../shared/outcomes.cjs");
 
 /** @import { Lock as Declared } from "../index.cjs" */
 /** @import { LockSession } from "./lock_session.cjs" */
@@ -14,6 +15,7 @@ class LockError extends Error {
   constructor(code, reason) {
     super(reason);
     this.code = code;
+    marked(this, true); // a consumer waits, unless the coordinators' answer says otherwise
   }
 }
 

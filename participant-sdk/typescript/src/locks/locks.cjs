@@ -3,6 +3,7 @@ const { AsyncLocalStorage, randomUUID } = require("../shared/builtins.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
+const { markedBy } = require("../shared/outcomes.cjs");
 const { ignore, unlessAborted } = require("../shared/waiting.cjs");
 const { Lease, sleepAwareClock } = require("./lease.cjs");
 const { Lock, LockError } = require("./lock.cjs");
@@ -288,7 +289,8 @@ class Locks {
       const answer = await unlessAborted(pending, request.signal);
       this.#checkOpen();
       if (answer.ok) return answer.body;
-      throw new LockError(isFinal(answer) ? (answer.body.code ?? "rejected") : "unavailable", reasonOf(answer));
+      const code = isFinal(answer) ? (answer.body.code ?? "rejected") : "unavailable";
+      throw markedBy(answer, new LockError(code, reasonOf(answer)));
     } finally {
       own.abort();
       this.#requests.delete(own);

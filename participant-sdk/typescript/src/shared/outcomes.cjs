@@ -37,20 +37,38 @@ class AlreadyCommitted extends SagaStopped {}
 
 class NotBegun extends TransactionError {}
 
-/** @type {WeakSet<object>} */
+// The content of a request can cause these answers, and a repetition would get them again.
+const REQUEST_STATUSES = [400, 403, 413, 414, 422, 431];
+const REQUEST_CODES = [
+  "transaction-not-found",
+  "participant-not-found",
+  "already-decided",
+  "registration-closed",
+  "nothing-to-settle",
+  "steps-differ",
+  "lock-deadlock",
+  "xid-closed",
+  "already-exists",
+];
+
+/** The errors for which a consumer's record waits. @type {WeakSet<object>} */
 const outages = new WeakSet();
 
-/**
- * Returns NotBegun. It counts as an outage unless a node has found fault with the request, and would do so again.
- * @param {number} status of the last answer, or 0
- * @param {string} xid
- * @param {string} reason
- */
-function notBegunAfter(status, xid, reason) {
-  const error = new NotBegun(xid, reason);
-  if (!status || status >= 500 || [408, 425, 429].includes(status)) outages.add(error);
+/** @template {Error} E @param {E} error @param {boolean} isOutage */
+function marked(error, isOutage) {
+  if (isOutage) outages.add(error);
+  else outages.delete(error);
   return error;
 }
+
+/**
+ * Marks the error by the coordinators' last answer. participant-sdk/contract/event-vectors.json has the table.
+ * @template {Error} E
+ * @param {{ status: number, body: { code?: string } }} answer its status is 0 if there was none
+ * @param {E} error
+ */
+const markedBy = ({ status, body: { code = "" } }, error) =>
+  marked(error, code === "forbidden" || !(REQUEST_STATUSES.includes(status) || REQUEST_CODES.includes(code)));
 
 /** Also looks at the causes, because a handler may wrap the error. @param {any} error @returns {boolean} */
 const asksToWait = (error, depth = 10) =>
@@ -76,5 +94,6 @@ exports.TransactionError = TransactionError;
 exports.XID = XID;
 exports.checkXid = checkXid;
 exports.hasConflictMark = hasConflictMark;
-exports.notBegunAfter = notBegunAfter;
+exports.marked = marked;
+exports.markedBy = markedBy;
 exports.asksToWait = asksToWait;

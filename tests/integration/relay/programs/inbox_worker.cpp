@@ -11,10 +11,12 @@
 // own of what the database throws, and forbids another attempt. Runs until SIGTERM, then prints its
 // counts as JSON. Events go to stderr as "kind detail" lines, unless they are left to the SDK.
 // With --obey the first attempt throws the error that the value names, or runs the value as SQL.
+// The value "STATUS CODE" names an error of the client.
 // Table (made by the test): effect (consumer, message_id, topic, part, off, key, value, at).
 
 #include "participant-sdk/base/command_line/command_line.hpp"
 
+#include <concordat/client.hpp>
 #include <concordat/inbox.hpp>
 #include <concordat/mysql_inbox.hpp>
 #include <concordat/votes.hpp>
@@ -29,6 +31,7 @@
 #include <expected>
 #include <map>
 #include <set>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -91,6 +94,14 @@ private:
         }
         if (value == "Refused") {
             throw std::runtime_error("no");
+        }
+        if (value == "OutcomeUnknown") {
+            concordat::TransactionResult<void>(std::unexpect).value();
+        }
+        concordat::ClientError error;
+        error.effect = concordat::Effect::none;
+        if (std::istringstream(value) >> error.http_status >> error.code) {
+            concordat::ClientResult<void>(std::unexpect, error).value();
         }
         if constexpr (requires { work.exec(value); }) {
             work.exec(value);

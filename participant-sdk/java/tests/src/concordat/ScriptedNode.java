@@ -18,7 +18,7 @@ final class ScriptedNode implements AutoCloseable {
     private final HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
     private final List<Map.Entry<String, JsonNode>> requests = new CopyOnWriteArrayList<>();
 
-    /** Answers may have single quotes in place of double ones. */
+    /** Answers may have single quotes in place of double ones, and another `status`. */
     ScriptedNode(BiFunction<String, JsonNode, String> script) throws IOException {
         server.createContext(
                 "/",
@@ -28,8 +28,11 @@ final class ScriptedNode implements AutoCloseable {
                         JsonNode body = Json.MAPPER.readTree(exchange.getRequestBody());
                         requests.add(Map.entry(path, body));
                         String answer = script.apply(path, body).replace('\'', '"');
+                        // On a reused connection, each answer would wait for a delayed ACK.
+                        exchange.getResponseHeaders().set("Connection", "close");
+                        int usual = body.path("joined").asBoolean() ? 201 : 200;
                         exchange.sendResponseHeaders(
-                                body.path("joined").asBoolean() ? 201 : 200, 0);
+                                Json.parse(answer).path("status").asInt(usual), 0);
                         exchange.getResponseBody().write(answer.getBytes(StandardCharsets.UTF_8));
                     }
                 });

@@ -30,7 +30,7 @@ def next_xid(status: Status | None) -> str | None:
 def refuse_reserved(xid: str) -> None:
     """Raises NotBegun if a run could have this xid."""
     if NUMBER.search(xid):
-        raise NotBegun(
+        raise NotBegun._invalid(
             xid, "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form"
         )
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from concordat_sdk import errors, tracing
-from concordat_sdk._internal import own_rows
+from concordat_sdk._internal import outages, own_rows
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.inner.blocks import inner_block
 from concordat_sdk._internal.open_parts.further import further_part
@@ -114,11 +114,11 @@ class Member:
                 self._interactive(xid),
             )
         except PartFailed as failure:
-            raise NotBegun(xid, str(failure)) from None
+            raise NotBegun._invalid(xid, str(failure)) from None
         with _opening(xid), tracing.span(f"transaction {function}", {"concordat.xid": xid}):
             opened = await transaction.open(timeout, metadata, joined=True)
             if opened.status != 201:
-                raise NotBegun._after(opened.status, xid, opened.detail)
+                raise outages.after(opened.status, opened.code, NotBegun(xid, opened.detail))
             try:
                 async with part.running() as handle:
                     yield handle
@@ -190,7 +190,8 @@ class Member:
         await uninterrupted(transaction.abort(reason, COMPLETION_SECONDS), self.is_async)
         await part.follow_outcome()
         if isinstance(error, PartFailed):
-            raise Aborted(part.scope.xid, reason, errors.is_conflict(error)) from error.__cause__
+            aborted = Aborted(part.scope.xid, reason, errors.is_conflict(error))
+            raise outages.marked(aborted, waits=error.code == "unavailable") from error.__cause__
 
     def _interactive(self, xid: str) -> Interactive:
         exchange = self.exchange(xid)

@@ -14,6 +14,7 @@ from typing import Any, Generic, TypeVar
 from urllib.parse import quote
 
 from concordat_sdk import codec
+from concordat_sdk._internal import outages
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, call_function, pause
 from concordat_sdk.exchange import Exchange, duration
 from concordat_sdk.locks.held import AsyncLock, Held
@@ -227,7 +228,8 @@ class Owner(Generic[L]):
         if self._closed.is_set():
             raise LockError("closed", "the locks are closed")
         code = (response.code or "rejected") if response.status else "unavailable"
-        raise (LockTaken if code == "lock-taken" else LockError)(code, response.detail)
+        kind = LockTaken if code == "lock-taken" else LockError
+        raise outages.after(response.status, code, kind(code, response.detail))
 
     def _patience(self, end: float) -> float:
         return min(self._exchange.deadline, max(end - time.monotonic(), LEAST_PATIENCE))

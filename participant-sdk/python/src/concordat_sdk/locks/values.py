@@ -15,6 +15,8 @@ class LockError(Exception):
     after `close()`.
     """
 
+    _is_outage = True  # a consumer waits, unless the coordinators' answer says otherwise
+
     def __init__(self, code: str, reason: str) -> None:
         super().__init__(code, reason)
         self.code = code

@@ -1,6 +1,6 @@
 // The requests of an interactive saga. Each of them may be repeated.
 const { randomUUID } = require("../builtins.cjs");
-const { Aborted, OutcomeUnknown, notBegunAfter } = require("../outcomes.cjs");
+const { Aborted, NotBegun, OutcomeUnknown, markedBy } = require("../outcomes.cjs");
 const { duration, isFinal, reasonOf } = require("./exchange.cjs");
 
 /** @import { Exchange } from "./exchange.cjs" */
@@ -53,7 +53,7 @@ class Interactive {
       metadata,
     });
     const answer = await this.#exchange.request({ method: "PUT", path: `/v1/transactions/${xid}`, body, signal });
-    if (!answer.ok || (joined && answer.status !== 201)) throw notBegunAfter(answer.status, xid, reasonOf(answer));
+    if (!answer.ok || (joined && answer.status !== 201)) throw markedBy(answer, new NotBegun(xid, reasonOf(answer)));
     return answer.body;
   }
 

@@ -168,7 +168,7 @@ public final class Groups {
             throw Outages.mark(new NotBegun(xid, failure + e.reason()));
         }
         if (response.isRejection() && !TAKEN.contains(response.code())) {
-            throw new NotBegun(xid, failure + response.detail());
+            throw Outages.markBy(response, new NotBegun(xid, failure + response.detail()));
         }
         // A group that has aborted the xid after an inquiry answers any body with that abort.
         return isClaim(response.body()) ? in(owner, xid) : old;

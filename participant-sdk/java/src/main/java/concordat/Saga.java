@@ -7,6 +7,7 @@ import concordat.internal.client.Decisions;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.Exchange.Message;
 import concordat.internal.client.States;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests.Response;
@@ -75,7 +76,7 @@ public final class Saga {
         } else if (response.code().equals("xid-closed")) {
             throw Decisions.unknown(group, xid, response.detail());
         } else if (response.isRejection()) {
-            throw new NotBegun(xid, response.detail());
+            throw Outages.markBy(response, new NotBegun(xid, response.detail()));
         }
         return new Saga(group, codec, state);
     }
@@ -180,10 +181,10 @@ public final class Saga {
             } else if (!response.isRejection() || response.status() == 409) {
                 unwindIfAborted();
             }
-            throw stop(
-                    title + " is " + (phase.isEmpty() ? "rejected: " + response.detail() : phase));
+            String state = phase.isEmpty() ? "rejected: " + response.detail() : phase;
+            throw unwind(Outages.markBy(response, stopped(title + " is " + state)));
         } catch (TransactionException e) {
-            throw stop(title + " got no answer: " + e.reason());
+            throw unwind(Outages.mark(stopped(title + " got no answer: " + e.reason())));
         } finally {
             endStep();
         }

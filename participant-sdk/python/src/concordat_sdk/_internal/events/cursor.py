@@ -16,6 +16,7 @@ from concordat_sdk._internal.events.checks import warn_once
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.inbox import span
 from concordat_sdk.database import PING
+from concordat_sdk.exchange import is_xid
 from concordat_sdk.results import NotBegun, OutcomeUnknown
 from concordat_sdk.store import Value, resolved
 
@@ -213,13 +214,16 @@ class Cursor:
         return True
 
 
+def _asks_to_wait(error: BaseException) -> bool:
+    # A NotBegun that the application has created has no mark.
+    by_default = isinstance(error, NotBegun) and is_xid(str(error.xid))
+    return isinstance(error, (errors.TryLater, OutcomeUnknown)) or getattr(error, "_is_outage", by_default) is True
+
+
 def _is_outage(error: Exception) -> bool:
     if isinstance(error, ExceptionGroup):
         return any(map(_is_outage, error.exceptions))
-    if any(
-        isinstance(cause, (errors.TryLater, OutcomeUnknown)) or (isinstance(cause, NotBegun) and cause._is_outage)
-        for cause in errors.causes(error)
-    ):
+    if any(map(_asks_to_wait, errors.causes(error))):
         return True
     has_code = errors.sqlstate(error).startswith(OUTAGE_STATES) or errors.error_number(error) in OUTAGE_NUMBERS
     is_conflict = bool(errors.error_code(error)) and errors.is_conflict(error)

@@ -6,6 +6,7 @@ import concordat.Client;
 import concordat.Cut;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange.Message;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Requests.Response;
 
 import java.time.Duration;
@@ -43,7 +44,8 @@ public final class Cuts {
             }
             if (response.status() != 409 || attempt == attempts) {
                 String code = response.code().isEmpty() ? "unavailable" : response.code();
-                throw group.exceptions().cut().apply(code, response.detail());
+                throw Outages.markBy(
+                        response, group.exceptions().cut().apply(code, response.detail()));
             }
             group.exchange().backoff(attempt + 1).join();
         }

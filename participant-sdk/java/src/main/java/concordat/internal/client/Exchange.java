@@ -175,7 +175,8 @@ public final class Exchange {
                                     && !response.body()
                                             .path("retryable")
                                             .asBoolean(response.status() >= 500)) {
-                                return giveUp(message);
+                                return CompletableFuture.failedFuture(
+                                        Outages.markBy(response, failure(message)));
                             }
                             return nextNode().thenCompose(none -> repeat(message, isFinal));
                         });
@@ -261,12 +262,12 @@ public final class Exchange {
     }
 
     private CompletableFuture<Response> giveUp(Message message) {
-        if (mayHaveBegun) {
-            return CompletableFuture.failedFuture(
-                    group.exceptions().outcomeUnknown().apply(message.xid, why));
-        }
-        var notBegun = group.exceptions().notBegun().apply(message.xid, why);
-        // Before the deadline a node has rejected the request, and would do so again.
-        return CompletableFuture.failedFuture(hasTime() ? notBegun : Outages.mark(notBegun));
+        return CompletableFuture.failedFuture(Outages.mark(failure(message)));
+    }
+
+    private TransactionException failure(Message message) {
+        return mayHaveBegun
+                ? exceptions().outcomeUnknown().apply(message.xid, why)
+                : exceptions().notBegun().apply(message.xid, why);
     }
 }

@@ -74,7 +74,9 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
                     response.status() == 400
                             ? " (joined transactions need coordinators of version 0.5.0)"
                             : "";
-            throw owners.apply(xid).exceptions().notBegun().apply(xid, response.detail() + hint);
+            throw Outages.markBy(
+                    response,
+                    owners.apply(xid).exceptions().notBegun().apply(xid, response.detail() + hint));
         }
     }
 

@@ -7,6 +7,7 @@ import concordat.Locks;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.Exchange.Message;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Requests.Response;
 
 import java.time.Duration;
@@ -58,7 +59,9 @@ public final class LockCalls {
             Response response = exchange.request(message, answer -> answer.body().has(member));
             if (response.isRejection()) {
                 checkOpen();
-                throw group.exceptions().lock().apply(response.code(), response.detail());
+                throw Outages.markBy(
+                        response,
+                        group.exceptions().lock().apply(response.code(), response.detail()));
             }
             return response.body();
         } catch (TransactionException e) {
