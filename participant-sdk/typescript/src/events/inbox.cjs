@@ -1,8 +1,9 @@
 // Stores the id of a record in the transaction of its effect.
 const { revisionsOf } = require("../mysql/revisions.cjs");
-const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE } = require("../postgres/statements.cjs");
+const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE, STANDBY_WAITS } = require("../postgres/statements.cjs");
 const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
+const { Unavailable } = require("../shared/errors.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
@@ -39,6 +40,7 @@ class Inbox {
   #revisions;
   #hasTransactions;
   #canReceive = false;
+  #hasAbandonedSessions = false;
   #oldSince = -Infinity;
   /** The timers of a consumer's transactions whose handler is not running. @type {Map<unknown, NodeJS.Timeout>} */
   #timers = new Map();
@@ -74,6 +76,7 @@ class Inbox {
     return this.transaction(async (tx) => {
       this.#startTimer((handle = tx));
       try {
+        if (this.#hasAbandonedSessions) await this.#requireStandby(tx);
         return await task(tx);
       } catch (error) {
         // The server is read-only, and a new connection may reach the new primary.
@@ -86,7 +89,27 @@ class Inbox {
   /** Drops the connection if the consumer's own statements get no answer. @param {unknown} tx */
   #startTimer(tx) {
     const { discard } = traitsOf(this.#store);
-    if (discard && !this.#revisions) this.#timers.set(tx, setTimeout(discard, LONGEST_STATEMENT, tx));
+    if (!discard || this.#revisions) return;
+    const abandon = (/** @type {unknown} */ silent) => {
+      this.#hasAbandonedSessions = true;
+      discard(silent);
+    };
+    this.#timers.set(tx, setTimeout(abandon, LONGEST_STATEMENT, tx));
+  }
+
+  /**
+   * A session that waits for the standby outlasts its connection, and keeps its locks. While such sessions remain, this
+   * rejects with Unavailable, or the transactions that are given up one after another would fill the server.
+   * @param {unknown} tx
+   */
+  async #requireStandby(tx) {
+    try {
+      this.#hasAbandonedSessions = (await this.#store.query(STANDBY_WAITS, ["5 s"], tx)) !== "0";
+    } catch (error) {
+      if (explain(this.#store, error)?.sqlstate) this.#hasAbandonedSessions = false; // the server will not tell
+      throw error;
+    }
+    if (this.#hasAbandonedSessions) throw new Unavailable("commits wait for the synchronous standby");
   }
 
   /** Tells whether the transaction had a timer. @param {unknown} tx */

@@ -16,6 +16,7 @@ const {
   READ_PROBE,
   SESSION,
   SET_PROBE,
+  STANDBY_WAITS,
   finishPrepared,
   functionCall,
 } = require("./statements.cjs");
@@ -37,8 +38,6 @@ const SWITCHED_OFF = "this service has switched prepared transactions off: use a
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
 const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
-const STANDBY_WAITS = `SELECT count(*)::text FROM pg_stat_activity
-  WHERE wait_event = 'SyncRep' AND datname = current_database() AND query_start < now() - $1::text::interval`;
 
 class PgDatabase {
   catalog = new CatalogCache(() =>

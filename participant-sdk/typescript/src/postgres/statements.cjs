@@ -14,6 +14,8 @@ const PING = "SELECT $1::text";
 const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
 const READ_PROBE = "SELECT current_setting($1, true)";
 const SESSION = "SELECT pg_backend_pid() || $1::text";
+const STANDBY_WAITS = `SELECT count(*)::text FROM pg_stat_activity
+  WHERE wait_event = 'SyncRep' AND datname = current_database() AND query_start < now() - $1::text::interval`;
 const PROBE_NAME = "concordat.probe";
 
 /**
@@ -80,6 +82,7 @@ exports.READ_PROBE = READ_PROBE;
 exports.ROLLBACK = ROLLBACK;
 exports.SESSION = SESSION;
 exports.SET_PROBE = SET_PROBE;
+exports.STANDBY_WAITS = STANDBY_WAITS;
 exports.fenceStatements = fenceStatements;
 exports.finishPrepared = finishPrepared;
 exports.functionCall = functionCall;
