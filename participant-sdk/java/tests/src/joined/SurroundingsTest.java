@@ -15,8 +15,6 @@ import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
-import concordat.Rehearsal;
-import concordat.ServerExchange;
 import concordat.http.JdkRoutes;
 
 import org.junit.jupiter.api.Test;
@@ -46,7 +44,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -417,113 +414,32 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
-    void aMissIsStoredOnlyAfterACommit() throws IOException {
-        run(
-                service(),
+    void aCommitBringsNoValueBackThatTheManagerHasEvicted() throws IOException {
+        Runnable order =
                 () -> {
-                    Cached cache = beans.getBean(Cached.class);
-                    request(
-                            () -> {
-                                cache.other(cache.get(() -> 7));
-                                debit();
-                            });
-                    rehearsal.abort(xid);
-                    call(
-                            () -> {
-                                debit();
-                                cache.other(cache.get(() -> 8));
-                            });
-                    call(
-                            () ->
-                                    cache.get(
-                                            () -> {
-                                                debit();
-                                                return 9;
-                                            }));
-                    call(() -> heard.add(cache.get(() -> 1) + cache.other(1)));
-                    heard.add(cache.get(() -> 2) + cache.other(2));
-                    call(() -> heard.add(cache.get(() -> 3) + cache.other(3)));
-                    assertThat(heard).containsExactly(2, 2, 2);
-                });
-    }
-
-    @Test
-    void aMissIsNotStoredAfterAnEviction() throws IOException {
-        run(
-                service(),
-                () -> {
-                    Cached cache = beans.getBean(Cached.class);
-                    request(
-                            () -> {
-                                cache.other(cache.get(() -> 1));
-                                debit();
-                            });
-                    cache.evict();
-                    rehearsal.commit(xid);
-                    assertThat(List.of(cache.get(() -> 2), cache.other(2))).containsExactly(2, 1);
-                });
-    }
-
-    @Test
-    void aMissIsNotStoredIfTheSessionIsOlderThanAnEviction() throws IOException {
-        run(
-                withJpa(service()),
-                () -> {
-                    Cached cache = beans.getBean(Cached.class);
-                    request(
-                            () -> {
-                                entity();
-                                CompletableFuture.runAsync(
-                                                this::debitThroughCache,
-                                                code -> new Thread(code).start())
-                                        .join();
-                                heard.add(cache.get(() -> entity().money));
-                            });
                     heard.add(cached());
+                    debit();
+                    beans.getBean(CacheManager.class).getCache("money").evictIfPresent(0);
+                };
+        run(
+                service(),
+                () -> {
+                    call(order);
+                    call(order);
                     assertThat(heard).containsExactly(100, 99);
                 });
     }
 
     @Test
-    void aMissIsNotStoredAfterAJoinedCall() throws IOException {
-        IntSupplier callee =
-                () -> {
-                    OutgoingCall.begin("GET", URI.create(Peer.URL))
-                            .orElseThrow()
-                            .answered(200, Map.of(ServerExchange.RECEIPTS, List.of("-")));
-                    return 1;
-                };
+    void aBranchHitsTheCacheButStoresNothing() throws IOException {
         run(
                 service(),
                 () -> {
                     Cached cache = beans.getBean(Cached.class);
-                    request(() -> heard.add(cache.other(1) + cache.get(callee)));
-                    assertThat(List.of(cache.other(2), cache.get(() -> 2))).containsExactly(1, 2);
-                });
-    }
-
-    @Test
-    void aParticipantFillsTheCacheBeforeItWrites() throws IOException {
-        run(
-                service(),
-                () -> {
-                    Cached cache = beans.getBean(Cached.class);
-                    try (Participants orders =
-                            Participants.builder(new DriverManagerDataSource(url())).build()) {
-                        orders.on(
-                                "orders",
-                                Integer.class,
-                                (connection, rate) -> {
-                                    heard.add(cache.other(rate));
-                                    Databases.execute(
-                                            connection,
-                                            "DELETE FROM purse WHERE id = '" + id + "'");
-                                    return null;
-                                });
-                        new Rehearsal(orders).step("orders", 1);
-                        new Rehearsal(orders).step("orders", 2);
-                    }
-                    assertThat(heard).containsExactly(1, 1);
+                    call(() -> heard.add(cache.get(() -> 1) + cache.other(1)));
+                    heard.add(cache.get(() -> 2) + cache.other(2));
+                    call(() -> heard.add(cache.get(() -> 3) + cache.other(3)));
+                    assertThat(heard).containsExactly(2, 4, 4);
                 });
     }
 

@@ -60,7 +60,6 @@ public final class OutgoingCall {
         Scopes.Scope scope = Guards.scopeOfCall(isRead);
         if (scope instanceof Part part
                 && (isRead ? part.beginRead(description) : part.begin(description))) {
-            part.noteCall();
             return Optional.of(new OutgoingCall(part, description, isRead));
         } else if ((isRead && !isStrict)
                 || scope instanceof Scopes.Outside

@@ -5,7 +5,6 @@ import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.OtherConnection;
-import concordat.internal.shared.CacheChanges;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Reflection;
@@ -17,7 +16,6 @@ import org.springframework.cache.Cache;
 import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.cache.interceptor.CachePutOperation;
 import org.springframework.cache.interceptor.CacheResolver;
-import org.springframework.cache.interceptor.CacheableOperation;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -27,24 +25,20 @@ import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Keeps uncommitted values out of the caches of Spring's annotations. A branch stores a miss or an
- * update only after the commit, because a value may be an entity whose change is not flushed yet.
- * Once a branch has written, it always misses. Its evictions are repeated at the decision, because
- * until then other requests read the old rows and cache them again.
+ * Keeps uncommitted values out of the caches of Spring's annotations. A miss in a branch stores
+ * nothing, because a value may be an entity whose change is not flushed yet. An update is stored
+ * after the commit. Once a branch has written, it always misses. Its evictions are repeated at the
+ * decision, because until then other requests read the old rows and cache them again.
  */
 final class BranchCaches implements SmartInitializingSingleton {
     private static final Set<String> AWARE =
             Set.of("org.springframework.cache.transaction.TransactionAwareCacheDecorator");
-    private static final Set<String> EVICTIONS =
-            Set.of("evict", "evictIfPresent", "clear", "invalidate");
 
     private final ListableBeanFactory beans;
-    private final CacheChanges changes = new CacheChanges();
 
     BranchCaches(ListableBeanFactory beans) {
         this.beans = beans;
@@ -60,8 +54,7 @@ final class BranchCaches implements SmartInitializingSingleton {
                     call -> {
                         Collection<? extends Cache> caches = usual.resolveCaches(call);
                         boolean isUpdate = call.getOperation() instanceof CachePutOperation;
-                        return call.getOperation() instanceof CacheableOperation
-                                        && Branch.find().isEmpty()
+                        return Branch.find().isEmpty()
                                         && !isInFurtherFilter()
                                         && evictedBeforeTask().isEmpty()
                                 ? caches
@@ -86,7 +79,7 @@ final class BranchCaches implements SmartInitializingSingleton {
 
     /** Identifies the key of a call, or the whole cache if the call has no arguments. */
     private static Object entry(Cache cache, Object[] arguments) {
-        return arguments == null ? cache.getName() : Arrays.asList(cache.getName(), arguments[0]);
+        return Arrays.asList(cache.getName(), arguments == null ? null : arguments[0]);
     }
 
     /** An eviction counts too, because an ORM may not have sent the write that goes with it. */
@@ -98,15 +91,11 @@ final class BranchCaches implements SmartInitializingSingleton {
                 || (part != null && (part.isFurther() || Attempt.hasWritten(part)));
     }
 
-    private Cache follow(Cache cache, boolean isUpdate) {
+    private static Cache follow(Cache cache, boolean isUpdate) {
         return Proxies.of(
                 cache,
                 Cache.class,
                 (proxy, method, arguments) -> {
-                    String name = method.getName();
-                    if (EVICTIONS.contains(name) || (isUpdate && name.startsWith("put"))) {
-                        noteChange(entry(cache, arguments));
-                    }
                     if (Branch.find().isPresent()) {
                         return inBranch(cache, isUpdate, method, arguments);
                     }
@@ -119,52 +108,7 @@ final class BranchCaches implements SmartInitializingSingleton {
                 });
     }
 
-    /** Notes a change again at its commit, because others read the old rows until then. */
-    private void noteChange(Object entry) {
-        changes.note(entry);
-        if (Branch.find().isPresent()) {
-            Attempt.current().deferEviction(new AtDecision(any -> changes.note(entry)));
-        } else if (TransactionSynchronizationManager.isSynchronizationActive()) {
-            TransactionSynchronizationManager.registerSynchronization(
-                    new TransactionSynchronization() {
-                        @Override
-                        public void afterCommit() {
-                            changes.note(entry);
-                        }
-                    });
-        }
-    }
-
-    /**
-     * Stores a miss after the commit, unless its entry has changed since the work began. The value
-     * may be that old, because it may come from a snapshot or from the session of an ORM.
-     */
-    private void storeMiss(Cache cache, Object[] arguments, Object value) {
-        Part part = OtherConnection.currentPart();
-        if (hasWritten() || (part != null && part.hasCalled())) {
-            return; // a callee's answer may be uncommitted too
-        }
-        long start =
-                Math.min(
-                        Attempt.current().cacheTime(),
-                        part == null ? Long.MAX_VALUE : part.cacheTime());
-        BooleanSupplier isStale =
-                () ->
-                        changes.hasChanged(entry(cache, arguments), start)
-                                || changes.hasChanged(entry(cache, null), start);
-        Consumer<Outcome> store =
-                outcome -> {
-                    if (outcome != Outcome.COMMITTED || isStale.getAsBoolean()) {
-                        return;
-                    }
-                    if (cache.putIfAbsent(arguments[0], value) == null && isStale.getAsBoolean()) {
-                        cache.evict(arguments[0]); // an eviction has overtaken the put
-                    }
-                };
-        Attempt.current().defer(new AtDecision(store));
-    }
-
-    private Object inBranch(Cache given, boolean isUpdate, Method method, Object[] arguments)
+    private static Object inBranch(Cache given, boolean isUpdate, Method method, Object[] arguments)
             throws Throwable {
         // A transaction-aware cache would evict only after the decision has been answered.
         Cache cache =
@@ -184,13 +128,11 @@ final class BranchCaches implements SmartInitializingSingleton {
             work.outcome().evicted().add(entry(cache, arguments));
             work.deferEviction(new AtDecision(update::apply));
             return null;
-        } else if (EVICTIONS.contains(name)) {
+        } else if (clears || name.startsWith("evict")) {
             work.outcome().evicted().add(entry(cache, arguments));
             work.deferEviction(
                     new AtDecision(
                             clears ? any -> cache.clear() : any -> cache.evict(arguments[0])));
-        } else if (name.startsWith("put")) {
-            storeMiss(cache, arguments, arguments[1]);
         } else if ((name.equals("get") || name.equals("retrieve")) && !hasWritten()) {
             if (arguments.length == 1) {
                 return Proxies.forward(cache, method, arguments);
@@ -200,10 +142,6 @@ final class BranchCaches implements SmartInitializingSingleton {
                 return name.equals("get")
                         ? hit.get()
                         : CompletableFuture.completedFuture(hit.get());
-            } else if (arguments[1] instanceof Callable) {
-                Object value = bypass(cache, false, method, arguments);
-                storeMiss(cache, arguments, value);
-                return value;
             }
         }
         return bypass(cache, isUpdate, method, arguments);

@@ -10,7 +10,6 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Orm;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.WorkTransaction.Remains;
-import concordat.internal.shared.CacheChanges;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.CallerHooks;
 import concordat.internal.shared.Doubts;
@@ -95,7 +94,6 @@ public final class Attempt implements Transactions.Context {
     private final List<Transactions.Completion> evictions = new ArrayList<>();
     private final List<BranchState> laterStates = new ArrayList<>();
     private final PendingOutcome outcome = new PendingOutcome();
-    private final long cacheTime = CacheChanges.now();
     private CallerHooks caller; // or null
     private Attempt enclosing; // or null
     private Steps steps;
@@ -316,11 +314,6 @@ public final class Attempt implements Transactions.Context {
     public void deferEviction(Transactions.Completion eviction) {
         evictions.add(eviction);
         defer(eviction);
-    }
-
-    /** Returns the time of {@link CacheChanges} at which the attempt began. */
-    public long cacheTime() {
-        return cacheTime;
     }
 
     public boolean hasEvictions() {

@@ -67,7 +67,6 @@ public final class Part implements Scopes.Scope {
     private final List<String> underWay = new ArrayList<>();
     private final List<String> readsUnderWay = new ArrayList<>();
     private final Set<String> fences = new HashSet<>();
-    private final long cacheTime = CacheChanges.now();
     private volatile Doubts doubts;
     private String route; // null until a framework has matched one
     private String failure;
@@ -86,7 +85,6 @@ public final class Part implements Scopes.Scope {
     private volatile boolean findsNothing;
     private volatile boolean hasUnavailableCallee;
     private volatile boolean redirects;
-    private volatile boolean hasCalled;
     private volatile boolean hasEffect;
     private List<String> idsOfRequest = List.of(); // those of its tickets
     private volatile boolean hasViewSession;
@@ -240,20 +238,6 @@ public final class Part implements Scopes.Scope {
 
     public void noteNothingFound() {
         findsNothing = true;
-    }
-
-    /** Returns the time of {@link CacheChanges} at which the part began. */
-    public long cacheTime() {
-        return cacheTime;
-    }
-
-    /** Returns true if the part has begun a call that carries the transaction. */
-    public boolean hasCalled() {
-        return hasCalled;
-    }
-
-    public void noteCall() {
-        hasCalled = true;
     }
 
     public Isolation level() {
