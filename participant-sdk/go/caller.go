@@ -23,6 +23,8 @@ import (
 // Transaction returns nil after the commit. If the work fails or panics, the transaction aborts, and the error or
 // panic passes unchanged. Other errors are a [*TransactionError] of the kind [ErrAborted], [ErrOutcomeUnknown] or
 // [ErrNotBegun]. The end of the context aborts the transaction, unless its commit has begun.
+//
+// Joining is beta: see docs/reference/stability.md.
 func (p *Participants[Tx]) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context, tx Tx) error,
 ) error {
@@ -53,6 +55,8 @@ func (p *Participants[Tx]) fetchDecisionsIfStopping(ctx context.Context) {
 }
 
 // Transaction is [Participants.Transaction] for a caller without a database.
+//
+// Joining is beta: see docs/reference/stability.md.
 func (c *Client) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context) error,
 ) error {

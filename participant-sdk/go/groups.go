@@ -19,6 +19,8 @@ const movedTo = "moved_to_group"
 //
 // A key, such as a tenant, chooses the group to ask. An empty key stands for the xid.
 // Nodes that have a list of groups pass the request on to its home, whatever the key.
+//
+// Sharding is beta: see docs/reference/stability.md.
 type Groups struct {
 	list    groupList
 	clients map[string]*Client

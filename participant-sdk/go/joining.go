@@ -40,6 +40,8 @@ type Endpoints struct {
 // Requests that name no transaction pass unchanged, except at a Required endpoint. Those that name one get 400 at an
 // endpoint that is not listed.
 // Join panics if the endpoints are invalid, or if Options.Name or Options.Coordinators is empty.
+//
+// Joining is beta: see docs/reference/stability.md.
 func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Handler {
 	if problem := p.joiningProblem(); problem != "" {
 		panic("concordat: " + problem)
@@ -65,6 +67,8 @@ func (p *Participants[Tx]) Forward(next http.Handler) http.Handler {
 }
 
 // Join is [Participants.Join] for a service without a database, whose handlers only call other services.
+//
+// Joining is beta: see docs/reference/stability.md.
 func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
 	return c.asGroups().Join(endpoints)
 }
@@ -96,6 +100,8 @@ func CurrentXID(ctx context.Context) string {
 //
 // Without a transaction, a request needs the context of one that has passed Join, or of [Outside]. So a context that
 // was lost on the way gives an error, and no write outside the transaction.
+//
+// Joining is beta: see docs/reference/stability.md.
 type Transport struct {
 	// Base sends the requests. The default is [http.DefaultTransport].
 	Base http.RoundTripper

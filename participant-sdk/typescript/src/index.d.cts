@@ -53,7 +53,10 @@ export interface ParticipantOptions {
   strict?: boolean | undefined;
   /** The base URLs of all nodes. */
   coordinators?: Iterable<string> | undefined;
-  /** All groups, in place of `coordinators`, for a service that takes part in several. */
+  /**
+   * All groups, in place of `coordinators`, for a service that takes part in several.
+   * Sharding is beta: see docs/reference/stability.md.
+   */
   groups?: readonly Group[] | undefined;
   /** The base URL of this service. With it the service registers its participants. */
   url?: string | undefined;
@@ -148,6 +151,7 @@ export class Participants<Tx> {
   reservation<Payload = any>(name: string, functions: Reservation<Tx, Payload>): this;
   /**
    * Lets endpoints and callers of this service join transactions, as the participant `name`. Call it before `start()`.
+   * Joining is beta: see docs/reference/stability.md.
    * @param options `deadline`: milliseconds for which a request to the coordinators is repeated. Default: 30,000
    */
   joining(name: string, options?: Pick<ClientOptions, "deadline">): Joining<Tx>;
@@ -544,7 +548,10 @@ export class Client {
    * first end its earlier snapshots. Its errors release the hold and pass. Also rejects with `CutError`.
    */
   cut<T>(work: (cut: Cut) => T | PromiseLike<T>, options?: CutOptions): Promise<T>;
-  /** Lets a service without a database open joined transactions and pass them on. Operators see its `name`. */
+  /**
+   * Lets a service without a database open joined transactions and pass them on. Operators see its `name`.
+   * Joining is beta: see docs/reference/stability.md.
+   */
   joining(name: string): Joining<undefined>;
   /** Returns the status, or undefined if the group does not know the xid. Rejects with `OutcomeUnknown`. */
   status(xid: string): Promise<Status | undefined>;

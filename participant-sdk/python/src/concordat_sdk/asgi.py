@@ -31,6 +31,8 @@ class JoiningMiddleware:
     each of them joins as one transaction at its level. Raises ValueError or TypeError for bad settings.
 
     The endpoints in `required` join too, and answer 400 to a request without a transaction.
+
+    Joining is beta: see docs/reference/stability.md.
     """
 
     def __init__(

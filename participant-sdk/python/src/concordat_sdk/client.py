@@ -72,7 +72,10 @@ class Client:
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
     ) -> TransactionBlock[str]:
-        """Does what `Participants.transaction` does, for a caller without a database. The block gets the xid."""
+        """Does what `Participants.transaction` does, for a caller without a database. The block gets the xid.
+
+        Joining is beta: see docs/reference/stability.md.
+        """
         return TransactionBlock(lambda: self._member, timeout, metadata)
 
     def submit(self, xid: str, **submission: Unpack[Submission]) -> Committed:
@@ -174,7 +177,10 @@ class AsyncClient:
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
     ) -> AsyncTransactionBlock[str]:
-        """Does for `async with` and `async def` what `Client.transaction` does."""
+        """Does for `async with` and `async def` what `Client.transaction` does.
+
+        Joining is beta: see docs/reference/stability.md.
+        """
         return AsyncTransactionBlock(lambda: self._member, timeout, metadata)
 
     async def submit(self, xid: str, **submission: Unpack[Submission]) -> Committed:

@@ -33,6 +33,8 @@ def init_app(
 
     The transaction lasts from `before_request` to the teardown. A response of `before_request` or of an error handler
     has no receipt.
+
+    Joining is beta: see docs/reference/stability.md.
     """
     middleware = _Middleware(
         app.wsgi_app, service, joins=joins, independent=independent, isolation=isolation, required=required

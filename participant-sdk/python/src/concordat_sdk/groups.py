@@ -139,6 +139,8 @@ class Groups(_Groups[Client]):
 
     The options are those of `Client`. Raises ValueError or TypeError for an invalid list. A `key`, such as a tenant,
     chooses the group to ask in place of the xid. Nodes that have a list of groups pass the request on to its home.
+
+    Sharding is beta: see docs/reference/stability.md.
     """
 
     _kind = Client
@@ -167,7 +169,10 @@ class Groups(_Groups[Client]):
 
 
 class AsyncGroups(_Groups[AsyncClient]):
-    """Does for asyncio what `Groups` does."""
+    """Does for asyncio what `Groups` does.
+
+    Sharding is beta: see docs/reference/stability.md.
+    """
 
     _kind = AsyncClient
 

@@ -92,6 +92,8 @@ class Participants(Service[Tx]):
         the block aborts it too, and passes unchanged. `isolation` is a level such as "serializable". Inside joined
         work, the block belongs to that work and ignores the other arguments. Raises NotBegun before the block, and
         Aborted or OutcomeUnknown after it.
+
+        Joining is beta: see docs/reference/stability.md.
         """
         return TransactionBlock(lambda: self._member, timeout, metadata, isolation)
 
@@ -210,7 +212,10 @@ class AsyncParticipants(Service[Tx]):
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None, isolation: str | None = None
     ) -> AsyncTransactionBlock[Tx]:
-        """Does for `async with` and `async def` what `Participants.transaction` does. Cancelling the block aborts."""
+        """Does for `async with` and `async def` what `Participants.transaction` does. Cancelling the block aborts.
+
+        Joining is beta: see docs/reference/stability.md.
+        """
         return AsyncTransactionBlock(lambda: self._member, timeout, metadata, isolation)
 
     def local_transaction(self, *, isolation: str | None = None) -> contextlib.AbstractAsyncContextManager[Tx]:

@@ -28,6 +28,8 @@ class JoiningMiddleware:
     ValueError or TypeError for bad settings.
 
     The endpoints in `required` join too, and answer 400 to a request without a transaction.
+
+    Joining is beta: see docs/reference/stability.md.
     """
 
     def __init__(

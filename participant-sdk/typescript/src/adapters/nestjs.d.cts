@@ -26,10 +26,16 @@ export class ConcordatHealthIndicator {
   isHealthy(key?: string): Promise<Record<string, { status: "up" | "down"; message?: string }>>;
 }
 
-/** Lets a route join the transaction of its request, after the guards. Other routes answer such a request with 400. */
+/**
+ * Lets a route join the transaction of its request, after the guards. Other routes answer such a request with 400.
+ * Joining is beta: see docs/reference/stability.md.
+ */
 export function Joins(options?: EndpointOptions): MethodDecorator;
 
-/** Runs an asynchronous method of a provider or a controller as `Joining.transaction` does. */
+/**
+ * Runs an asynchronous method of a provider or a controller as `Joining.transaction` does.
+ * Joining is beta: see docs/reference/stability.md.
+ */
 export function GlobalTransactional(
   options?: TransactionOptions,
 ): <Method extends (...args: any[]) => Promise<unknown>>(

@@ -21,7 +21,10 @@ export interface Route {
   readonly xid: string;
 }
 
-/** Spreads transactions over several groups of coordinators. */
+/**
+ * Spreads transactions over several groups of coordinators.
+ * Sharding is beta: see docs/reference/stability.md.
+ */
 export class Groups {
   /** Throws a TypeError if the list is invalid. */
   constructor(groups: Iterable<Group>, options?: ClientOptions);

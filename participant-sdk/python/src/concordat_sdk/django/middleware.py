@@ -68,6 +68,8 @@ class JoiningMiddleware(BranchesMiddleware):
     The transaction aborts if a view's outermost `atomic` rolls back without an exception, or if an error reaches the
     exception handler of Django REST framework. A response that `process_view` sends instead of the view's has no
     receipt. The middleware is synchronous, so under ASGI each request takes a thread.
+
+    Joining is beta: see docs/reference/stability.md.
     """
 
     def __init__(self, get_response: Callable[..., HttpResponse], service: Participants[Any] | None = None) -> None:

@@ -36,6 +36,8 @@ def global_transaction(
 
     It cannot begin inside `atomic`, so under ATOMIC_REQUESTS the view needs `non_atomic_requests`. Celery tasks and
     management commands can use it while the project's web server runs, because any replica can vote.
+
+    Joining is beta: see docs/reference/stability.md.
     """
     return TransactionBlock(lambda: get_service()._member, timeout, metadata, isolation)
 

@@ -206,6 +206,8 @@ public final class Client {
      * Returns joined transactions for an application without a database. Its own writes are no part
      * of them.
      *
+     * <p>Joining is beta: see docs/reference/stability.md.
+     *
      * @param service the name that operators see among the callers, or null
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`
      */

@@ -21,6 +21,8 @@ import java.util.function.UnaryOperator;
  * Spreads transactions over several groups of coordinators. A key, such as a tenant, chooses the
  * group to ask in place of the xid. Nodes that have a list of groups pass the request on to its
  * home. Thread-safe.
+ *
+ * <p>Sharding is beta: see docs/reference/stability.md.
  */
 public final class Groups {
     private static final String MOVED_TO = "moved_to_group";

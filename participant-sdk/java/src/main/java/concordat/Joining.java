@@ -38,6 +38,8 @@ import javax.sql.DataSource;
  * Opens joined transactions, and lets endpoints join those of their callers. {@link
  * Participants#joining} returns it for a service with a database, and {@link Client#joining} for
  * one without. In Spring Boot it is a bean. Thread-safe.
+ *
+ * <p>Joining is beta: see docs/reference/stability.md.
  */
 public final class Joining {
     private static final String NESTED = "a nested transaction";

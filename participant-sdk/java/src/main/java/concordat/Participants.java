@@ -311,6 +311,8 @@ public final class Participants implements AutoCloseable {
      * Takes part in joined transactions under this name, as a caller or with endpoints. Call it
      * once, before start().
      *
+     * <p>Joining is beta: see docs/reference/stability.md.
+     *
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`, or a reservation
      *     has it
      * @throws IllegalStateException no coordinators are set, or it was called before
@@ -610,6 +612,8 @@ public final class Participants implements AutoCloseable {
 
         /**
          * Sets all groups, in place of the coordinators, for a service that takes part in several.
+         *
+         * <p>Sharding is beta: see docs/reference/stability.md.
          *
          * @throws IllegalArgumentException the list is invalid
          */

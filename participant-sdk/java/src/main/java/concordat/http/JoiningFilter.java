@@ -17,6 +17,8 @@ import java.io.IOException;
 /**
  * Lets the endpoints of a servlet container join their callers' transactions. Map it to all paths,
  * after the filters that authenticate.
+ *
+ * <p>Joining is beta: see docs/reference/stability.md.
  */
 public final class JoiningFilter implements Filter {
     private final Endpoints endpoints;

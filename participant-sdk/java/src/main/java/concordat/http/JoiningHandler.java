@@ -17,6 +17,8 @@ import java.util.concurrent.ThreadPoolExecutor;
  * context's filters and authenticator. The server needs an executor with several threads.
  *
  * <p>Wrap the server's other handlers too, so that they reject a transaction.
+ *
+ * <p>Joining is beta: see docs/reference/stability.md.
  */
 public final class JoiningHandler implements HttpHandler {
     private final Endpoints endpoints;

@@ -24,6 +24,8 @@ import java.lang.annotation.Target;
  * place of `max-prepares` until the outcome. Spring's callbacks then run on its own thread.
  * Hibernate's `beforeTransactionCompletion` and JTA synchronizations run after the decision. If the
  * outcome is unknown, Hibernate and its cache see a rollback.
+ *
+ * <p>Joining is beta: see docs/reference/stability.md.
  */
 @Documented
 @Inherited
