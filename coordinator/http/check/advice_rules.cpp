@@ -76,7 +76,8 @@ void advise_on_connections(const Service& service, Report& report) {
                       "tcp_keepalives_idle = 5; ALTER ROLE NAME SET tcp_keepalives_interval = 2; "
                       "ALTER ROLE NAME SET tcp_keepalives_count = 3. On the server's machine, set "
                       "net.ipv4.tcp_retries2 = 5. If you cannot, give the role tcp_user_timeout = "
-                      "10000, which also cuts off slow readers. Then restart the service");
+                      "10000, which also cuts off slow readers. Then restart the service. If all "
+                      "this is set already, run concordat schema apply");
     }
 }
 
