@@ -9,6 +9,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
@@ -116,7 +117,13 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 	defer cancel()
 	_, _ = part.Nodes.AbortSaga(limited, part.XID, reason) // no commit was sent, so the outcome is certain
 	shared.ResumePanic(ctx, c.doubts.Log, err)
-	return cmp.Or(part.WorkErr, causedBy(ErrAborted, part.XID, err))
+	if !part.HasUnavailableCallee.Load() {
+		return cmp.Or(part.WorkErr, causedBy(ErrAborted, part.XID, err))
+	}
+	if noted, isConsumer := ctx.Value(outageContextKey{}).(*atomic.Pointer[error]); isConsumer {
+		noted.Store(&part.WorkErr)
+	}
+	return cmp.Or(part.WorkErr, causedBy(ErrAborted, part.XID, joining.PartUnavailable(err)))
 }
 
 // open fails with ErrNotBegun even if the request had an effect, because a transaction without work changes nothing.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -72,10 +73,17 @@ type delivery[Tx any] struct {
 	isHandled   bool
 	isUnknown   bool
 	isBlamed    bool // the error is the handler's, and not the database's
+
+	// outage is the error of joined work whose callee was unavailable. It has no mark, because programs compare it.
+	outage atomic.Pointer[error]
 }
+
+// outageContextKey leads from a handler's context to delivery.outage.
+type outageContextKey struct{}
 
 // run returns a panic of the handler as an error.
 func (d *delivery[Tx]) run(ctx context.Context, handle func(context.Context, Tx) error) error {
+	ctx = context.WithValue(ctx, outageContextKey{}, &d.outage)
 	result := "duplicate"
 	around := func(tx adapters.Transaction[Tx], work func() error) error {
 		if isNew, err := d.receive(ctx, tx.Query); !isNew || err != nil {
@@ -168,8 +176,10 @@ func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx
 			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
 		}
 	}
+	outage := d.outage.Load()
+	waits := asksToWait(err) || outage != nil && errors.Is(err, *outage)
 	// HTTP clients and decoders return the same errors as a broken connection, so the connection itself is asked.
-	d.isBlamed = err != nil && !events.IsOutage(err) && !asksToWait(err) &&
+	d.isBlamed = err != nil && !events.IsOutage(err) && !waits &&
 		!shared.IsConnectionLost(adapters.Ping(ctx, tx.Query))
 	return err
 }

@@ -38,6 +38,9 @@ func (p *Participants[Tx]) enter(
 			return err
 		})
 		shared.ResumePanic(ctx, p.options.Log, err)
+		if inner.HasUnavailableCallee.Load() {
+			outer.HasUnavailableCallee.Store(true)
+		}
 		if inner.FindsNothing {
 			outer.NoteUndone(inner.WorkErr)
 		} else if err != nil {

@@ -77,6 +77,62 @@ func TestEventsWithSQL(t *testing.T) {
 	oldRightsWorkUnlessStrict(t, db)
 }
 
+func TestARecordWaitsAfterAJoinedAbortOnlyInAnOutage(t *testing.T) {
+	db := database(t)
+	for number, one := range []struct {
+		callee, step int
+		code         string
+		own          error
+		waits        bool
+	}{
+		{callee: 503, waits: true},
+		{callee: 503, own: errOwn, waits: true},
+		{callee: 409, own: errOwn},
+		{callee: 200, step: 409, code: "participant-paused", waits: true},
+		{callee: 200, step: 422, code: "too-many-branches"},
+	} {
+		url := serve(t, http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+			switch {
+			case request.URL.Path == "/debit":
+				response.Header().Set("Concordat-Steps", "-")
+				response.WriteHeader(one.callee)
+			case request.Method == http.MethodPut:
+				response.WriteHeader(http.StatusCreated)
+				_, _ = fmt.Fprint(response, `{"state": "active"}`)
+			case strings.HasSuffix(request.URL.Path, "/steps"):
+				response.WriteHeader(one.step)
+				_, _ = fmt.Fprintf(response, `{"code": %q, "effect": "none"}`, one.code)
+			default:
+				_, _ = fmt.Fprint(response, `{"state": "aborted", "outcome": "aborted"}`)
+			}
+		}))
+		options, _ := logged()
+		options.Name, options.Coordinators = "orders", url
+		service := newService(concordat.SQL(db), options)
+		buy := func(ctx context.Context, tx *sql.Tx) error {
+			request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/debit", nil)
+			must(t, err)
+			response, err := services.Do(request)
+			must(t, err)
+			must(t, response.Body.Close())
+			must(t, place(ctx, tx))
+			return one.own
+		}
+		cursor := service.Cursor(fmt.Sprint("joining-", number), "order", 0)
+		cursor.Offset, cursor.MaxAttempts = 0, 1
+		must(t, cursor.Resume(t.Context()))
+		record := concordat.Record{Topic: "order", Time: time.Now()}
+		err := cursor.Process(t.Context(), record, nil, nil, func(ctx context.Context, _ *sql.Tx) error {
+			failure := service.Transaction(concordat.Outside(ctx), defaults, buy)
+			equal(t, errors.Is(failure, concordat.ErrAborted), one.own == nil)
+			return failure
+		})
+		if waits := err != nil; waits != one.waits {
+			t.Errorf("%+v: %v", one, err)
+		}
+	}
+}
+
 func TestEventsWithPgx(t *testing.T) {
 	url := bareDatabase(t)
 	pool, err := pgxpool.New(t.Context(), url)

@@ -171,4 +171,23 @@ private:
     std::unique_ptr<State> state_;
 };
 
+/// Whether a record must wait after a concordat::Error, like must_wait() of <concordat/error.hpp>.
+/// It is a template so that this header declares no second type with the name Error.
+template <class AnyError, class Kind = decltype(AnyError::kind), class = decltype(AnyError::code)>
+[[nodiscard]] bool must_wait(const AnyError& error) noexcept {
+    const auto has_code = [&error](auto... listed) { return ((error.code == listed) || ...); };
+    if (error.effect == decltype(error.effect)::unknown &&
+        (!error.xid.empty() || has_code("not-done", "bad-answer"))) {
+        return true;
+    }
+    if (error.kind == Kind::conflict) {
+        return !has_code("already-decided", "registration-closed", "nothing-to-settle",
+                         "steps-differ", "lock-deadlock", "already-exists");
+    }
+    return error.kind == Kind::unavailable || error.kind == Kind::stopped ||
+           has_code("unauthenticated", "forbidden", "route-not-found", "method-not-allowed",
+                    "request-timeout", "misdirected", "session-ended", "claim-ended", "lock-lost",
+                    "unsupported-media-type", "internal-error", "outcome-unknown", "unreachable");
+}
+
 } // namespace concordat::inbox

@@ -28,6 +28,7 @@ from concordat_sdk import (
     TryLater,
 )
 from concordat_sdk._internal.events.cursor import _is_outage
+from concordat_sdk.joining.scope import outgoing_call
 from concordat_sdk.locks import LockError, Locks
 from opentelemetry import trace
 from support import SOURCE, Node
@@ -99,6 +100,21 @@ def test_each_call_follows_the_table_of_answers(node: Node, clock: Clock, answer
         with pytest.raises(kind) as failure:
             call()
         assert _is_outage(failure.value) == answer["waits"], kind
+
+
+@pytest.mark.parametrize("status", [503, 409])
+@pytest.mark.parametrize("kind", [Aborted, ValueError])
+def test_a_record_waits_for_an_unavailable_callee(node: Node, status: int, kind: type[Exception]) -> None:
+    def buy() -> None:
+        with Client([node.url]).transaction(), outgoing_call("POST", "/debit", {}) as answered:
+            answered(status, {})
+            if kind is ValueError:
+                raise ValueError("the debit has failed")
+
+    node.answers = [(201, {"state": "active"}), (200, {"state": "aborted", "outcome": "aborted"})]
+    with pytest.raises(kind) as failure:
+        buy()
+    assert _is_outage(failure.value) == (status == 503)
 
 
 def test_a_record_does_not_wait_after_an_invalid_call(node: Node) -> None:

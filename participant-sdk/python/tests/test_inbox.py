@@ -28,7 +28,7 @@ from concordat_sdk import (
 from concordat_sdk._internal import doubts
 from concordat_sdk._internal.events import checks
 from concordat_sdk._internal.events.consumer_state import ConsumerState
-from concordat_sdk._internal.events.cursor import Cursor
+from concordat_sdk._internal.events.cursor import Cursor, _is_outage
 from concordat_sdk.concurrency import run
 from concordat_sdk.http_calls import request
 from concordat_sdk.kafka import _Partition
@@ -339,6 +339,15 @@ def test_a_record_waits_for_a_paused_participant(shop):
         request("POST", f"{registration}/resume", {}, "{}")
         shop.wait(cursor.take(message_at(0), submit))
         assert node.client.status("order-17").outcome == "committed"
+
+
+@pytest.mark.parametrize("shop", ["psycopg"], indirect=True)
+def test_a_rejected_joined_step_counts_as_an_attempt(shop):
+    with DevNode() as node:
+        service = orders_on(shop.server.url("shop"), name="unregistered", coordinators=[node.url])
+        with service.recovering(), pytest.raises(Aborted, match="not taken") as joined, service.transaction() as tx:
+            tx.execute(insert("a"))
+    assert not _is_outage(joined.value)
 
 
 def test_a_parked_record_is_applied_from_its_row(shop):

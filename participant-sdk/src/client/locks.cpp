@@ -412,8 +412,10 @@ ClientResult<bool> Locks::once(const std::string& lock, const std::string& name,
         return was ? ClientResult<bool>(false) : was;
     }
     if (!held->is_held() || !work(*held) || !held->is_held()) {
+        // After a loss, this holder or the next one may have done the work. So a record waits.
+        const Effect effect = held->is_held() ? Effect::none : Effect::unknown;
         return std::unexpected(ClientError{
-            "not-done", "the work has failed, or its lock was lost", Effect::none, true, 0, {}});
+            "not-done", "the work has failed, or its lock was lost", effect, true, 0, {}});
     }
     const auto noted = note_done(lock, name);
     return noted ? ClientResult<bool>(true) : std::unexpected(noted.error());

@@ -1,7 +1,10 @@
 // Tells which exceptions of a handler let its record wait, without using up an attempt.
 #pragma once
 
+#include "participant-sdk/base/wire/unreadable_response.hpp"
+
 #include <concordat/error.hpp>
+#include <concordat/inbox.hpp>
 #include <concordat/votes.hpp>
 
 #include <exception>
@@ -9,16 +12,18 @@
 
 namespace concordat::inbox {
 
-// A handler passes an error of the client on by calling value() of the result.
+// A handler passes an error on by calling value() of the result.
+template <class Passed>
+[[nodiscard]] bool passes_on_outage(const std::exception& thrown) noexcept {
+    const auto* failed = dynamic_cast<const std::bad_expected_access<Passed>*>(&thrown);
+    return failed != nullptr && must_wait(failed->error()) &&
+           !failed->error().detail.ends_with(wire::unreadable_response);
+}
+
 [[nodiscard]] inline bool asks_to_wait(const std::exception& thrown) noexcept {
-    if (const auto* failed = dynamic_cast<const std::bad_expected_access<ClientError>*>(&thrown)) {
-        return must_wait(failed->error());
-    }
-    if (const auto* failed =
-            dynamic_cast<const std::bad_expected_access<TransactionError>*>(&thrown)) {
-        return must_wait(failed->error());
-    }
-    return dynamic_cast<const TryLater*>(&thrown) != nullptr;
+    return passes_on_outage<ClientError>(thrown) || passes_on_outage<TransactionError>(thrown) ||
+           passes_on_outage<concordat::Error>(thrown) ||
+           dynamic_cast<const TryLater*>(&thrown) != nullptr;
 }
 
 } // namespace concordat::inbox

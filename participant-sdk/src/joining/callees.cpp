@@ -1,7 +1,9 @@
 #include "participant-sdk/src/joining/callees.hpp"
 
 #include "participant-sdk/base/transport/forwarded_host.hpp"
+#include "participant-sdk/base/wire/unreadable_response.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
+#include "participant-sdk/src/joining/part.hpp"
 
 #include <future>
 #include <utility>
@@ -105,7 +107,10 @@ std::unexpected<ClientError> error_of_call(const OutgoingRequest& request,
         code = "bad-answer";
     }
     const bool retryable = code == "unreachable" && only_reads(request.method);
-    const std::string detail = name_of_call(request.method, request.url) + ": " + error.detail;
+    std::string detail = name_of_call(request.method, request.url) + ": " + error.detail;
+    if (code == "bad-answer") {
+        detail += wire::unreadable_response;
+    }
     return std::unexpected(ClientError{code, detail, error.effect, retryable, 0, {}});
 }
 
@@ -145,6 +150,9 @@ ClientResult<HttpResponse> Callees::call(const OutgoingRequest& request) {
         return error_of_call(request, answer.error());
     }
     HttpResponse response = plain_response(std::move(*answer));
+    if (const auto part = Part::current(); part && response.status == 503) {
+        part->note_unavailable_callee();
+    }
     joined->finish(header_value(response.headers, JoinedCall::receipts_header).value_or(""),
                    header_value(response.headers, JoinedCall::tickets_header).value_or(""));
     return response;

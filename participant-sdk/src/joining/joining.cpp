@@ -240,9 +240,14 @@ public:
                               !opened && inbox::must_wait(opened.error()));
         }
         PartRunner::Result receipts;
+        std::shared_ptr<Part> part;
+        const auto in_part = [&](AnyBranch branch) {
+            part = Part::current();
+            return work(branch);
+        };
         try {
             receipts = parts_.run(
-                saga, {.endpoint = std::string(name), .kind = kind, .is_caller = true}, {work});
+                saga, {.endpoint = std::string(name), .kind = kind, .is_caller = true}, {in_part});
         } catch (...) {
             std::ignore = saga.abort(InteractiveSaga::completion_wait);
             throw;
@@ -253,7 +258,8 @@ public:
         }
         // No commit was sent, so the outcome is certain even without an answer.
         std::ignore = saga.abort(InteractiveSaga::completion_wait);
-        return saga.error(Kind::aborted, receipts.error().detail, is_outage(receipts.error()));
+        return saga.error(Kind::aborted, receipts.error().detail,
+                          is_outage(receipts.error()) || (part && part->has_unavailable_callee()));
     }
 
     ClientResult<HttpResponse> call(const OutgoingRequest& request) {

@@ -144,6 +144,12 @@ void Part::settle(std::uint64_t number, const Receipts& receipts) {
     }
 }
 
+void Part::note_unavailable_callee() {
+    for (Part* part = this; part != nullptr; part = part->order_.outer.get()) {
+        part->has_unavailable_callee_ = true;
+    }
+}
+
 } // namespace service
 
 TransactionContext TransactionContext::current() {

@@ -14,6 +14,7 @@
 #include <concordat/joining.hpp>
 #include <concordat/tracing.hpp>
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -67,6 +68,9 @@ public:
     /// `complaint`, or has it as a doubt if the call only reads. Nothing: the part has ended.
     [[nodiscard]] std::optional<std::uint64_t> expect(std::string complaint, bool reads = false);
     void settle(std::uint64_t number, const Receipts& receipts);
+    /// A callee has answered 503. The work around this one learns it too.
+    void note_unavailable_callee();
+    [[nodiscard]] bool has_unavailable_callee() const { return has_unavailable_callee_; }
 
 private:
     store::PartResult end();
@@ -77,6 +81,7 @@ private:
     const PartOrder order_;
     const TraceContext trace_ = current_trace();
     const std::thread::id thread_ = std::this_thread::get_id();
+    std::atomic<bool> has_unavailable_callee_ = false;
     store::AnyBranch branch_;  ///< only for that thread
     mutable std::mutex mutex_; ///< guards what follows
     bool has_ended_ = false;

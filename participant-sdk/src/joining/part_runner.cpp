@@ -1,5 +1,6 @@
 #include "participant-sdk/src/joining/part_runner.hpp"
 
+#include <concordat/error.hpp>
 #include <concordat/status.hpp>
 
 #include <algorithm>
@@ -20,19 +21,22 @@ std::unique_ptr<store::JoinedDatabase> database_of(Resource* resource, const std
     return joinable != nullptr ? joinable->open_for_joining(name, connections) : nullptr;
 }
 
-std::unexpected<PartFailure> failure_of_step(const ClientError& error) {
+/// A callee answers with the kind. For other parts, it only decides whether a record waits.
+std::unexpected<PartFailure> failure_of_step(const ClientError& error, const PartOrder& order) {
+    const bool is_callee = !order.is_caller && !order.outer;
     const bool is_closed = error.http_status == 404 ||
                            (error.http_status == 409 && error.code != "participant-paused");
-    return part_failure(is_closed ? PartFailure::Kind::transaction_closed
-                                  : PartFailure::Kind::unavailable,
+    const bool is_unavailable = is_callee ? !is_closed : inbox::must_wait(error);
+    return part_failure(is_unavailable ? PartFailure::Kind::unavailable
+                                       : PartFailure::Kind::transaction_closed,
                         error.code + ": " + error.detail);
 }
 
 PartResult await_vote(const InteractiveSaga& saga, const std::string& step,
-                      const std::string& participant) {
+                      const std::string& participant, const PartOrder& order) {
     const auto voted = saga.await_step(step);
     if (!voted) {
-        return failure_of_step(voted.error());
+        return failure_of_step(voted.error(), order);
     }
     if (phase_of(*voted) == BranchPhase::prepared) {
         return {};
@@ -145,7 +149,7 @@ PartRunner::Result PartRunner::add_step(const InteractiveSaga& saga, const PartO
     }
     const auto added = saga.send_step(step, {.stays_open = may_stay_open});
     if (!added) {
-        return failure_of_step(added.error());
+        return failure_of_step(added.error(), order);
     }
     if (may_stay_open && added->is_open) {
         places_.mark_as_open(holdings->place);
@@ -159,7 +163,7 @@ PartRunner::Result PartRunner::add_step(const InteractiveSaga& saga, const PartO
     const PartResult prepared = holdings->session->prepare(added->branch);
     holdings->session.reset();
     holdings->place.reset();
-    if (const auto voted = prepared ? await_vote(saga, step, name_) : prepared; !voted) {
+    if (const auto voted = prepared ? await_vote(saga, step, name_, order) : prepared; !voted) {
         return std::unexpected(voted.error());
     }
     receipts.steps.push_back(std::move(ticket.id));

@@ -5,9 +5,11 @@ import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { Client, Locks } from "concordat-sdk";
+import { Client, Locks, wrapFetch } from "concordat-sdk";
 
-const { asksToWait } = createRequire(createRequire(import.meta.url).resolve("concordat-sdk"))("./shared/outcomes.cjs");
+const internal = createRequire(createRequire(import.meta.url).resolve("concordat-sdk"));
+const { asksToWait } = internal("./shared/outcomes.cjs");
+const { Step } = internal("./joining/step.cjs");
 const { answers } = JSON.parse(readFileSync(new URL("../event-vectors.json", import.meta.url), "utf8"));
 
 test("each call follows the table of answers", async (context) => {
@@ -32,5 +34,26 @@ test("each call follows the table of answers", async (context) => {
       () => new Locks(urls, { owner: "shop", deadline }).state("till"),
     ])
       await assert.rejects(call, (error) => asksToWait(error) === answer.waits, `${call}: ${JSON.stringify(answer)}`);
+  }
+});
+
+test("a record waits after a joined abort only in an outage", async (context) => {
+  const node = createServer((request, response) => {
+    if (request.method === "PUT") response.writeHead(201).end('{"state": "active"}');
+    else response.end('{"state": "aborted", "outcome": "aborted"}');
+  });
+  await new Promise<void>((resolve) => node.listen(0, "127.0.0.1", resolve));
+  context.after(() => node.close());
+  const url = `http://127.0.0.1:${(node.address() as AddressInfo).port}`;
+  const joining = new Client([url]).joining("shop");
+  const waitsAfter = (work: () => Promise<unknown>) => joining.transaction(work).catch(asksToWait);
+  for (const status of [503, 409]) {
+    const debit = () => wrapFetch(() => Promise.resolve(new Response("", { status })))(url, { method: "POST" });
+    assert.equal(await waitsAfter(debit), status === 503);
+    assert.equal(await waitsAfter(() => debit().then(() => Promise.reject(new Error("no debit")))), status === 503);
+  }
+  for (const { status, code, waits } of answers) {
+    const step = new Step({ addStep: () => ({ status, body: { code } }) }, { endpoint: "buy" });
+    assert.equal(await waitsAfter(() => step.add(false)), waits, `${status} ${code}`);
   }
 });

@@ -1,6 +1,7 @@
 #include "tests/unit/client/scripted_node.hpp"
 
 #include <concordat/error.hpp>
+#include <concordat/inbox.hpp>
 #include <concordat/status.hpp>
 
 #include <nlohmann/json.hpp>
@@ -81,7 +82,12 @@ TEST(MustWait, follows_the_table_of_answers) {
         EXPECT_TRUE(inbox::must_wait(error)) << "the effect is unknown: " << row;
         error.effect = Effect::none;
         EXPECT_EQ(inbox::must_wait(error), row.at("waits").get<bool>()) << row;
+        if (row.contains("code")) { // an Error has no status
+            error.retryable = error.http_status == 503;
+            EXPECT_EQ(inbox::must_wait(Error(error)), inbox::must_wait(error)) << row;
+        }
     }
+    EXPECT_FALSE(inbox::must_wait(Error()));
 }
 
 } // namespace

@@ -1,4 +1,6 @@
+#include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
+#include "tests/unit/client/scripted_node.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/joining.hpp>
@@ -202,6 +204,33 @@ TEST(JoiningTest, strict_implies_the_options_of_the_client) {
         return HttpResponse{};
     });
     set_strict(false);
+}
+
+// Purpose: a consumer's record waits after an abort only if the callee was unavailable.
+TEST(JoiningTest, an_unavailable_callee_lets_a_record_wait) {
+    for (const int status : {503, 409}) {
+        const scripted::Node node({{201, scripted::active},
+                                   {200, R"({"xid":"x","state":"aborted","outcome":"aborted"})"}});
+        const auto joining = Joining::open("shop", {.coordinators = {node.url()}}).value();
+        const scripted::Node callee({{status, "{}"}});
+        const auto result = joining->transaction(
+            "buy", [&] { EXPECT_TRUE(joining->call({.url = callee.url() + "/debit"})); });
+        ASSERT_FALSE(result);
+        EXPECT_EQ(result.error().kind, TransactionError::Kind::aborted);
+        EXPECT_EQ(inbox::asks_to_wait(std::bad_expected_access(result.error())), status == 503);
+    }
+}
+
+// Purpose: a record whose call gets too large a response must not block its partition.
+TEST(JoiningTest, an_unreadable_response_counts_as_an_attempt) {
+    const scripted::Node callee({{200, std::string((16UL << 20) + 1, ' ')}});
+    const auto result =
+        open_joining({}).value()->call({.method = "GET", .url = callee.url() + "/price"});
+    ASSERT_FALSE(result);
+    EXPECT_FALSE(inbox::asks_to_wait(std::bad_expected_access(result.error())));
+    EXPECT_FALSE(inbox::asks_to_wait(std::bad_expected_access(Error(result.error()))));
+    const ClientError of_node{"bad-answer", "no transaction", Effect::unknown, false, 0, {}};
+    EXPECT_TRUE(inbox::asks_to_wait(std::bad_expected_access(Error(of_node))));
 }
 
 // Purpose: a redirect that has done no work must not count as a successful call.

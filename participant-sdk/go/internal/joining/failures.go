@@ -30,9 +30,10 @@ func StepFailure(found *client.Document, err error) error {
 		return PartUnavailable(err)
 	case found.HTTPStatus == http.StatusNotFound,
 		found.HTTPStatus == http.StatusConflict && found.Code != "participant-paused":
-		return TransactionClosed(errors.New("the transaction is not open: " + found.Rejection()))
+		return TransactionClosed(found.Failure("the transaction is not open: "))
 	case found.IsRejection():
-		return PartUnavailable(errors.New("the coordinators reject the step: " + found.Rejection()))
+		cause := found.Failure("the coordinators reject the step: ")
+		return partError{http.StatusServiceUnavailable, "unavailable", cause}
 	}
 	return nil
 }
@@ -48,12 +49,15 @@ func (e partError) Error() string { return e.cause.Error() }
 
 func (e partError) Unwrap() error { return e.cause }
 
-func (e partError) Is(target error) bool {
-	return target == client.ErrOutage && e.status == http.StatusServiceUnavailable
-}
+// outageError is the cause of a failure for which a consumer's record waits.
+type outageError struct{ error }
+
+func (e outageError) Unwrap() error { return e.error }
+
+func (e outageError) Is(target error) bool { return target == client.ErrOutage }
 
 func PartUnavailable(cause error) error {
-	return partError{http.StatusServiceUnavailable, "unavailable", cause}
+	return partError{http.StatusServiceUnavailable, "unavailable", outageError{cause}}
 }
 
 func TransactionClosed(cause error) error {

@@ -47,6 +47,7 @@ type Part struct {
 	Callers               []string
 	Blocks                Blocks
 	HasCalled             atomic.Bool
+	HasUnavailableCallee  atomic.Bool        // a call has got 503
 	IsRedirect            bool               // the handler has answered with 3xx
 	WorkErr               error              // what the application's own function has returned
 	Level                 sql.IsolationLevel // that the endpoint declares

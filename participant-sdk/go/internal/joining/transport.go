@@ -27,6 +27,9 @@ func (p *Part) Call(base http.RoundTripper, request *http.Request) (response *ht
 		if response, err = p.send(base, request); err != nil {
 			return fmt.Errorf("there is no receipt: %w", err)
 		}
+		if response.StatusCode == http.StatusServiceUnavailable {
+			p.HasUnavailableCallee.Store(true)
+		}
 		return p.collectFrom(response, onlyReads)
 	}
 	var failure error

@@ -54,6 +54,7 @@ function wrapFetch(send = globalFetch, { strict } = {}) {
         if (isRead(method) && !part.isClosed) part.doubtReceipt(`${what} has failed`, strict);
         throw error;
       });
+      part.hasUnavailableCallee ||= response.status === 503;
       const mayHaveReceipt = response.status < 400 || (response.status === 404 && isRead(method));
       if (mayHaveReceipt && part.collect(response.headers)) return response;
       const problem = `${what} answered ${response.status} without a receipt`;

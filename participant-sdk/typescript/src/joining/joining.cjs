@@ -164,7 +164,9 @@ class Joining {
     const [method, headers] = [outer.isRead ? "GET" : "POST", { ...outer.headers, ...outer.callHeaders }];
     const request = { endpoint, method, isolation, headers, tickets, surroundings: surroundings() };
     const part = this.#newPart(xid, request, outer);
-    const value = await this.#run(part, work);
+    const value = await this.#run(part, work).finally(() => {
+      outer.hasUnavailableCallee ||= part.hasUnavailableCallee;
+    });
     outer.addReceipts(part.receipts);
     return value;
   }
@@ -180,9 +182,10 @@ class Joining {
       // No commit was sent, so the outcome is certain without an answer.
       await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
       await awaitHooks();
+      if (part.hasUnavailableCallee && error instanceof Error) marked(error, true);
       if (!(error instanceof Rejection)) throw error;
       const aborted = Object.assign(new Aborted(xid, error.message, false), { cause: error.cause });
-      throw marked(aborted, error.problem.code === "unavailable");
+      throw marked(aborted, error.isOutage || part.hasUnavailableCallee);
     });
     const answer = await group.commit(xid, [...part.receipts], part.tickets?.counts);
     if (answer.body.outcome || answer.body.code === "already-decided") await awaitHooks();

@@ -35,6 +35,8 @@ class Rejection extends Error {
   constructor(code, detail, options) {
     super(detail, options);
     this.problem = { status: STATUSES[code], code, detail };
+    /** A consumer's record waits after it. */
+    this.isOutage = code === "unavailable";
   }
 }
 
@@ -51,6 +53,8 @@ class Part {
   /** A GET has found nothing. It gets a receipt only if it has added no step. */
   isNotFound = false;
   isRedirect = false;
+  /** A call has got 503. */
+  hasUnavailableCallee = false;
   /** The locks whose fence it has passed. @type {Set<string>} */
   fenced = new Set();
   /** @type {Lender | undefined} */

@@ -3,6 +3,7 @@ const { randomUUID } = require("../shared/builtins.cjs");
 const { runInScope } = require("../shared/context.cjs");
 const { isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { shorten } = require("../shared/coordinators/interactive.cjs");
+const { isOutage } = require("../shared/outcomes.cjs");
 const { Rejection } = require("./part.cjs");
 
 /** @import { Answer, Interactive } from "../shared/coordinators/interactive.cjs" */
@@ -17,7 +18,9 @@ function stepIn(answer) {
   if (answer.ok) return answer.body;
   const isClosed = [404, 409, 410].includes(answer.status) && answer.body.code !== "participant-paused";
   const code = isClosed ? "transaction-closed" : "unavailable";
-  throw new Rejection(code, `the coordinators did not take the step: ${reasonOf(answer)}`);
+  const rejection = new Rejection(code, `the coordinators did not take the step: ${reasonOf(answer)}`);
+  rejection.isOutage = isOutage(answer);
+  throw rejection;
 }
 
 class Step {

@@ -54,21 +54,22 @@ const REQUEST_CODES = [
 /** The errors for which a consumer's record waits. @type {WeakSet<object>} */
 const outages = new WeakSet();
 
-/** @template {Error} E @param {E} error @param {boolean} isOutage */
-function marked(error, isOutage) {
-  if (isOutage) outages.add(error);
+/** @template {Error} E @param {E} error @param {boolean} waits */
+function marked(error, waits) {
+  if (waits) outages.add(error);
   else outages.delete(error);
   return error;
 }
 
 /**
- * Marks the error by the coordinators' last answer. participant-sdk/contract/event-vectors.json has the table.
- * @template {Error} E
+ * Judges the coordinators' last answer. participant-sdk/contract/event-vectors.json has the table.
  * @param {{ status: number, body: { code?: string } }} answer its status is 0 if there was none
- * @param {E} error
  */
-const markedBy = ({ status, body: { code = "" } }, error) =>
-  marked(error, code === "forbidden" || !(REQUEST_STATUSES.includes(status) || REQUEST_CODES.includes(code)));
+const isOutage = ({ status, body: { code = "" } }) =>
+  code === "forbidden" || !(REQUEST_STATUSES.includes(status) || REQUEST_CODES.includes(code));
+
+/** @template {Error} E @param {Parameters<typeof isOutage>[0]} answer @param {E} error */
+const markedBy = (answer, error) => marked(error, isOutage(answer));
 
 /** Also looks at the causes, because a handler may wrap the error. @param {any} error @returns {boolean} */
 const asksToWait = (error, depth = 10) =>
@@ -94,6 +95,7 @@ exports.TransactionError = TransactionError;
 exports.XID = XID;
 exports.checkXid = checkXid;
 exports.hasConflictMark = hasConflictMark;
+exports.isOutage = isOutage;
 exports.marked = marked;
 exports.markedBy = markedBy;
 exports.asksToWait = asksToWait;

@@ -431,6 +431,22 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
+    void aMissIsNotStoredAfterAnAbort() throws IOException {
+        run(
+                service(),
+                () -> {
+                    Cached cache = beans.getBean(Cached.class);
+                    request(
+                            () -> {
+                                cache.other(cache.get(() -> 7));
+                                debit();
+                            });
+                    rehearsal.abort(xid);
+                    assertThat(List.of(cache.get(() -> 1), cache.other(1))).containsExactly(1, 1);
+                });
+    }
+
+    @Test
     void aBranchHitsTheCacheButStoresNothing() throws IOException {
         run(
                 service(),

@@ -191,7 +191,10 @@ class Member:
         await part.follow_outcome()
         if isinstance(error, PartFailed):
             aborted = Aborted(part.scope.xid, reason, errors.is_conflict(error))
-            raise outages.marked(aborted, waits=error.code == "unavailable") from error.__cause__
+            is_outage = getattr(error, "_is_outage", error.code == "unavailable")
+            raise outages.marked(aborted, waits=is_outage or part.scope._has_unavailable_callee) from error.__cause__
+        if part.scope._has_unavailable_callee:
+            outages.marked(error, waits=True)
 
     def _interactive(self, xid: str) -> Interactive:
         exchange = self.exchange(xid)

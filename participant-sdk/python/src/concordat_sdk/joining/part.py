@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from concordat_sdk import codec, errors, metrics, tracing
+from concordat_sdk._internal import outages
 from concordat_sdk._internal.commit_wait import CommitWait
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
@@ -364,8 +365,11 @@ class DatabasePart(Part):
         if response.is_success:
             return response.body
         if response.status in (404, 409) and response.code != "participant-paused":
-            raise PartFailed("transaction-closed", response.detail + (f" ({NO_VOTE})" if waits else ""))
-        raise PartFailed("unavailable", f"the coordinators have not taken the step of {self._name}: {response.detail}")
+            failure = PartFailed("transaction-closed", response.detail + (f" ({NO_VOTE})" if waits else ""))
+        else:
+            detail = f"the coordinators have not taken the step of {self._name}: {response.detail}"
+            failure = PartFailed("unavailable", detail)
+        raise outages.after(response.status, response.code, failure)
 
     def _explain(self, error: Exception) -> PartFailed:
         if isinstance(error, PartFailed):

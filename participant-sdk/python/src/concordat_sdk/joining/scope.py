@@ -67,6 +67,7 @@ class Scope:
         self._work = WorkState(Doubts())  # a part replaces it
         self._tickets: Tickets | None = None  # None if the caller knows no open parts
         self._confirmations = 0  # responses with receipts
+        self._has_unavailable_callee = False
         self._seconds: list[Scope] = []  # of the running blocks in other databases
         self._await_commit: Any = None  # the CommitWait of a part with a database
         self._entry: Any = None
@@ -132,6 +133,7 @@ class Scope:
         tickets = read_tickets(opened) if opened and self._tickets else []
         with self._lock:
             (self._under_way if needs_receipt else self._reads_under_way).remove(call)
+            self._has_unavailable_callee |= status == 503
             if self.is_open and tickets is not None and all(map(RECEIPT.fullmatch, receipts)):
                 self._confirm([one for one in receipts if one != "-"], tickets)
             elif needs_receipt:

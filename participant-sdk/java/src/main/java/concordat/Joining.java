@@ -451,6 +451,6 @@ public final class Joining {
     private static Aborted aborted(String xid, PartFailure failure) {
         Aborted aborted = new Aborted(xid, failure.getMessage(), Failure.of(failure).isConflict());
         aborted.initCause(failure.getCause());
-        return failure.isUnavailable() ? Outages.mark(aborted) : aborted;
+        return failure.isOutage() ? Outages.mark(aborted) : aborted;
     }
 }

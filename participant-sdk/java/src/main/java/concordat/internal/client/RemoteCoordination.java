@@ -154,7 +154,10 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
             boolean isPaused = response.code().equals("participant-paused");
             boolean isClosed = response.status() == 404 || (response.status() == 409 && !isPaused);
             throw new PartFailure(
-                    isClosed ? Code.TRANSACTION_CLOSED : Code.UNAVAILABLE, response.detail());
+                    isClosed ? Code.TRANSACTION_CLOSED : Code.UNAVAILABLE,
+                    response.detail(),
+                    null,
+                    Outages.showsOutage(response));
         }
         return response;
     }

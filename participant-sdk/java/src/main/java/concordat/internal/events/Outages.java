@@ -71,17 +71,21 @@ public final class Outages {
      * participant-sdk/contract/event-vectors.json has the table.
      */
     public static <T extends Throwable> T markBy(Response answer, T thrown) {
+        return showsOutage(answer) ? mark(thrown) : thrown;
+    }
+
+    public static boolean showsOutage(Response answer) {
         boolean counts =
                 answer.status() / 100 == 2
                         || REQUEST_STATUSES.contains(answer.status())
                         || REQUEST_CODES.contains(answer.code());
-        return answer.code().equals("forbidden") || !counts ? mark(thrown) : thrown;
+        return answer.code().equals("forbidden") || !counts;
     }
 
     public static boolean isOutage(Throwable thrown) {
         Failure failure = Failure.of(thrown);
         return failure.hasSuppressed(Mark.class)
-                || failure.find(PartFailure.class).filter(PartFailure::isUnavailable).isPresent()
+                || failure.find(PartFailure.class).filter(PartFailure::isOutage).isPresent()
                 || failure.find(OutcomeUnknown.class).isPresent()
                 || failure.find(LockException.class)
                         .filter(one -> LOCK_CODES.contains(one.code()))

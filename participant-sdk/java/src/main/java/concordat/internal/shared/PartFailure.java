@@ -41,14 +41,20 @@ public final class PartFailure extends RuntimeException {
     }
 
     private final Code code;
+    private final boolean isOutage;
 
     public PartFailure(Code code, String detail) {
         this(code, detail, null);
     }
 
     public PartFailure(Code code, String detail, Throwable cause) {
+        this(code, detail, cause, code == Code.UNAVAILABLE);
+    }
+
+    public PartFailure(Code code, String detail, Throwable cause, boolean isOutage) {
         super(detail, cause);
         this.code = code;
+        this.isOutage = isOutage;
     }
 
     public static PartFailure alreadyJoined(String service) {
@@ -59,8 +65,9 @@ public final class PartFailure extends RuntimeException {
                         + "set its instance_url, write in one request, or declare the endpoint independent");
     }
 
-    public boolean isUnavailable() {
-        return code == Code.UNAVAILABLE;
+    /** Tells whether a consumer's record waits after this failure. */
+    public boolean isOutage() {
+        return isOutage;
     }
 
     public Reply reply() {
