@@ -23,6 +23,7 @@ _SCHEDULES = ("integration/postgres/test_schedules.py", "integration/mysql/test_
 _NOT_ON_MARIADB = ("scenes/test_killed_group.py", "scenes/test_joining_caller.py::test_one_chain_mixes_all_languages")
 _SILENCE = next(job for job in JOBS if job.name == "silence")
 _SILENCE_PROGRAMS = _SILENCE.targets.names if _SILENCE.targets else ()
+_RELEASED = [job for job in JOBS if job.name in ("api", "languages")]  # whose released tests run again
 
 ON_REQUEST = ("kubernetes",)  # needs a cluster
 
@@ -46,6 +47,12 @@ def _part(
 
 _PARTS = (
     _part("helm", _tests("helm/rendered")),
+    _part(
+        "released",
+        _tests("compatibility/campaign_released_tests.py", "compatibility/campaign_released_cpp.py"),
+        targets=tuple(name for job in _RELEASED if job.targets for name in job.targets.names),
+        needs=("clang", *(need for job in _RELEASED for need in job.needs)),
+    ),
     _part("clients", _tests("clients")),
     _part("languages", _tests("languages/test_killed_services.py", "languages/campaign_pages.py", TRANSACTIONS=340)),
     _part("scenes", _tests("scenes", EVERY_STORE=1)),
