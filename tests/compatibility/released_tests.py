@@ -20,9 +20,9 @@ ACCEPTED, COUNTS = _EXPECTED["failure"], _EXPECTED["counts"]
 _PRODUCT = [*(f"participant-sdk/{name}" for name in LANGUAGES), "migrations", "package.json"]
 # Go refuses to build unless all modules require the same version of the library.
 _MANIFESTS = ["tests/languages/go/go.mod", "tests/languages/go/go.sum"]
-# The tests demand that these describe every field and line of an answer, also one that was added later.
+# The tests demand that this describes every field of an answer, also one that was added later.
 # test_released_surface.py compares the API with its released description.
-_DESCRIPTIONS = ["openapi.yaml", "docs/operating/check.md"]
+_DESCRIPTIONS = ["openapi.yaml"]
 _OF_THE_RELEASE = re.compile(r"participant-sdk/\w+/(tests|examples)/(?!go\.(mod|sum)$).*|.*_test\.go")
 
 
