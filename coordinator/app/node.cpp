@@ -79,10 +79,7 @@ Node::~Node() {
 std::expected<void, StartError> Node::start() {
     threads_ = std::make_unique<transport::IoThreads>(configuration_.io_threads, "io");
     threads_->start();
-    work_watch_ = std::make_unique<WorkWatch>(
-        threads_->size(), [this](std::size_t thread, std::function<void()> answer) {
-            threads_->post(thread, std::move(answer));
-        });
+    work_watch_ = WorkWatch::of(*threads_);
     loop_ = std::make_unique<CoreLoop>(with_seed(configuration_.transactions),
                                        configuration_.max_queued_requests,
                                        static_cast<CoreObserver&>(*this));
