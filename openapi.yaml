@@ -7672,8 +7672,8 @@ components:
         many-aborts, certificate-expires,
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
-        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind
-        or slow-service. Later versions may add values.
+        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
+        slow-service or flow-aborts. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7748,6 +7748,7 @@ components:
       - no-age-indexes
       - clean-up-behind
       - slow-service
+      - flow-aborts
     NodeFacts:
       type: object
       required:
@@ -8909,6 +8910,51 @@ components:
           type: integer
           minimum: 0
           description: Transactions that wait for it. Above 2,000 unfinished transactions the count may be 10 s old.
+        flows:
+          type: array
+          description: The five flows with the most unfinished transactions at this participant, the largest first. The flow with
+            the highest share of recent aborts is among them, or follows. The field is absent if there is no flow to show.
+          items:
+            $ref: '#/components/schemas/Flow'
+    Flow:
+      type: object
+      description: The transactions of one caller with the same participants and a similar timeout. Flows
+        take turns at a busy participant.
+      required:
+      - participants
+      - protocol
+      - timeout
+      - running
+      - waiting
+      - aborts
+      properties:
+        caller:
+          type: string
+          description: The caller's name in the access file. It is absent without authentication.
+        participants:
+          type: array
+          description: The participants that the transactions name when they begin.
+          items:
+            type: string
+        protocol:
+          type: string
+          description: The protocol of the latest transaction, as in a submission.
+        timeout:
+          $ref: '#/components/schemas/Duration'
+          description: The timeout of the latest transaction.
+        running:
+          type: integer
+          minimum: 0
+          description: The number of unfinished transactions that do not count as `waiting`.
+        waiting:
+          type: integer
+          minimum: 0
+          description: The number of transactions that wait for room at any of their participants, or for their turn at this one.
+        aborts:
+          type: integer
+          minimum: 0
+          description: The number of transactions of the last one to two minutes that aborted by a lock conflict at this
+            participant, or that waited for it until their deadline.
     LockName:
       type: string
       pattern: ^[A-Za-z0-9._:/-]{1,128}$

@@ -3,6 +3,7 @@
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/groups/registrations.hpp"
 #include "coordinator/cli/json_members.hpp"
+#include "coordinator/cli/table.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
@@ -112,6 +113,34 @@ ExitCode pin_current_database(Session& session, const std::string& name) {
     pin.base_url = cell(stored, "base_url");
     pin.database = cell(stored, "database");
     return edit_registration(session, name, std::move(pin));
+}
+
+void print_with_flows(const std::string& body, bool json) {
+    print_participants(body, json);
+    const Json health = parse(body).value_or(Json::object()).value("health", Json::object());
+    std::vector<Row> rows{{"CALLER", "PARTICIPANTS", "PROTOCOL", "TIMEOUT", "RUNNING",
+                           "WAITING FOR A TURN", "ABORTS"}};
+    for (const Json& flow : items(health, "flows")) {
+        std::string names;
+        for (const Json& name : items(flow, "participants")) {
+            names += (names.empty() ? "" : ",") + cell({{"name", name}}, "name");
+        }
+        rows.push_back({cell(flow, "caller"), names, cell(flow, "protocol"), cell(flow, "timeout"),
+                        cell(flow, "running"), cell(flow, "waiting"), cell(flow, "aborts")});
+    }
+    if (!json && rows.size() > 1) {
+        fmt::print("\n{}", format_table(rows));
+    }
+}
+
+void add_participant_get(CommandLine& line, CLI::App& group) {
+    auto name = std::make_shared<std::string>();
+    CLI::App& command = *group.add_subcommand(
+        "get", "Show a participant's health, and the largest flows of its transactions");
+    command.add_option("NAME", *name, "The participant")->required()->check(not_empty);
+    line.on(command, [name](Session& session) {
+        return show(session, {.target = path_of(*name) + "?health=true"}, print_with_flows);
+    });
 }
 
 void add_pin(CommandLine& line, CLI::App& group) {
@@ -272,6 +301,7 @@ void add_participant_commands(CommandLine& line) {
                     {.target = *with_health ? "/v1/participants?health=true" : "/v1/participants"},
                     print_participants);
     });
+    add_participant_get(line, group);
     add_set(line, group);
     add_pin(line, group);
     add_remove(line, group);

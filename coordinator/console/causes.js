@@ -134,6 +134,11 @@ export function stoppages({ guarantees = [], advice = [] } = {}, participants = 
       }
     }
   }
+  for (const { condition, subjects } of advice) {
+    if (condition === "flow-aborts") {
+      named.set("briefAborts", [...new Set([...named.get("briefAborts") || [], ...subjects])]);
+    }
+  }
   const isSlow = (/** @type {any} */ { name, health }) => health?.latency_ms
     && advice.some((/** @type {any} */ { condition, subjects }) => condition === "slow-service" && subjects.includes(name));
   const slowest = participants.filter(isSlow).sort((a, b) => b.health.latency_ms - a.health.latency_ms).slice(0, 1);

@@ -307,6 +307,12 @@ export const chinese = {
   // Participants
   for: "持续时间",
   calls: "调用数",
+  flows: "各调用方的负载",
+  flowCaller: "调用方",
+  flowParticipants: "全部参与者",
+  flowKind: "协议与超时",
+  flowRunning: "运行中",
+  flowAborts: "近期中止",
   waitingColumn: "等待的事务",
   map: "关系图",
   trafficOf: "速率基于最近 {span}内完成的 {n} 个事务",

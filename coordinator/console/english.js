@@ -306,6 +306,12 @@ export const english = {
   // Participants
   for: "For",
   calls: "Calls",
+  flows: "Load by caller",
+  flowCaller: "Caller",
+  flowParticipants: "All participants",
+  flowKind: "Protocol and timeout",
+  flowRunning: "Running",
+  flowAborts: "Recent aborts",
   waitingColumn: "Waiting",
   map: "Map",
   trafficOf: ["Rates of the {n} transaction that finished in the last {span}", "Rates of the {n} transactions that finished in the last {span}"],

@@ -44,6 +44,15 @@ function rowOf(participant) {
       button({ name: t("removeName", { name }), path: `v1/participants/${name}`, method: "DELETE", reason: "query", does: t("removeDoes") }, t("remove")))];
 }
 
+/** Shows who fills each service, while transactions wait for their turn or abort. @param {any[]} participants */
+function flowsOf(participants) {
+  const rows = participants.flatMap(({ name, health }) => (health?.flows || []).map((/** @type {any} */ flow) =>
+    [name, flow.caller, flow.participants.join(", "), `${flow.protocol}, ${flow.timeout}`, count(flow.running), count(flow.waiting), count(flow.aborts)]));
+  const isInTrouble = participants.some(({ health }) => health?.flows?.some((/** @type {any} */ flow) => flow.waiting + flow.aborts > 0));
+  return isInTrouble && card("flows", t("flows"), null, table(t("flows"),
+    [t("participant"), t("flowCaller"), t("flowParticipants"), t("flowKind"), t("flowRunning"), t("waitingColumn"), t("flowAborts")], rows));
+}
+
 /** PUT resets what it omits, so the other settings are sent as the leader has them at that moment. @param {any} [stored] */
 function define(stored = {}) {
   const { name = "", base_url = "" } = stored;
@@ -69,6 +78,7 @@ export async function show(place, live) {
       rechecks.cards(all),
       all.length > 0 && (traffic ? map(traffic, all, listOf) : card("map", t("map"), null, note(t("cannotRead", { why: error.message })))),
       table(t("participants"), [t("participant"), t("state"), t("for"), t("calls"), t("waitingColumn"), t("latencyColumn"), t("lastError"), t("address"), t("actions")],
-        all.map(rowOf), t("noParticipants")));
+        all.map(rowOf), t("noParticipants")),
+      flowsOf(all));
   });
 }

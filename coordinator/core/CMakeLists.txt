@@ -30,6 +30,7 @@ concordat_add_library(
         transactions/begin.cpp
         transactions/calls/branch_calls.cpp
         transactions/calls/call_scheduler.cpp
+        transactions/calls/flows.cpp
         transactions/calls/waiting_room.cpp
         transactions/cuts/cuts.cpp
         transactions/driver.cpp

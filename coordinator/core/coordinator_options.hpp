@@ -12,6 +12,11 @@ namespace concordat::core {
 
 struct PlainReading;
 
+/// By how much small flows may exceed a limit on transactions or requests that a large flow fills.
+[[nodiscard]] constexpr std::size_t reserve_above(std::size_t limit) noexcept {
+    return limit / 8;
+}
+
 struct CoordinatorOptions {
     NodeId node;
     std::uint64_t seed = 0; ///< jitter and capabilities

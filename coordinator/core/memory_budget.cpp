@@ -8,15 +8,17 @@
 
 namespace concordat::core {
 
-std::optional<Rejected> MemoryBudget::check(std::size_t bytes) const {
-    if (has_room(bytes)) {
+std::optional<Rejected> MemoryBudget::check(std::size_t bytes, std::size_t of_flow) const {
+    if (has_room(bytes + (of_flow < reserve() / 4 ? 0 : reserve()))) {
         return std::nullopt;
     }
-    return overloaded(Limit::payloads, "unfinished transactions, sessions and claims take " +
-                                           std::to_string(used()) + " bytes, this request needs " +
-                                           std::to_string(bytes) +
-                                           " more, and transactions.max_pending_size allows " +
-                                           std::to_string(options_.max_pending_bytes));
+    return overloaded(Limit::payloads,
+                      "unfinished transactions, sessions and claims take " +
+                          std::to_string(used()) + " bytes, this request needs " +
+                          std::to_string(bytes) +
+                          " more, and transactions.max_pending_size allows " +
+                          std::to_string(options_.max_pending_bytes) +
+                          (has_room(bytes) ? ", of which the rest is kept for smaller flows" : ""));
 }
 
 void MemoryBudget::applied(const Command& command) noexcept {

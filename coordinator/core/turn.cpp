@@ -216,7 +216,7 @@ void Turn::after_commit(Then then) {
 }
 
 bool Turn::has_room(RequestToken token, bool may_have_begun) {
-    if (waiting_ < options_.max_waiting_requests) {
+    if (waiting_ < options_.max_waiting_requests + reserve_above(options_.max_waiting_requests)) {
         return true;
     }
     reply(token, Rejected{RejectCode::overloaded, "too many requests are waiting", std::nullopt,

@@ -70,6 +70,7 @@ struct Exchange {
     bool is_joined = false;     ///< a submission of work that its services have begun already
     ExchangePtr relayed_for{};  ///< the client's exchange, if this one goes to another group
     std::size_t relayed_to = 0; ///< that group's place in the list
+    std::size_t participants_hash = 0; ///< of a submission, in any order
     // What the renderer has to know about the request.
     bool opens = false;                     ///< interactive submission: 201 when not decided
     bool to_completion = false;             ///< wait_for: completion

@@ -140,10 +140,23 @@ Forwarder::Place place_of(const ClusterView& view, std::optional<core::NodeId> n
                : Forwarder::Place{found->api_url, has_moved ? found->address : std::string()};
 }
 
-Forwarder::Forwarder(transport::IoThreads& threads, const ApiOptions& options) {
+Forwarder::Forwarder(transport::IoThreads& threads, const ApiOptions& options)
+    : max_forwards_(options.max_forwards) {
     for (int kind = 0; kind <= std::to_underlying(Waits::for_change); ++kind) {
         clients_.emplace_back(threads, client_options(options, static_cast<Waits>(kind)));
     }
+    clients_.emplace_back(threads, client_options(options, Waits::no));
+}
+
+// Requests that wait for one team's service must not delay other teams. So small flows pass a busy
+// pool. Half full counts as busy, because each io thread has its own part of a pool.
+transport::Client& Forwarder::pool_for(Waits waits, std::size_t of_flow) {
+    transport::Client& usual = clients_.at(std::to_underlying(waits));
+    transport::Client& reserve = clients_.back();
+    const bool passes = waits > Waits::for_decision && of_flow < max_forwards_ / 4 &&
+                        usual.statistics().in_flight >= max_forwards_ / 2 &&
+                        reserve.statistics().in_flight < 2 * max_forwards_;
+    return passes ? reserve : usual;
 }
 
 std::uint64_t Forwarder::count() const noexcept {
@@ -199,10 +212,12 @@ void Forwarder::send(const transport::Request& request, const Place& place, Term
     out.is_abandoned = [node = terms.is_given_up, caller = terms.has_hung_up](bool is_pool_full) {
         return is_raised(node) || (is_pool_full && is_raised(caller));
     };
-    transport::Client& client = clients_.at(std::to_underlying(terms.waits));
+    auto& of_flow = by_flow_[(terms.flow + std::to_underlying(terms.waits)) % by_flow_.size()];
+    transport::Client& client = pool_for(terms.waits, of_flow++);
     client.send(url->origin, std::move(out),
-                [this, terms = std::move(terms),
+                [this, &of_flow, terms = std::move(terms),
                  callback = std::move(callback)](transport::Client::Result result) mutable {
+                    --of_flow;
                     if (result) {
                         const auto effect = leaderless(*result);
                         const bool is_from_a_node = result->status < 500 || read_problem(*result);

@@ -20,6 +20,7 @@
 #include "coordinator/http/routes.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -53,6 +54,7 @@ public:
         Sender self = Sender::member;
         std::chrono::milliseconds timeout{};
         Waits waits = Waits::no;
+        std::size_t flow = 0; ///< a hash, which is equal for requests that wait for the same things
         bool has_effect = false;
         Problem lost{};     ///< is told when no answer comes, with code and detail
         Flag is_given_up{}; ///< the node has fallen silent
@@ -78,8 +80,12 @@ public:
     void stop();
 
 private:
+    [[nodiscard]] transport::Client& pool_for(Waits waits, std::size_t of_flow);
+
+    const std::size_t max_forwards_;
+    std::array<std::atomic<std::uint32_t>, 4093> by_flow_{}; ///< requests on their way, by hash
     std::atomic<bool> is_stopping_{false};
-    std::deque<transport::Client> clients_; ///< one for each value of Waits
+    std::deque<transport::Client> clients_; ///< one for each value of Waits, and the reserve
 };
 
 /// Empty for an unknown node. `has_moved` prefers the address at which the log reaches it.

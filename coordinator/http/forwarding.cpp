@@ -46,6 +46,10 @@ Waits kind_of_wait(const Exchange& exchange) {
     return waits == Waits::for_change && exchange.request.query().empty() ? Waits::no : waits;
 }
 
+std::size_t flow_of(const Exchange& exchange) {
+    return std::hash<std::string>()(exchange.caller.name) + exchange.participants_hash;
+}
+
 /// Turns anything but an answer of the other group's leader into a failure that names the group.
 void verify_relayed(const Exchange& exchange, const std::string& url, Forwarder::Answer& answer) {
     const auto problem = read_problem(answer.response);
@@ -132,6 +136,7 @@ void Api::send_on(const ExchangePtr& exchange, const Hop& hop) {
                     {.self = hop.self,
                      .timeout = (names_wait ? wait : options.max_wait) + options.forward_margin,
                      .waits = kind_of_wait(*exchange),
+                     .flow = flow_of(exchange->relayed_for ? *exchange->relayed_for : *exchange),
                      .has_effect = !exchange->route->changes_nothing(),
                      .lost = completed(*exchange, {}),
                      .is_given_up = {watch, &watch->is_given_up},

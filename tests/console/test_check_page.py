@@ -40,3 +40,15 @@ def test_the_banner_is_green_only_while_orders_and_events_flow(shop, look):
     expect(page.locator(".verdict.bad a")).to_contain_text(["Transactions abort at inventory", "No answer from stock"])
     page.get_by_role("link", name="Transactions abort").click()
     expect(page.get_by_role("row", name="Transactions commit")).to_contain_text("3 aborted by a lock conflict")
+
+
+def test_failing_orders_show_beside_a_job_that_thrives(shop, look):
+    for number in range(20):
+        shop.order(f"job-{number}", "inventory")
+    shop.participants["inventory"].script("prepare", answer(200, vote="no", kind="conflict", reason="locked"))
+    for number in range(3):
+        shop.order(f"locked-{number}", "orders", "inventory")
+    page = look(f"{shop.url}/console/")
+    expect(page.locator(".verdict.bad")).to_contain_text("Transactions abort at inventory")
+    page.goto(f"{shop.url}/console/#/participants")
+    expect(page.get_by_role("row", name="inventory, orders").locator("[data-label='Recent aborts']")).to_have_text("3")

@@ -69,6 +69,8 @@ enum class Course : std::uint8_t {
     flash_sale,
     /// With ordered prepares, a service is down for a while. Then all clients want two rows.
     ordered_sale,
+    /// Orders share their services with a batch, and leadership changes.
+    shared_services,
     /// Transactions call each service several times: first with single faults, then in trouble.
     tickets,
 };

@@ -136,4 +136,63 @@ void World::hold_an_ordered_sale() {
     come_to_rest();
 }
 
+void World::share_services() {
+    prepares_in_order_ = true;
+    open_the_sale();
+    const auto place = [this](int count, const char* other, std::int64_t amount,
+                              core::Duration timeout, core::Protocol protocol) {
+        for (; count > 0; --count) {
+            core::BeginRequest& begin = order_in_the_sale();
+            begin.branches = {booking("alpha", amount), booking(other, -amount)};
+            begin.timeout = timeout;
+            begin.protocol = protocol;
+            proceed("t" + std::to_string(last_order_));
+        }
+    };
+    const auto any_protocol = [this] {
+        return timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
+    };
+    const Participant& alpha = *participants_.at("alpha");
+    Participant& beta = *participants_.at("beta");
+    const std::size_t bound = std::size_t{2} * alpha.registration().definition.max_concurrent_calls;
+    const auto await_commits = [&](std::size_t count, std::size_t most_prepared) {
+        for (const Milliseconds end = timeline_.now() + 60'000; ledger_.committed() < count;) {
+            timeline_.run_until(timeline_.now() + 5);
+            if (alpha.server().prepared_gids().size() > most_prepared) {
+                throw Violation("prepared branches exceed their bound" + describe());
+            }
+            if (timeline_.now() > end) {
+                throw Violation("a flow makes no progress" + describe());
+            }
+        }
+    };
+
+    // Nothing is skipped in a lone batch, so the bound holds across a change of leader.
+    std::size_t committed = ledger_.committed();
+    beta.pause(timeline_.between(500, 4'000));
+    place(clients, "beta", 2, std::chrono::hours{1}, any_protocol());
+    timeline_.after(timeline_.between(200, 2'000), [this] { transfer_leadership(); });
+    await_commits(committed + clients, bound);
+    come_to_rest();
+
+    // Orders that arrive behind a batch commit before most of it.
+    committed = ledger_.committed();
+    const auto received = participants_.at("gamma")->balance();
+    place(2 * clients, "beta", 2, std::chrono::hours{1}, any_protocol());
+    await_commits(committed + 5, bound);
+    place(2, "gamma", 3, std::chrono::seconds{30}, any_protocol());
+    await_commits(committed + clients + clients / 2, bound + 2);
+    if (participants_.at("gamma")->balance() == received) {
+        throw Violation("a flow starves" + describe());
+    }
+
+    // Here the holder of the row need not be among the oldest. All must end, and agree.
+    for (const int seconds : {2, 5, 100}) {
+        place(15, "beta", hot_amount, std::chrono::seconds{seconds}, any_protocol());
+    }
+    timeline_.run_until(timeline_.now() + timeline_.between(200, 2'000));
+    transfer_leadership();
+    come_to_rest();
+}
+
 } // namespace concordat::simulation

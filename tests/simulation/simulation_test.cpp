@@ -270,6 +270,10 @@ TEST(Simulation, bounds_prepared_branches_and_forms_no_cycle_of_waits) {
     expect_no_violation("ordered_sale");
 }
 
+TEST(Simulation, starves_no_flow_and_keeps_the_bound_under_a_new_leader) {
+    expect_no_violation("shared_services");
+}
+
 TEST(Simulation, commits_exactly_the_requests_that_the_caller_has_seen) {
     expect_no_violation("tickets");
 }

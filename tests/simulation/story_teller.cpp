@@ -134,6 +134,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"only_voter_disk", Course::only_voter_disk},
         {"flash_sale", Course::flash_sale},
         {"ordered_sale", Course::ordered_sale},
+        {"shared_services", Course::shared_services},
         {"tickets", Course::tickets},
         {"slow_leader", Course::slow_leader},
         {"restored_everywhere", Course::restored_everywhere},

@@ -67,16 +67,12 @@ void World::follow(Course course) {
         lose_all_and_restore();
         break;
     case Course::reused_saga:
-        reuse_a_saga();
-        break;
     case Course::half_done_sagas:
-        repeat_half_done_sagas();
+        course == Course::reused_saga ? reuse_a_saga() : repeat_half_done_sagas();
         break;
     case Course::old_leader_disk:
-        set_back_the_leader();
-        break;
     case Course::only_voter_disk:
-        set_back_the_only_voter();
+        course == Course::old_leader_disk ? set_back_the_leader() : set_back_the_only_voter();
         break;
     case Course::slow_leader:
         slow_down_leaders();
@@ -110,6 +106,9 @@ void World::follow(Course course) {
     case Course::flash_sale:
     case Course::ordered_sale:
         course == Course::flash_sale ? hold_a_flash_sale() : hold_an_ordered_sale();
+        break;
+    case Course::shared_services:
+        share_services();
         break;
     case Course::tickets:
         keep_parts_open();

@@ -157,6 +157,7 @@ private:
     void slow_down_leaders();
     void hold_a_flash_sale();
     void hold_an_ordered_sale();
+    void share_services();
     void open_the_sale();
     core::BeginRequest& order_in_the_sale();
     void keep_parts_open();

@@ -525,6 +525,14 @@ const ClaimRecord* LockTable::find(const Xid& xid) const {
     return transactions_ == 0 ? nullptr : find(session_for(xid), only_claim);
 }
 
+bool LockTable::keeps_others_waiting(const Xid& xid) const {
+    const ClaimRecord* claim = find(xid);
+    return claim != nullptr && std::ranges::any_of(claim->locks, [this](const ClaimedLock& held) {
+               const Lock& lock = *find_lock(held.name);
+               return !lock.waiting_exclusive.empty() || !lock.waiting_shared.empty();
+           });
+}
+
 const LockTable::Lock* LockTable::find_lock(const std::string& name) const {
     const auto place = locks_.find(name);
     return place == locks_.end() ? nullptr : &place->second;

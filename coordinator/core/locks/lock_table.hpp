@@ -149,6 +149,8 @@ public:
     /// Of a transaction; nullptr: it has none, or none any more.
     [[nodiscard]] const ClaimRecord* find(const Xid& xid) const;
     [[nodiscard]] const Lock* find_lock(const std::string& name) const;
+    /// Whether any claim waits for a lock that this transaction names.
+    [[nodiscard]] bool keeps_others_waiting(const Xid& xid) const;
     /// Somebody holds it, or a slot of it, with this token.
     [[nodiscard]] bool is_held_with(const std::string& name, std::uint64_t token) const;
     /// The claim that one of this session is under; nullptr: none that is there.

@@ -244,15 +244,35 @@ std::optional<Rejected> Transactions::check_begin(const BeginRequest& request) {
     if (auto refusal = check_locks(request.locks)) {
         return refusal;
     }
-    if (auto full = reached_limit()) {
+    if (!reached_limit() && budget_.has_room(bytes + budget_.reserve())) {
+        return std::nullopt; // That saves the search for its flow.
+    }
+    const Flow* flow = find_flow(request, timeout);
+    if (auto full = reached_limit(flow == nullptr ? 0 : flow->transactions)) {
         return full;
     }
-    return budget_.check(bytes);
+    return budget_.check(bytes, flow == nullptr ? 0 : flow->bytes);
 }
 
-/// That refuses every new transaction, however small.
-std::optional<Rejected> Transactions::reached_limit() const {
-    if (live_.count() >= options_.max_in_flight) {
+const Flow* Transactions::find_flow(const BeginRequest& request, Duration timeout) {
+    FlowKey key;
+    key.set(state_.stamp().empty() ? "" : request.caller, request.mode, timeout);
+    std::vector<CallLane*> lanes;
+    lanes.reserve(request.branches.size());
+    for (const BranchSpec& branch : request.branches) {
+        lanes.push_back(&calls_.lane(branch.participant));
+        key.add(branch);
+    }
+    return calls_.flows().find(std::move(lanes), key);
+}
+
+/// A flow may take half of a reserve, so that two stuck flows still leave some to others.
+std::optional<Rejected> Transactions::reached_limit(std::optional<std::size_t> of_flow) const {
+    const auto allowed = [of_flow](std::size_t limit) {
+        const std::size_t reserve = reserve_above(limit);
+        return limit + (of_flow && 2 * *of_flow < reserve ? reserve : 0);
+    };
+    if (live_.count() >= allowed(options_.max_in_flight)) {
         return overloaded(Limit::transactions, std::to_string(live_.count()) +
                                                    " transactions are unfinished, and "
                                                    "transactions.max_in_flight allows no more");
@@ -263,7 +283,7 @@ std::optional<Rejected> Transactions::reached_limit() const {
     if (turn_.refusal()) {
         return overloaded(Limit::log, "the decision log takes no more at the moment");
     }
-    if (turn_.waiting() >= options_.max_waiting_requests) {
+    if (turn_.waiting() >= allowed(options_.max_waiting_requests)) {
         return overloaded(Limit::requests, "too many requests are waiting");
     }
     return std::nullopt;

@@ -32,6 +32,11 @@ bool waits_for_cut(const VolatileTransaction& transaction, const Decide& decisio
            std::ranges::any_of(transaction.branches, commits_in_cut);
 }
 
+void count_recent(const VolatileBranch& branch, std::uint64_t WorkCounts::* count, Instant now) {
+    ++(branch.lane->recent_work.current(now).*count);
+    ++(branch.share->recent_work.current(now).*count);
+}
+
 } // namespace
 
 VolatileBranch& Lifecycle::add_branch(VolatileTransaction& transaction, BranchSpec spec) {
@@ -44,10 +49,14 @@ VolatileBranch& Lifecycle::add_branch(VolatileTransaction& transaction, BranchSp
     branch.lane = &calls_.lane(spec.participant);
     branch.spec = std::move(spec);
     live_.keep_branch(transaction, branch.spec.payload->size());
+    if (transaction.flow != nullptr) {
+        Flows::add(branch);
+    }
     return branch;
 }
 
 void Lifecycle::begin(VolatileTransaction& transaction, std::vector<BranchSpec> branches) {
+    calls_.flows().add(transaction);
     transaction.deadline = turn_.now() + transaction.begin.timeout;
     set_deadline(transaction, transaction.begin.timeout);
     live_.note(transaction, EventKind::begun);
@@ -136,6 +145,11 @@ void Lifecycle::wake_at(VolatileTransaction& transaction, Instant at) {
 
 void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& decision) {
     CONCORDAT_ASSERT(!transaction.decision);
+    if (decision.outcome == Outcome::committed && transaction.is_paced &&
+        transaction.first_call_at) {
+        transaction.flow->pace.note_commit(turn_.now() - *transaction.first_call_at,
+                                           transaction.begin.timeout);
+    }
     transaction.decision = decision.outcome;
     calls_.room().recount(transaction);
     if (decision.outcome == Outcome::aborted) {
@@ -182,10 +196,9 @@ void Lifecycle::decided(VolatileTransaction& transaction, const Decide& decision
     ++figures_.decided[protocol][static_cast<std::size_t>(decision.outcome)];
     ++figures_.decided_by_reason[static_cast<std::size_t>(decision.reason)];
     figures_.decision_times[protocol].add(turn_.now() - transaction.accepted_at);
-    ++decisions_;
     for (const VolatileBranch& branch : transaction.branches) {
-        if (std::exchange(branch.lane->counted_decision, decisions_) != decisions_) {
-            ++branch.lane->recent_work.current(turn_.now()).decided;
+        if (branch.is_first_in_lane) {
+            count_recent(branch, &WorkCounts::decided, turn_.now());
         }
     }
 }
@@ -202,8 +215,8 @@ void Lifecycle::note_abort(const VolatileTransaction& transaction, const Decide&
         if ((!refused || branch.refusal == RefusalKind::conflict) &&
             std::ranges::count(because_of, branch.spec.participant) > 0 &&
             failed.insert(branch.lane).second) {
-            WorkCounts& counts = branch.lane->recent_work.current(turn_.now());
-            ++(refused ? counts.conflicts : counts.deadlines);
+            count_recent(branch, refused ? &WorkCounts::conflicts : &WorkCounts::deadlines,
+                         turn_.now());
         }
     }
     aborts_.push_back({decision.xid, decision.reason, std::move(because_of), decision.detail});
@@ -217,7 +230,7 @@ void Lifecycle::propose_end(VolatileTransaction& transaction) {
     }
     if (std::ranges::find(transaction.waiters, WaitFor::completion, &Waiter::until) !=
             transaction.waiters.end() ||
-        keeps_others_waiting(transaction)) {
+        state_.locks().keeps_others_waiting(transaction.xid)) {
         propose_end_now(transaction);
         return;
     }
@@ -226,14 +239,6 @@ void Lifecycle::propose_end(VolatileTransaction& transaction) {
         late_ends_since_ = turn_.now();
     }
     late_ends_.push_back(&transaction);
-}
-
-bool Lifecycle::keeps_others_waiting(const VolatileTransaction& transaction) const {
-    const ClaimRecord* locks = state_.locks().find(transaction.xid);
-    return locks != nullptr && std::ranges::any_of(locks->locks, [this](const ClaimedLock& held) {
-               const LockTable::Lock& lock = *state_.locks().find_lock(held.name);
-               return !lock.waiting_exclusive.empty() || !lock.waiting_shared.empty();
-           });
 }
 
 Ticket Lifecycle::propose_end_now(VolatileTransaction& transaction) {
@@ -277,6 +282,7 @@ void Lifecycle::ended(VolatileTransaction& transaction) {
     timers_.cancel(transaction.wake_timer);
     live_.finished(transaction);
     calls_.room().recount(transaction);
+    calls_.flows().remove(transaction);
 }
 
 } // namespace concordat::core

@@ -72,15 +72,12 @@ public:
     [[nodiscard]] std::vector<SagaAlarm> take_alarms() { return std::exchange(alarms_, {}); }
 
 private:
-    [[nodiscard]] bool keeps_others_waiting(const VolatileTransaction& transaction) const;
-
     BranchCalls& calls_;
     WaitingClients& clients_;
     std::vector<VolatileTransaction*> late_ends_;
     Instant late_ends_since_{};
     std::vector<VolatileTransaction*> finished_at_begin_;
     std::vector<std::pair<Xid, Command>> held_commits_;
-    std::uint64_t decisions_ = 0;
     std::vector<Abort> aborts_;
     std::vector<SagaAlarm> alarms_;
 };

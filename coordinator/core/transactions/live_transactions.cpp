@@ -100,7 +100,7 @@ bool LiveTransactions::keep_event(VolatileTransaction& transaction, std::size_t 
     if (bytes == 0 || !transaction.is_live()) {
         return true;
     }
-    if (!budget_.has_room(bytes)) {
+    if (!budget_.has_room(bytes + budget_.reserve())) {
         return false;
     }
     keep(transaction, bytes);
@@ -111,7 +111,7 @@ void LiveTransactions::keep_branch(VolatileTransaction& transaction, std::size_t
     transaction.kept_bytes += weight::branch;
     (transaction.keeps_payloads ? transaction.kept_bytes : transaction.payload_bytes) +=
         payload_bytes;
-    budget_.add(weight::branch + payload_bytes);
+    add_bytes(transaction, weight::branch + payload_bytes);
 }
 
 void LiveTransactions::keep_results(VolatileTransaction& transaction) {
@@ -147,6 +147,7 @@ void LiveTransactions::decided(VolatileTransaction& transaction) {
         }
     }
     budget_.remove(transaction.payload_bytes);
+    transaction.flow->bytes -= transaction.payload_bytes;
     transaction.payload_bytes = 0;
 }
 

@@ -48,7 +48,7 @@ public:
     /// Counts bytes in the budget until the transaction has finished.
     void keep(VolatileTransaction& transaction, std::size_t bytes) noexcept {
         transaction.kept_bytes += bytes;
-        budget_.add(bytes);
+        add_bytes(transaction, bytes);
     }
     /// Counts a branch, and its payload for as long as that is needed.
     void keep_branch(VolatileTransaction& transaction, std::size_t payload_bytes);
@@ -76,6 +76,12 @@ public:
     [[nodiscard]] std::size_t needing_attention() const noexcept { return attention_; }
 
 private:
+    void add_bytes(VolatileTransaction& transaction, std::size_t bytes) noexcept {
+        budget_.add(bytes);
+        if (transaction.flow != nullptr) { // Flows::add() counts the earlier ones.
+            transaction.flow->bytes += bytes;
+        }
+    }
     /// Counts what the event adds to the timeline. False: the budget has no room for it.
     [[nodiscard]] bool keep_event(VolatileTransaction& transaction, std::size_t detail_bytes);
     void link_by_age(VolatileTransaction& transaction, Duration age);

@@ -107,7 +107,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
     }
     auto refusal = check_branch(request.branch);
     if (!refusal) {
-        refusal = budget_.check(weight::of(request.branch));
+        refusal = budget_.check(weight::of(request.branch), transaction->flow->bytes);
     }
     if (refusal) {
         refusal->xid = request.xid;

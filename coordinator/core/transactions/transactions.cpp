@@ -16,6 +16,19 @@ std::uint64_t random_sequence(CapabilitySource& source) {
     return lowest + source.next_number() % (8 * lowest);
 }
 
+/// Tells the flow that it is overloaded, unless an outage or a payload that fails was the cause.
+void note_deadline(const VolatileTransaction& transaction, Instant now) {
+    const Duration timeout = transaction.begin.timeout;
+    const auto has_failed = [&](const VolatileBranch& branch) {
+        return branch.has_failed || branch.lane->room.is_failing(now - timeout / 4);
+    };
+    if (transaction.is_paced && !transaction.decision &&
+        std::ranges::none_of(transaction.branches, has_failed)) {
+        transaction.flow->pace.note_missed_deadline(now - transaction.first_call_at.value_or(now),
+                                                    timeout, now);
+    }
+}
+
 } // namespace
 
 Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState& state,
@@ -67,6 +80,7 @@ void Transactions::fire(const TransactionTimer& timer) {
     switch (timer.kind) {
     case TransactionTimer::Kind::deadline:
         transaction.deadline_timer = 0;
+        note_deadline(transaction, turn_.now());
         transaction.driver->deadline_passed(transaction);
         return;
     case TransactionTimer::Kind::retry: {
@@ -89,7 +103,7 @@ std::optional<Instant> Transactions::next_timer() const {
     std::optional<Instant> earliest = timers_.next();
     for (const std::optional<Instant> at :
          {life_.next_timer(), sagas_.next_timer(), live_.next_mark(), cuts_.next_timer(),
-          rechecks_.next_timer(),
+          rechecks_.next_timer(), calls_.room().next_timer(),
           lists_.empty() && !census_.is_counting() ? std::nullopt : std::optional{turn_.now()}}) {
         if (at && (!earliest || *at < *earliest)) {
             earliest = at;
@@ -186,11 +200,12 @@ void Transactions::begin_leadership() {
     for (const std::string_view xid : state_.transactions().unfinished()) {
         unfinished.push_back(state_.find(Xid{std::string{xid}}));
     }
-    std::ranges::sort(unfinished,
-                      [](const TransactionRecord* left, const TransactionRecord* right) {
-                          return std::tie(left->begun_index, left->begin.xid) <
-                                 std::tie(right->begun_index, right->begin.xid);
-                      });
+    std::ranges::sort(unfinished, [](const TransactionRecord* left,
+                                     const TransactionRecord* right) {
+        return std::tie(left->begun_index, left->arrival, left->begin.created_at, left->begin.xid) <
+               std::tie(right->begun_index, right->arrival, right->begin.created_at,
+                        right->begin.xid);
+    });
     for (const TransactionRecord* record : unfinished) {
         driver_of(record->begin.protocol).resume(*record);
     }

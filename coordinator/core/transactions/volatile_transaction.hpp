@@ -81,8 +81,9 @@ using TransactionTimers = TimerQueue<TransactionTimer>;
 enum class Room : std::uint8_t {
     not_counted, ///< It neither waits there nor makes others wait.
     wanted,      ///< It will ask before its first prepare.
+    resumed,     ///< The same, but an earlier leader may have let it pass already.
     awaited,
-    taken ///< Its branches count towards CallLane::owed.
+    taken ///< Its branches count towards LaneRoom::owed.
 };
 
 /// A client that waits for this transaction.
@@ -120,8 +121,11 @@ struct VolatileBranch : QueuedCall {
     bool begins = false;            ///< its operation takes locks, and nothing waits for it
     bool may_hold_rows = false;     ///< by what its prepares were answered
     bool meets_stranger = false;    ///< another database has refused the latest call
-    bool is_owed = false;           ///< it is part of CallLane::owed
-    bool was_overtaken = false;     ///< a younger transaction has taken its participant's room
+    bool has_failed = false;        ///< the latest call got no connection, or an error such as 500
+    bool is_first_in_lane = false;  ///< no earlier branch of its transaction has this participant
+    bool is_owed = false;           ///< it is part of LaneRoom::owed
+    bool is_reserved = false;       ///< it is part of LaneRoom::reserved
+    bool approaches = false;        ///< it is part of Share::approaching
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
@@ -139,7 +143,7 @@ struct VolatileBranch : QueuedCall {
 
 /// The leader's working state of one transaction. It is lost with the leadership, so safety must
 /// never depend on it alone: the next leader assumes that every call which the log allows was sent.
-struct VolatileTransaction {
+struct VolatileTransaction : FlowQueue<VolatileTransaction>::Entry {
     Xid xid;
     /// As it is logged, but its branches and, once it is applied, its metadata and idempotency key.
     Begin begin;
@@ -162,7 +166,12 @@ struct VolatileTransaction {
     bool keeps_payloads = false; ///< they are needed after the decision
     bool may_overdraw = false;   ///< see LiveTransactions::may_get_result
     Room room = Room::not_counted;
-    std::uint64_t arrival = 0; ///< its number in the WaitingRoom
+    bool is_owed = false; ///< it is part of Flow::admitted
+    bool is_backlog =
+        false; ///< it has waited in a large flow, so no earlier leader seems to have run it
+    bool is_paced = false;                ///< its flow's Pace applies to it, and learns from it
+    Flow* flow = nullptr;                 ///< null once it has finished
+    std::optional<Instant> first_call_at; ///< by this leader
     Ticket begin_ticket = 0;
     Ticket decision_ticket = 0;
     Instant deadline;
@@ -203,8 +212,15 @@ struct VolatileTransaction {
 };
 
 /// The transaction's first prepare waits because of this branch's participant.
-[[nodiscard]] inline bool waits_for_room(const VolatileBranch& branch) noexcept {
-    return branch.transaction->room == Room::awaited && !branch.lane->has_room();
+[[nodiscard]] bool waits_for_room(const VolatileBranch& branch) noexcept;
+
+/// For the detail of an abort: why the branch has not answered. It is empty if that is not known.
+[[nodiscard]] inline std::string why_unanswered(const VolatileBranch& branch) {
+    const bool is_unsent = branch.queued && !branch.is_parked && branch.tries == 0 &&
+                           !branch.transaction->is_taken_over;
+    return is_unsent && branch.last_error.empty()
+               ? "the call was never sent, because other calls filled max_concurrent_calls"
+               : branch.last_error;
 }
 
 /// The leader calls the branch's participant, will call it again, or waits for an operator.

@@ -12,7 +12,8 @@ constexpr double high_abort_ratio = 0.2;
 constexpr std::chrono::seconds slow_answer{1};
 constexpr const char* look_for_locks =
     "Look for a long transaction or a slow statement in its database, as \"Transactions abort or "
-    "are slow\" in docs/operating/trouble.md shows";
+    "are slow\" in docs/operating/trouble.md shows. If it is overloaded, concordat participant get "
+    "NAME shows by whom";
 
 void judge_work(const std::string& name, const core::WorkCounts& work, Report& report) {
     if (work.abort_ratio() >= high_abort_ratio) {
@@ -28,13 +29,33 @@ void judge_work(const std::string& name, const core::WorkCounts& work, Report& r
              work.conflicts >= work.deadlines
                  ? look_for_locks
                  : "Start it and its database, or find what delays it. Its last error is in "
-                   "concordat participant list --health"});
+                   "concordat participant list --health, and its load in concordat participant get "
+                   "NAME"});
     }
     if (work.latency() >= slow_answer) {
         report.advise(Condition::slow_service, {name},
                       fmt::format("it takes {} ms on average to answer a prepare or a step",
                                   work.latency().count()),
                       look_for_locks);
+    }
+}
+
+/// A job that thrives keeps the participant's ratio low, even if all orders fail.
+void judge_each_flow(const std::string& name, const core::ParticipantHealth& health,
+                     Report& report) {
+    for (const core::FlowHealth& flow : health.flows) {
+        const core::WorkCounts& work = flow.recent;
+        if (work.abort_ratio() >= high_abort_ratio &&
+            health.recent.abort_ratio() < high_abort_ratio) {
+            report.advise(
+                Condition::flow_aborts, {name},
+                fmt::format("of {} similar transactions of {} within two minutes, {} aborted by a "
+                            "lock conflict there or at their deadline",
+                            work.decided,
+                            flow.caller.empty() ? "one caller" : "the caller " + flow.caller,
+                            work.conflicts + work.deadlines),
+                "See which flows fill the service with concordat participant get NAME");
+        }
     }
 }
 
@@ -70,6 +91,7 @@ void judge_flow(const Observations& seen, Report& report) {
         if (const auto health = seen.registry.health.find(name);
             health != seen.registry.health.end()) {
             judge_work(name.value(), health->second.recent, report);
+            judge_each_flow(name.value(), health->second, report);
         }
     }
     for (const auto& [id, facts] : seen.nodes) {

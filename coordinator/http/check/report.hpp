@@ -116,6 +116,7 @@ enum class Condition : std::uint8_t {
     no_age_indexes,
     clean_up_behind,
     slow_service,
+    flow_aborts,
 };
 
 /// From best to worst.
@@ -131,7 +132,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<73> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<74> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -203,7 +204,8 @@ inline constexpr Spellings<73> spellings<http::check::Condition>{"no-facts",
                                                                  "keeps-silent-clients",
                                                                  "no-age-indexes",
                                                                  "clean-up-behind",
-                                                                 "slow-service"};
+                                                                 "slow-service",
+                                                                 "flow-aborts"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

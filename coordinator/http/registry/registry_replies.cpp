@@ -16,6 +16,21 @@ std::string_view name_of(core::ParticipantHealth::State state) {
     return names.at(static_cast<std::size_t>(state));
 }
 
+void append_flow(std::string& out, const core::FlowHealth& flow) {
+    wire::ObjectWriter writer(out);
+    if (!flow.caller.empty()) {
+        writer.text("caller", flow.caller);
+    }
+    append_list(out, writer, "participants", flow.participants,
+                [&out](const auto& name) { wire::append_json_string(out, name.value()); });
+    writer.text("protocol", concordat::name_of(flow.protocol));
+    writer.text("timeout", wire::format_duration(flow.timeout));
+    writer.number("running", flow.running);
+    writer.number("waiting", flow.waiting);
+    writer.number("aborts", flow.recent.conflicts + flow.recent.deadlines);
+    writer.end();
+}
+
 void append_health(std::string& out, const core::ParticipantHealth& health) {
     wire::ObjectWriter writer(out);
     writer.text("state", name_of(health.state));
@@ -36,6 +51,10 @@ void append_health(std::string& out, const core::ParticipantHealth& health) {
     }
     if (health.lost > 0) {
         writer.number("lost", health.lost);
+    }
+    if (!health.flows.empty()) {
+        append_list(out, writer, "flows", health.flows,
+                    [&out](const auto& flow) { append_flow(out, flow); });
     }
     writer.end();
 }

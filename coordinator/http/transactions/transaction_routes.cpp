@@ -104,6 +104,14 @@ std::string owner_of(const Api& api, const Identity& caller) {
                                                                                  : std::string();
 }
 
+std::size_t hash_of_participants(const core::BeginRequest& request) {
+    std::size_t hash = 0;
+    for (const core::BranchSpec& branch : request.branches) {
+        hash += std::hash<std::string>()(branch.participant.value());
+    }
+    return hash;
+}
+
 void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) {
     auto decoded = decode_begin(exchange->request.body);
     std::vector<Complaint> complaints;
@@ -134,6 +142,7 @@ void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) 
     request.traceparent = std::move(trace.traceparent);
     request.tracestate = std::move(trace.tracestate);
     exchange->is_joined = request.joined;
+    exchange->participants_hash = hash_of_participants(request);
     exchange->opens = request.mode == core::Mode::interactive;
     exchange->to_completion = request.wait_for == core::WaitFor::completion;
     if (preferences.respond_async || exchange->opens) {

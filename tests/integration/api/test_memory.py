@@ -9,6 +9,7 @@ from ports import free_ports
 from stack import Cluster, metric, register_participant, wait_until
 
 LIMIT = 16 << 20
+RESERVE = LIMIT // 64  # for other flows
 SEGMENT = 4 << 20
 PAYLOAD = "x" * 100_000
 RECORD = 16_000  # at most, of a transaction with two branches and its timeline
@@ -50,7 +51,7 @@ def test_payloads_that_wait_have_a_limit(node, specification):
     idle = peak_memory(process)
     first = begin_until_refused(api, "first")
     assert LIMIT // (payloads + RECORD) <= len(first) <= LIMIT // payloads
-    wait_until(lambda: LIMIT - payloads - RECORD < metric(process.url, "concordat_transactions_pending_bytes") <= LIMIT,
+    wait_until(lambda: LIMIT - RESERVE - payloads - RECORD < metric(process.url, "concordat_transactions_pending_bytes") <= LIMIT,
                "the metric tells what waits")
 
     # Decided, they free their room, many times over; the log and its snapshots keep pace.

@@ -71,12 +71,20 @@ def test_a_wait_is_shown_with_the_name_of_the_service(shop):
 
 
 def test_the_abort_at_the_deadline_names_the_service(shop):
-    shop.fill()
+    shop.fill(timeout="59s")  # With a longer one, the late order would be another flow, and pass.
     shop.submit("late", timeout="2s")
     assert shop.outcome("late") == "aborted"
     assert shop.get("late")["detail"].startswith("orders: it had no room for the transaction before the deadline")
     assert not shop.inventory.of("late", "prepare")
     shop.expect_waiting(0)
+
+
+def test_another_flow_reaches_the_full_service_and_its_abort_names_it(shop):
+    shop.fill()
+    shop.submit("late", timeout="5s")
+    assert shop.outcome("late") == "aborted"
+    assert shop.orders.of("late", "prepare")
+    assert shop.get("late")["detail"].startswith("orders: ")
 
 
 @pytest.mark.parametrize("outage", OUTAGES)

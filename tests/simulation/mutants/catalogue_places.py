@@ -49,6 +49,6 @@ HOT_ROWS: list[Mutant] = [
         "each order prepares in the healthy service while the other one is down",
         "sale",
         ("prepared branches exceed their bound",),
-        (expression(DRIVER, "may_hold_rows ? Room::taken : Room::wanted", "Room::taken"),),
+        (expression(DRIVER, "is_resumed ? Room::resumed : Room::wanted", "Room::taken"),),
     ),
 ]

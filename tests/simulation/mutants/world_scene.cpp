@@ -51,6 +51,8 @@ void run_sale(std::uint64_t seed) {
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::flash_sale));
     static_cast<void>(
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::ordered_sale));
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::shared_services));
 }
 
 void run_tickets(std::uint64_t seed) {

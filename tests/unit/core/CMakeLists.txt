@@ -40,6 +40,7 @@ concordat_add_test(
         transaction_locks_test.cpp
         urgency_test.cpp
         voting_order_test.cpp
+        flows_test.cpp
         waiting_room_test.cpp
         wait_census_test.cpp
     PRIVATE concordat::core concordat::log

@@ -338,7 +338,7 @@ protected:
     }
     static CoordinatorOptions options() {
         CoordinatorOptions options = defaults();
-        options.max_pending_bytes = 2 * bare(2) + 100;
+        options.max_pending_bytes = (2 * bare(2) + 100) * 64 / 63; // with the reserve
         return options;
     }
     [[nodiscard]] bool last_is_refused() const {
@@ -396,7 +396,7 @@ TEST_F(LittleMemory, refuses_branches_that_join_later) {
     turn();
     const std::size_t opened = bare(0) + weight::of(Metadata{{"k", "123456789"}});
     EXPECT_EQ(core.figures().pending_bytes, opened);
-    const std::size_t room = options().max_pending_bytes - opened - weight::branch;
+    const std::size_t room = 2 * bare(2) + 100 - opened - weight::branch;
     const auto enlist = [&](std::size_t bytes) {
         core.request(next_token(), EnlistRequest{Xid{"t"},
                                                  {ParticipantName{"a"},

@@ -63,7 +63,7 @@ protected:
     }
     /// Transaction 1 is prepared at a, and waits for b. So transaction 2 waits in the coordinator.
     void fill_b(Duration timeout = 1h) {
-        submit("1", "ba");
+        submit("1", "ba", timeout + 30s); // That is still the same flow.
         answer("1a");
         submit("2", "ab", timeout);
         ASSERT_EQ(open(), "1b ");
@@ -81,7 +81,7 @@ TEST_F(RoomOfParticipants, a_slow_one_delays_only_those_that_name_it) {
 // Purpose: commits that fall behind would otherwise leave ever more branches prepared.
 TEST_F(RoomOfParticipants, the_oldest_goes_when_the_decisions_are_acknowledged) {
     fill_b();
-    submit("3", "abc");
+    submit("3", "ab");
     answer("1b");
     answer("1a", CallResult::Done{});
     EXPECT_EQ(open(), "1b ");
@@ -89,22 +89,14 @@ TEST_F(RoomOfParticipants, the_oldest_goes_when_the_decisions_are_acknowledged) 
     EXPECT_EQ(open(), "2a ");
 }
 
-// Purpose: with a stream of younger transactions at each, both would never have room at once.
-TEST_F(RoomOfParticipants, an_overtaken_transaction_does_not_starve) {
+// Purpose: the flow that fills a participant must not keep others out, nor get in again itself.
+TEST_F(RoomOfParticipants, a_small_flow_enters_a_full_one_until_its_reserve_is_used) {
     fill_b();
-    submit("3", "ac");
-    answer("1b", CallResult::Voted{Vote::no, {}});
-    EXPECT_EQ(core.figures().waiting_for_room, 0U) << "a is still busy: " << open();
-}
-
-// Purpose: the younger one fills the room of its later participants only after its admission.
-TEST_F(RoomOfParticipants, nor_does_one_that_is_overtaken_at_a_later_participant) {
-    submit("1", "bb");
-    submit("2", "bc");
-    submit("3", "ac");
-    answer("3a");
-    answer("1b", CallResult::Voted{Vote::no, {}});
-    EXPECT_EQ(open(), "3c 2b ");
+    submit("3", "bc");
+    EXPECT_EQ(core.figures().waiting_for_room, 1U);
+    submit("4", "bb");
+    EXPECT_EQ(core.figures().waiting_for_room, 2U);
+    EXPECT_EQ(open(), "1b ") << "it still has only one call in flight";
 }
 
 // Purpose: a dead service has no call in flight most of the time.
@@ -147,17 +139,20 @@ TEST_F(RoomOfParticipants, a_higher_limit_makes_some) {
     EXPECT_EQ(open(), "1b 2a ");
 }
 
-// Purpose: a new leader cannot tell which transactions hold rows.
-TEST_F(RoomOfParticipants, resumed_transactions_need_none_and_keep_the_order) {
+// Purpose: a new leader cannot tell which transactions hold rows, but they are usually the oldest.
+TEST_F(RoomOfParticipants, the_oldest_resumed_transactions_need_none_and_keep_the_order) {
     fill_b();
+    submit("3", "ac");
+    submit("4", "aa");
     core.lost_leadership({});
     turn();
     calls.clear();
     core.became_leader({});
     turn();
-    EXPECT_EQ(open(), "1a 2a ");
-    submit("3", "ac");
+    EXPECT_EQ(open(), "1a 3a 4a ");
     EXPECT_EQ(core.figures().waiting_for_room, 1U);
+    submit("5", "ac");
+    EXPECT_EQ(core.figures().waiting_for_room, 2U);
 }
 
 } // namespace

@@ -54,7 +54,8 @@ CallKind call_kind_of(const VolatileBranch& branch) {
     if (!branch.plain && !runs_work(branch, branch.operation)) {
         return CallKind::ending;
     }
-    if (!branch.plain && ((transaction.is_taken_over && branch.operation == Operation::prepare) ||
+    const bool may_have_run = transaction.is_taken_over && !transaction.is_backlog;
+    if (!branch.plain && ((may_have_run && branch.operation == Operation::prepare) ||
                           std::ranges::any_of(transaction.branches, holds_rows))) {
         return CallKind::holding;
     }
@@ -103,8 +104,8 @@ const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
     return nullptr;
 }
 
-/// With these words a service answers without waiting for slow work. They affect only what
-/// operators see.
+/// With these words a service answers without waiting for slow work. They affect what operators
+/// see and how soon new work starts, but no outcome.
 bool is_still_running(const CallResult& result) {
     constexpr std::string_view words = "still running";
     const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
@@ -125,23 +126,60 @@ void BranchCalls::begin_leadership() {
 void BranchCalls::configure(const ParticipantName& participant,
                             const ParticipantDefinition& definition) {
     scheduler_.set_limit(participant, definition.max_concurrent_calls);
-    room_.note_new_limit();
     CallLane& changed = lane(participant);
+    room_.set_places(changed.room, changed.max_concurrent_calls);
     changed.is_paused = definition.paused;
     changed.is_awaited = definition.awaited;
     release_steps(changed);
 }
 
 void BranchCalls::release_steps(CallLane& lane) {
-    while (!lane.is_cut && !lane.is_paused && lane.parked.first != nullptr) {
-        QueuedCall& call = *lane.parked.first;
+    while (!lane.is_cut && !lane.is_paused && !lane.parked.empty()) {
+        QueuedCall& call = *lane.parked.first();
         std::string& error = call.transaction->branches[call.branch.value()].last_error;
         if (error == paused_error) {
             error.clear();
         }
         scheduler_.cancel(call);
-        scheduler_.enqueue(call, call.kind);
+        scheduler_.enqueue(call, call.kind, deadline_in_queue(*call.transaction));
     }
+}
+
+bool BranchCalls::may_prepare(VolatileTransaction& transaction) {
+    if (room_.lets_pass(transaction)) {
+        return true;
+    }
+    room_.wait(transaction, deadline_in_queue(transaction));
+    return false;
+}
+
+/// A skipped transaction would keep its rows or its named locks from others until its deadline.
+std::optional<Instant>
+BranchCalls::deadline_in_queue(const VolatileTransaction& transaction) const {
+    const bool has_begun = transaction.first_call_at || transaction.room == Room::taken ||
+                           (transaction.is_taken_over && transaction.room == Room::not_counted);
+    if (has_begun || !transaction.is_paced || transaction.decision ||
+        state_.locks().keeps_others_waiting(transaction.xid)) {
+        return std::nullopt;
+    }
+    return transaction.deadline;
+}
+
+/// The transaction has begun, so its other calls must not be skipped any more.
+void BranchCalls::note_first_call(VolatileTransaction& transaction) {
+    transaction.first_call_at = turn_.now();
+    for (VolatileBranch& other : transaction.branches) {
+        if (other.queued && !other.is_linked()) {
+            scheduler_.cancel(other);
+            scheduler_.enqueue(other, other.kind);
+        }
+    }
+}
+
+ParticipantsHealth BranchCalls::health() const {
+    ParticipantsHealth all = scheduler_.health(turn_.now());
+    flows_.describe(all, turn_.now());
+    return all;
 }
 
 void BranchCalls::start(VolatileBranch& branch, Operation operation, bool begins) {
@@ -178,7 +216,10 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
     }
     const SharedBytes& payload = branch.spec.payload;
     branch.payload_bytes = payload ? static_cast<std::uint32_t>(payload->size()) : 0;
-    scheduler_.enqueue(branch, call_kind_of(branch));
+    const CallLane& to = *branch.lane;
+    const bool must_wait = to.in_flight + to.queued >= to.max_concurrent_calls;
+    scheduler_.enqueue(branch, call_kind_of(branch),
+                       must_wait ? deadline_in_queue(*branch.transaction) : std::nullopt);
 }
 
 std::vector<ParticipantCall> BranchCalls::take() {
@@ -189,7 +230,7 @@ std::vector<ParticipantCall> BranchCalls::take() {
         --branch->outstanding;
         depart(*branch, true, calls);
     }
-    while (QueuedCall* next = scheduler_.take()) {
+    while (QueuedCall* next = scheduler_.take(turn_.now())) {
         VolatileBranch& branch = next->transaction->branches[next->branch.value()];
         const bool brings_result =
             branch.step == StepState::running || branch.step == StepState::reserving;
@@ -256,6 +297,9 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
     const auto place = participants.find(branch.spec.participant);
     if (place == participants.end()) {
         return false;
+    }
+    if (!branch.transaction->first_call_at) {
+        note_first_call(*branch.transaction);
     }
     branch.attempt = (branch.attempt + 1) & attempt_mask;
     if (++branch.tries == 1 || branch.asked_at == Instant{}) {
@@ -349,7 +393,7 @@ void BranchCalls::note_latency(VolatileBranch& branch, const CallResult& result)
     branch.asked_at = {};
 }
 
-void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
+void BranchCalls::note_health(CallLane& lane, const CallResult& result) {
     using State = ParticipantHealth::State;
     if (result.was_held_back && lane.health.state != State::ok &&
         lane.health.state != State::unused) {
@@ -370,6 +414,12 @@ void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
         lane.health.state = state;
         lane.health.since = turn_.wall();
     }
+    if (state == State::ok) {
+        room_.note_success(lane.room);
+    } else {
+        room_.note_failure(lane.room, std::chrono::seconds{state == State::silent ? 0 : 1},
+                           2 * options_.retry_cap);
+    }
 }
 
 /// A participant that comes back is called at once for all who wait for it, the oldest first. Their
@@ -378,6 +428,8 @@ void BranchCalls::note_answer(VolatileBranch& branch, const CallResult& result) 
     CallLane& lane = *branch.lane;
     const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
     branch.heard_nothing = unknown != nullptr;
+    branch.has_failed = !result.was_sent ||
+                        (unknown != nullptr && result.has_response && !is_still_running(result));
     branch.meets_stranger = is_from_stranger(result);
     if (branch.meets_stranger) { // its database does not come back when others get answers
         branch.heard_nothing = false;

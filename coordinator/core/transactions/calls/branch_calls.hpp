@@ -20,16 +20,19 @@ inline constexpr Duration max_plain_retry_after = std::chrono::hours{24};
 class BranchCalls : LeaderContext {
 public:
     explicit BranchCalls(const LeaderContext& context)
-        : LeaderContext(context), jitter_(options_.seed) {}
+        : LeaderContext(context), room_(turn_), jitter_(options_.seed) {}
 
     /// Calls of an earlier leadership of this process are told apart from now on.
     void begin_leadership();
     void end_leadership() {
         scheduler_.clear();
         logged_.clear();
-        room_ = {};
+        room_ = WaitingRoom(turn_);
+        flows_.clear();
     }
 
+    /// Whether the transaction may send prepares. Otherwise it waits for Driver::admitted().
+    [[nodiscard]] bool may_prepare(VolatileTransaction& transaction);
     /// Instead of the branch's present operation, whose answer is late from now on.
     void start(VolatileBranch& branch, Operation operation) {
         start(branch, operation, operation == Operation::prepare);
@@ -72,16 +75,21 @@ public:
     [[nodiscard]] bool is_silent(const ParticipantName& participant) const {
         return scheduler_.is_silent(participant);
     }
+    [[nodiscard]] Flows& flows() noexcept { return flows_; }
     [[nodiscard]] WaitingRoom& room() noexcept { return room_; }
     [[nodiscard]] const WaitingRoom& room() const noexcept { return room_; }
     [[nodiscard]] std::size_t queued() const noexcept { return scheduler_.queued(); }
-    [[nodiscard]] ParticipantsHealth health() const { return scheduler_.health(turn_.now()); }
+    [[nodiscard]] ParticipantsHealth health() const;
     [[nodiscard]] WorkCounts recent_work(const ParticipantName& name) const {
         return scheduler_.recent_work(name, turn_.now());
     }
 
 private:
     void enqueue(VolatileBranch& branch);
+    /// Nothing if the transaction must not be skipped: see FlowQueue.
+    [[nodiscard]] std::optional<Instant>
+    deadline_in_queue(const VolatileTransaction& transaction) const;
+    void note_first_call(VolatileTransaction& transaction);
     /// Instead of a call that the scheduler has given out.
     void put_off(VolatileBranch& branch, std::string_view why);
     void depart(VolatileBranch& branch, bool is_logged, std::vector<ParticipantCall>& calls);
@@ -92,10 +100,11 @@ private:
     void note_answer(VolatileBranch& branch, const CallResult& result);
     void note_rows(VolatileBranch& branch, const CallResult& result);
     void note_latency(VolatileBranch& branch, const CallResult& result) const;
-    void note_health(CallLane& lane, const CallResult& result) const;
+    void note_health(CallLane& lane, const CallResult& result);
     void call_those_who_wait(const CallLane& lane);
 
     CallScheduler scheduler_;
+    Flows flows_;
     WaitingRoom room_;
     std::vector<VolatileBranch*> logged_; ///< see SendDecision::when_logged
     JitterSource jitter_;

@@ -11,18 +11,8 @@ namespace {
 /// With the default cap, work fills at most the 256 connections that a node opens for it.
 constexpr std::uint64_t holding_factor = 4;
 
-void push_back(CallQueue& queue, QueuedCall& call) noexcept {
-    call.previous = queue.last;
-    call.next = nullptr;
-    (queue.last == nullptr ? queue.first : queue.last->next) = &call;
-    queue.last = &call;
-}
-
-void unlink(CallQueue& queue, QueuedCall& call) noexcept {
-    (call.previous == nullptr ? queue.first : call.previous->next) = call.next;
-    (call.next == nullptr ? queue.last : call.next->previous) = call.previous;
-    call.previous = nullptr;
-    call.next = nullptr;
+bool waits_in_flow(const QueuedCall& call) noexcept {
+    return call.kind == CallKind::ordinary && !call.is_parked && !call.is_throttled;
 }
 
 CallQueue& queue_of(const QueuedCall& call) noexcept {
@@ -41,24 +31,38 @@ std::uint64_t cap_of_holder(const CallLane& lane, const QueuedCall& call) noexce
     return std::min(holding_factor * cap, cap + std::max<std::uint64_t>(fitting, 1));
 }
 
-/// Null when no call may leave.
-QueuedCall* next_of(const CallLane& lane) noexcept {
+/// The call that goes before those of the flows. Null when none may leave.
+QueuedCall* preferred_of(const CallLane& lane) noexcept {
     constexpr std::uint32_t throttled_share = 16;
-    const auto& [ending, holding, urgent, ordinary] = lane.queues;
-    if (ending.first != nullptr && lane.endings_in_flight < lane.max_concurrent_calls) {
-        return ending.first;
+    const auto& [ending, holding, urgent] = lane.queues;
+    if (!ending.empty() && lane.endings_in_flight < lane.max_concurrent_calls) {
+        return ending.first();
     }
-    if (holding.first != nullptr && lane.in_flight < cap_of_holder(lane, *holding.first)) {
-        return holding.first;
+    if (!holding.empty() && lane.in_flight < cap_of_holder(lane, *holding.first())) {
+        return holding.first();
     }
     if (lane.in_flight >= lane.max_concurrent_calls) {
         return nullptr;
     }
-    if (urgent.first != nullptr) {
-        return urgent.first;
+    if (!urgent.empty()) {
+        return urgent.first();
     }
     const bool has_room = lane.throttled_in_flight * throttled_share < lane.max_concurrent_calls;
-    return lane.throttled.first != nullptr && has_room ? lane.throttled.first : ordinary.first;
+    return has_room ? lane.throttled.first() : nullptr;
+}
+
+bool may_serve_flow(const CallLane& lane) noexcept {
+    return !lane.turns.empty() && lane.in_flight < lane.max_concurrent_calls;
+}
+
+/// Null when no call may leave. A flow that is served goes behind the others.
+QueuedCall* choose_call(CallLane& lane, Instant now) noexcept {
+    if (QueuedCall* preferred = preferred_of(lane); preferred != nullptr || !may_serve_flow(lane)) {
+        return preferred;
+    }
+    Share& share = *lane.turns.first();
+    lane.turns.push_back(share);
+    return &share.calls.next(now, share.flow->pace);
 }
 
 } // namespace
@@ -79,11 +83,18 @@ void CallScheduler::set_limit(const ParticipantName& participant,
     make_ready_if_possible(changed);
 }
 
-void CallScheduler::enqueue(QueuedCall& call, CallKind kind) noexcept {
+void CallScheduler::enqueue(QueuedCall& call, CallKind kind, std::optional<Instant> deadline) {
     CONCORDAT_ASSERT(!call.queued && call.lane != nullptr);
     call.queued = true;
     call.kind = kind;
-    push_back(queue_of(call), call);
+    if (waits_in_flow(call)) {
+        if (call.share->calls.empty()) {
+            call.lane->turns.push_back(*call.share);
+        }
+        call.share->calls.push(call, deadline);
+    } else {
+        queue_of(call).push_back(call);
+    }
     ++queued_;
     ++call.lane->queued;
     make_ready_if_possible(*call.lane);
@@ -93,24 +104,26 @@ void CallScheduler::cancel(QueuedCall& call) noexcept {
     if (!call.queued) {
         return;
     }
-    unlink(queue_of(call), call);
+    if (waits_in_flow(call)) {
+        call.share->calls.erase(call);
+        if (call.share->calls.empty()) {
+            call.share->unlink();
+        }
+    } else {
+        call.unlink();
+    }
     call.queued = false;
     call.is_parked = false;
     --queued_;
     --call.lane->queued;
 }
 
-QueuedCall* CallScheduler::take() noexcept {
-    while (first_ready_ != nullptr) {
-        CallLane& lane = *first_ready_;
-        first_ready_ = lane.next_ready;
-        if (first_ready_ == nullptr) {
-            last_ready_ = nullptr;
-        }
-        lane.ready = false;
-        lane.next_ready = nullptr;
+QueuedCall* CallScheduler::take(Instant now) noexcept {
+    while (!ready_.empty()) {
+        CallLane& lane = *ready_.first();
+        lane.unlink();
         // A cancelled call or a lowered cap may have made the lane's place in the list stale.
-        QueuedCall* call = next_of(lane);
+        QueuedCall* call = choose_call(lane, now);
         if (call == nullptr) {
             continue;
         }
@@ -129,11 +142,11 @@ QueuedCall* CallScheduler::take() noexcept {
 
 std::size_t CallScheduler::ready() const noexcept {
     std::size_t count = 0;
-    for (const CallLane* lane = first_ready_; lane != nullptr; lane = lane->next_ready) {
+    for (const CallLane* lane = ready_.first(); lane != nullptr; lane = lane->successor()) {
         const auto left = [lane](std::uint32_t used) -> std::size_t {
             return lane->max_concurrent_calls - std::min(used, lane->max_concurrent_calls);
         };
-        const bool has_endings = lane->queues.front().first != nullptr;
+        const bool has_endings = !lane->queues.front().empty();
         const std::size_t room =
             left(lane->in_flight) + (has_endings ? left(lane->endings_in_flight) : 0);
         count += std::min(lane->queued, room);
@@ -157,7 +170,7 @@ void CallScheduler::finished(QueuedCall& call, bool is_ending) noexcept {
     return_slot(lane);
 }
 
-void CallScheduler::park(QueuedCall& call) noexcept {
+void CallScheduler::park(QueuedCall& call) {
     finished(call);
     call.is_parked = true;
     enqueue(call, call.kind);
@@ -179,7 +192,8 @@ void CallScheduler::clear() noexcept {
     for (auto& [name, lane] : lanes_) {
         lane->in_flight = 0;
         lane->queued = 0;
-        lane->owed = 0;
+        lane->room = {};
+        lane->turns = {};
         lane->health = {};
         lane->recent_work = {};
         lane->endings_in_flight = 0;
@@ -189,11 +203,8 @@ void CallScheduler::clear() noexcept {
         lane->is_cut = false;
         lane->recent_commits = {};
         lane->throttled_in_flight = 0;
-        lane->ready = false;
-        lane->next_ready = nullptr;
+        lane->unlink();
     }
-    first_ready_ = nullptr;
-    last_ready_ = nullptr;
     queued_ = 0;
 }
 
@@ -214,13 +225,9 @@ WorkCounts CallScheduler::recent_work(const ParticipantName& name, Instant now) 
 }
 
 void CallScheduler::make_ready_if_possible(CallLane& lane) noexcept {
-    if (lane.ready || next_of(lane) == nullptr) {
-        return;
+    if (!lane.is_linked() && (may_serve_flow(lane) || preferred_of(lane) != nullptr)) {
+        ready_.push_back(lane);
     }
-    lane.ready = true;
-    lane.next_ready = nullptr;
-    (last_ready_ == nullptr ? first_ready_ : last_ready_->next_ready) = &lane;
-    last_ready_ = &lane;
 }
 
 } // namespace concordat::core

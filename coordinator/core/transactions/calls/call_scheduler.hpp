@@ -6,10 +6,11 @@
 // docs/internals/places.md. Throttled calls repeat one that timed out. They get a sixteenth of the
 // cap, so that they do not keep a slow service slow.
 //
-// Queued calls are linked through the branch itself: no allocation, removal in O(1).
+// Ordinary calls wait in their flow's queue, and the flows take turns.
 
 #include "coordinator/core/ids.hpp"
 #include "coordinator/core/participant_health.hpp"
+#include "coordinator/core/transactions/calls/lane_room.hpp"
 
 #include <array>
 #include <cstdint>
@@ -18,9 +19,6 @@
 #include <unordered_map>
 
 namespace concordat::core {
-
-struct VolatileTransaction;
-struct CallLane;
 
 /// In the order in which calls leave.
 enum class CallKind : std::uint8_t {
@@ -31,10 +29,11 @@ enum class CallKind : std::uint8_t {
 };
 
 /// The part of a branch that the scheduler links. It must not move while it is queued.
-struct QueuedCall {
+struct QueuedCall : FlowQueue<QueuedCall>::Entry {
     VolatileTransaction* transaction = nullptr;
     BranchNumber branch;
     CallLane* lane = nullptr;
+    Share* share = nullptr; ///< null once the transaction has finished
     bool queued = false;
     CallKind kind = CallKind::ordinary;
     bool is_throttled = false;   ///< must not change while it is queued
@@ -43,14 +42,9 @@ struct QueuedCall {
     std::uint16_t endings_in_flight = 0;
     std::uint16_t works_in_flight = 0;
     std::uint32_t payload_bytes = 0;
-    QueuedCall* previous = nullptr;
-    QueuedCall* next = nullptr;
 };
 
-struct CallQueue {
-    QueuedCall* first = nullptr;
-    QueuedCall* last = nullptr;
-};
+using CallQueue = LinkedList<QueuedCall>;
 
 /// The last transactions that a participant has committed, for a spot check (Rechecks).
 struct RecentCommits {
@@ -60,12 +54,13 @@ struct RecentCommits {
 };
 
 /// One participant: its queues and its calls in flight.
-struct CallLane {
+struct CallLane : LinkedList<CallLane>::Link {
     ParticipantName participant;
     std::uint32_t max_concurrent_calls = 1;
     std::uint32_t endings_in_flight = 0;
     std::uint32_t in_flight = 0;     ///< of all other kinds
-    std::array<CallQueue, 4> queues; ///< by kind
+    std::array<CallQueue, 3> queues; ///< by kind, except the ordinary calls
+    LinkedList<Share> turns;         ///< the flows with ordinary calls
     CallQueue throttled;
     CallQueue parked; ///< steps that wait for the end of a cut or a pause
     bool is_cut = false;
@@ -75,7 +70,6 @@ struct CallLane {
     std::size_t queued = 0;                ///< in all queues
     ParticipantHealth health;
     RecentWork recent_work;
-    std::uint64_t counted_decision = 0; ///< so that several branches count as one transaction
     /// Nothing came back from the last calls; when it was so before, and calls were made again.
     bool is_silent = false;
     std::optional<Instant> came_back{};
@@ -83,12 +77,8 @@ struct CallLane {
     std::optional<Instant> contended_until{};
     /// Payloads of decided sagas, which it has not finished.
     std::size_t held_bytes = 0;
-    bool ready = false; ///< is in the list of lanes from which a call may leave
-    CallLane* next_ready = nullptr;
     RecentCommits recent_commits;
-    std::size_t owed = 0; ///< answers, as the WaitingRoom counts them
-
-    [[nodiscard]] bool has_room() const noexcept { return owed < max_concurrent_calls; }
+    LaneRoom room;
 };
 
 class CallScheduler {
@@ -105,17 +95,18 @@ public:
     }
     void set_limit(const ParticipantName& participant, std::uint32_t max_concurrent_calls);
 
-    void enqueue(QueuedCall& call, CallKind kind) noexcept;
+    /// An ordinary call with a deadline may be skipped: see FlowQueue.
+    void enqueue(QueuedCall& call, CallKind kind, std::optional<Instant> deadline = {});
     /// Takes the call out of its queue; nothing happens when it is not queued.
     void cancel(QueuedCall& call) noexcept;
     /// The next call that may leave, counted as in flight from now on; lanes take turns.
-    [[nodiscard]] QueuedCall* take() noexcept;
+    [[nodiscard]] QueuedCall* take(Instant now) noexcept;
     /// A call that take() gave does not leave.
     void finished(QueuedCall& call) noexcept { finished(call, call.kind == CallKind::ending); }
     /// It was answered. An abort and the prepare before it may both be in flight.
     void finished(QueuedCall& call, bool is_ending) noexcept;
     /// Queues a call that take() gave, where take() does not find it. cancel() does.
-    void park(QueuedCall& call) noexcept;
+    void park(QueuedCall& call);
     /// Counts a call that belongs to no branch as in flight. False: the lane is full.
     [[nodiscard]] static bool borrow_slot(CallLane& lane) noexcept;
     void return_slot(CallLane& lane) noexcept;
@@ -132,8 +123,7 @@ private:
     void make_ready_if_possible(CallLane& lane) noexcept;
 
     std::unordered_map<ParticipantName, std::unique_ptr<CallLane>> lanes_;
-    CallLane* first_ready_ = nullptr;
-    CallLane* last_ready_ = nullptr;
+    LinkedList<CallLane> ready_; ///< the lanes from which a call may leave
     std::size_t queued_ = 0;
 };
 

@@ -2,45 +2,62 @@
 
 // Keeps a transaction from its first prepare until all its participants have room. A transaction
 // that waits here costs memory. In a database it would cost row locks and a prepared transaction.
+// docs/internals/places.md has the rules, and derives the bound on prepared branches.
 //
-// A participant has room while it owes fewer answers than its max_concurrent_calls. The oldest
-// transaction that can go does so, and the others reserve nothing. So a slow service delays only
-// the transactions that name it. docs/internals/places.md derives the bound on prepared branches.
+// A transaction waits in its flow, the flow in a line, and the line at one participant that has no
+// room for it. Each takes turns with its neighbours. An answer wakes only the first lines of its
+// own participant, so an admission costs the same however many wait.
 
 #include "coordinator/core/transactions/volatile_transaction.hpp"
 
 #include <cstddef>
-#include <cstdint>
-#include <map>
-#include <vector>
+#include <optional>
 
 namespace concordat::core {
 
 class WaitingRoom {
 public:
-    /// Whether the transaction may send prepares. Otherwise it waits for admit().
+    explicit WaitingRoom(const Turn& turn) : turn_(&turn) {}
+
+    /// Whether the transaction may send prepares. If not, it must wait().
     [[nodiscard]] bool lets_pass(VolatileTransaction& transaction);
+    /// Keeps it until admit(). See FlowQueue::push() for the deadline.
+    void wait(VolatileTransaction& transaction, std::optional<Instant> deadline);
     /// Counts the answers that its participants owe, after any change of its votes or its stage.
     void recount(VolatileTransaction& transaction);
     /// Wakes the drivers of the transactions that can go now.
     void admit();
-    void note_new_limit() noexcept { may_have_room_ = true; }
+
+    void set_places(LaneRoom& room, std::size_t places);
+    /// The participant counts as failing after `patience`, and until no call has ended for `lapse`.
+    void note_failure(LaneRoom& room, Duration patience, Duration lapse) const noexcept;
+    void note_success(LaneRoom& room) noexcept;
+
+    [[nodiscard]] std::optional<Instant> next_timer() const noexcept { return review_at_; }
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
 
 private:
-    /// Transactions with the same participants can go or not together. So they share a queue, and
-    /// admit() looks only at the first of each.
-    using Lanes = std::vector<const CallLane*>;
-    using ByArrival = std::map<std::uint64_t, VolatileTransaction*>;
+    [[nodiscard]] const CallLane* what_holds(const Flow& flow) const;
+    [[nodiscard]] LaneRoom* what_blocks(const Line& line) const;
+    void line_up(Flow& flow);
+    void serve(LaneRoom& room);
+    void serve(Line& line, LaneRoom* from);
+    void take_room(VolatileTransaction& transaction) const;
+    void recount(VolatileBranch& branch);
+    void cancel_bookings(Line& line);
+    void wake(LaneRoom& room);
+    void review();
+    void review_by(Instant at) noexcept;
 
-    [[nodiscard]] static Lanes lanes_of(const VolatileTransaction& transaction);
-    void remove(VolatileTransaction& transaction);
-
-    std::map<Lanes, ByArrival> queues_;
-    ByArrival firsts_;
-    std::uint64_t arrivals_ = 0;
+    const Turn* turn_;
+    LinkedList<LaneRoom> woken_; ///< participants that may have room for their lines
+    LinkedList<Line> due_;       ///< lines that may be able to go
+    // review() looks at these again, because time or a new limit can end their waits.
+    LinkedList<Flow> held_;         ///< flows that rule 4 or 5 stops
+    LinkedList<Line> at_bound_;     ///< lines whose combination has reached its bound
+    LinkedList<LaneRoom> rationed_; ///< participants whose lines wait although places are free
+    std::optional<Instant> review_at_;
     std::size_t size_ = 0;
-    bool may_have_room_ = false;
 };
 
 } // namespace concordat::core

@@ -75,6 +75,7 @@ Applied TransactionTable::take(LogIndex index, Begin&& begin) {
     }
     record.begun_index = index;
     record.changed_index = index;
+    record.arrival = ++arrivals_;
     note_new_steps(record);
     return {Applied::Effect::changed, &record};
 }

@@ -105,6 +105,9 @@ struct TransactionRecord {
     /// It is the transaction of its idempotency key. False: it has none, or an earlier one has it.
     bool has_key = false;
     Evidence evidence = Evidence::none; ///< the strongest that was logged
+    /// Orders the transactions of one entry, so that a new leader resumes them in the order in
+    /// which they began. It differs between nodes, and snapshots lack it.
+    std::uint32_t arrival = 0;
 };
 
 using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
@@ -197,6 +200,7 @@ private:
     std::unordered_map<Xid, std::shared_ptr<TransactionRecord>> transactions_;
     // They hold views of the keys of transactions_, whose addresses are stable.
     std::set<std::string_view> unfinished_;
+    std::uint32_t arrivals_ = 0;
     std::set<std::string_view> committed_;
     std::set<std::string_view> aborted_;
     /// The same as in transactions_, oldest first. They never change: snapshots share them.

@@ -146,6 +146,7 @@ void SagaDriver::begun(VolatileTransaction& transaction, const TransactionRecord
 void SagaDriver::resume(const TransactionRecord& record) {
     VolatileTransaction& transaction = life_.take_over(record, *this);
     add_steps(transaction, record.begin.branches);
+    calls_.flows().add(transaction);
     for (std::size_t i = 0; i < record.steps.size(); ++i) {
         resume_step(transaction, record, i);
         resume_calls(transaction, i, record.steps[i], is_decided(record.state));
@@ -490,7 +491,8 @@ void SagaDriver::deadline_passed(VolatileTransaction& transaction) {
         if (is_begun(branch) && (part == nullptr || part->count != 0)) { // else the caller is late
             waits_for += (waits_for.empty() ? "not done in time: " : "; ") +
                          action_of(transaction, step_of(branch)).spec.step->name;
-            waits_for += branch.last_error.empty() ? "" : ", " + branch.last_error;
+            const std::string why = why_unanswered(branch);
+            waits_for += why.empty() ? "" : ", " + why;
             silent.push_back(branch.spec.participant);
         }
     }

@@ -271,7 +271,7 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
                                "', and the saga's steps on hold would keep their locks");
     }
     if (!refusal) {
-        refusal = budget_.check(weight::of(step));
+        refusal = budget_.check(weight::of(step), transaction.flow->bytes);
     }
     if (refusal) {
         refusal->xid = transaction.xid;

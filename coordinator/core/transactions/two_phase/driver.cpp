@@ -35,13 +35,28 @@ std::string missing_votes(const VolatileTransaction& transaction) {
             continue;
         }
         const std::string& name = branch.spec.participant.value();
-        if (branch.last_error.empty() || failed.size() > enough_detail_bytes) {
+        const std::string why = why_unanswered(branch);
+        if (why.empty() || failed.size() > enough_detail_bytes) {
             silent.append(silent.empty() ? "no answer from " : ", ").append(name);
         } else {
-            failed.append(failed.empty() ? "" : "; ").append(name + ": " + branch.last_error);
+            failed.append(failed.empty() ? "" : "; ").append(name).append(": ").append(why);
         }
     }
     return failed + (failed.empty() || silent.empty() ? "" : "; ") + silent;
+}
+
+/// The last participant is not the cause if most of the time had gone before its turn.
+std::string time_used_earlier(const VolatileTransaction& transaction) {
+    const auto last =
+        std::ranges::find(transaction.branches, VoteState::asked, &VolatileBranch::vote);
+    if (!transaction.in_order || !transaction.first_call_at || last == transaction.branches.end()) {
+        return {};
+    }
+    const Duration used = last->since - *transaction.first_call_at;
+    const auto percent = 100 * (used / std::chrono::duration<double>(transaction.begin.timeout));
+    return percent < 50 ? ""
+                        : "; earlier branches had used " +
+                              std::to_string(static_cast<int>(percent)) + "% of the timeout";
 }
 
 /// The participants without room count as asked, so the abort and the metrics name them.
@@ -105,13 +120,13 @@ void TwoPhaseDriver::carry_out(VolatileTransaction& transaction, const NextStep&
 }
 
 void TwoPhaseDriver::call(VolatileTransaction& transaction, const NextStep& next) {
-    if (next.operation == Operation::prepare && !calls_.room().lets_pass(transaction)) {
+    if (next.operation == Operation::prepare && !calls_.may_prepare(transaction)) {
         return;
     }
     for (const BranchNumber number : next.branches) {
         VolatileBranch& branch = transaction.branches[number.value()];
         branch.vote = state_during(next.operation);
-        calls_.start(branch, next.operation);
+        calls_.start(branch, next.operation, branch.vote == VoteState::asked);
     }
     calls_.room().recount(transaction);
 }
@@ -156,11 +171,11 @@ std::optional<std::string> TwoPhaseDriver::commit(VolatileTransaction& transacti
 void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
     const bool is_ordered = options_.prepares_in_order && transaction.begin.mode == Mode::submit;
     if (is_ordered) {
-        // It must not wait behind calls that may be waiting for its own rows.
-        const bool may_hold_rows =
-            (transaction.is_taken_over && transaction.stage != Stage::queued) ||
-            transaction.stage == Stage::sealing || state_.may_lack_history(turn_.wall());
-        transaction.room = may_hold_rows ? Room::taken : Room::wanted;
+        // One that holds rows must not wait behind calls that may be waiting for them.
+        const bool is_resumed = transaction.is_taken_over && transaction.stage != Stage::queued;
+        transaction.room = transaction.stage == Stage::sealing ? Room::taken
+                           : is_resumed                        ? Room::resumed
+                                                               : Room::wanted;
     }
     transaction.move_to(Stage::preparing);
     const bool has_met_conflict =
@@ -195,8 +210,12 @@ VolatileTransaction& TwoPhaseDriver::take_over(const TransactionRecord& record) 
         branch.may_be_prepared = !is_queued;
         branch.may_have_arrived = !is_queued;
     }
+    calls_.flows().add(transaction);
     if (is_queued) {
         transaction.move_to(Stage::queued);
+    } else if (options_.prepares_in_order && begin.mode == Mode::submit &&
+               begin.branches.size() > 1) {
+        transaction.room = Room::taken; // Those that are past their votes count towards the bound.
     }
     return transaction;
 }
@@ -288,7 +307,7 @@ void TwoPhaseDriver::deadline_passed(VolatileTransaction& transaction) {
               transaction.stage == Stage::open ? "neither committed nor aborted in time"
               : transaction.stage == Stage::queued
                   ? missing_locks(state_.locks().find(transaction.xid))
-                  : missing_votes(transaction));
+                  : missing_votes(transaction) + time_used_earlier(transaction));
     }
 }
 
