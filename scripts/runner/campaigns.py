@@ -128,6 +128,12 @@ _PARTS = (
         targets=(*_SILENCE_PROGRAMS, "bin/delay_line"),
         needs=("pytest", "postgres", "proxies", "networks", "http", "go"),
     ),
+    _part(
+        "flows",
+        _tests("bench/campaign_flows.py"),
+        targets=("bin/concordatd", "bin/concordat", "bin/order-service", "bin/inventory-service"),
+        needs=("pytest", "postgres", "go"),
+    ),
     _part("incidents", _tests("console/campaign_incidents.py")),
     _part("age", _tests("bench/campaign_age.py")),
     _part(

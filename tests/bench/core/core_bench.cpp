@@ -13,15 +13,18 @@ using namespace std::chrono_literals;
 
 class Driver {
 public:
-    explicit Driver(Protocol protocol) : core_(options()), protocol_(protocol) {
+    /// With `flows`, participants have the default limit, and transactions wait for room.
+    explicit Driver(Protocol protocol, std::size_t flows = 0)
+        : core_(options(flows > 0)), protocol_(protocol), flows_(flows) {
         core_.advance(now_, {});
         core_.became_leader({.draws_group_id = true, .draws_stamp = true});
         turn();
         for (const char* name : {"orders", "inventory"}) {
             core_.request(RequestToken{++token_},
-                          PutParticipantRequest{ParticipantName{name},
-                                                {"http://127.0.0.1:8080", "", 10s, 1'000'000},
-                                                "bench"});
+                          PutParticipantRequest{
+                              ParticipantName{name},
+                              {"http://127.0.0.1:8080", "", 10s, flows > 0 ? 64U : 1'000'000U},
+                              "bench"});
         }
         turn();
     }
@@ -34,6 +37,9 @@ public:
             BeginRequest begin;
             begin.xid = bench::client_xid(token_);
             begin.protocol = protocol_;
+            if (flows_ > 0) {
+                begin.caller = std::to_string(i % flows_);
+            }
             begin.digest = std::string(32, 'd');
             begin.branches.push_back({orders_, payload_, std::nullopt});
             begin.branches.push_back({inventory_, payload_, std::nullopt});
@@ -46,8 +52,10 @@ public:
     [[nodiscard]] CoordinatorFigures figures() const { return core_.figures(); }
 
 private:
-    static CoordinatorOptions options() {
+    static CoordinatorOptions options(bool is_ordered) {
         CoordinatorOptions options;
+        options.prepares_in_order = is_ordered;
+        options.max_pending_bytes = 1UL << 30;
         options.node = NodeId{1};
         options.seed = 1;
         return options;
@@ -72,6 +80,7 @@ private:
 
     Coordinator core_;
     Protocol protocol_;
+    std::size_t flows_;
     Instant now_{1s};
     std::uint64_t index_ = 0;
     std::uint64_t token_ = 0;
@@ -90,6 +99,16 @@ void transactions(benchmark::State& state, Protocol protocol) {
     const CoordinatorFigures figures = driver.figures();
     state.counters["committed"] =
         static_cast<double>(figures.decided[0][0] + figures.decided[1][0]);
+}
+
+/// The arguments are the number of flows, and of transactions that arrive together.
+void flows(benchmark::State& state) {
+    Driver driver(Protocol::two_phase, static_cast<std::size_t>(state.range(0)));
+    for (auto _ : state) {
+        driver.round(static_cast<std::size_t>(state.range(1)));
+    }
+    state.SetItemsProcessed(static_cast<std::int64_t>(
+        driver.figures().decided[0][std::to_underlying(Outcome::committed)]));
 }
 
 /// How long the core stands still for a snapshot or a backup beside so many finished transactions.
@@ -153,6 +172,7 @@ void renewals(benchmark::State& state) {
     }
 }
 
+BENCHMARK(flows)->Args({1, 64})->Args({1, 1'000})->Args({1, 50'000})->Args({2'000, 50'000});
 BENCHMARK(renewals)->Arg(10'000);
 
 // As many as are kept by default; and when as many aborts are known beside them.
