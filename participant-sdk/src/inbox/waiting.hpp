@@ -1,6 +1,8 @@
 // Tells which exceptions of a handler let its record wait, without using up an attempt.
 #pragma once
 
+#include "participant-sdk/base/wire/unreadable_response.hpp"
+
 #include <concordat/error.hpp>
 #include <concordat/inbox.hpp>
 #include <concordat/votes.hpp>
@@ -14,14 +16,8 @@ namespace concordat::inbox {
 template <class Passed>
 [[nodiscard]] bool passes_on_outage(const std::exception& thrown) noexcept {
     const auto* failed = dynamic_cast<const std::bad_expected_access<Passed>*>(&thrown);
-    if constexpr (requires { failed->error().code; }) {
-        // This is a callee's response, which a record's content can make too large to read.
-        if (failed != nullptr && failed->error().code == "bad-answer" &&
-            failed->error().xid.empty()) {
-            return false;
-        }
-    }
-    return failed != nullptr && must_wait(failed->error());
+    return failed != nullptr && must_wait(failed->error()) &&
+           !failed->error().detail.contains(wire::unreadable_response);
 }
 
 [[nodiscard]] inline bool asks_to_wait(const std::exception& thrown) noexcept {

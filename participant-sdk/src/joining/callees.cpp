@@ -1,6 +1,7 @@
 #include "participant-sdk/src/joining/callees.hpp"
 
 #include "participant-sdk/base/transport/forwarded_host.hpp"
+#include "participant-sdk/base/wire/unreadable_response.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "participant-sdk/src/joining/part.hpp"
 
@@ -106,7 +107,10 @@ std::unexpected<ClientError> error_of_call(const OutgoingRequest& request,
         code = "bad-answer";
     }
     const bool retryable = code == "unreachable" && only_reads(request.method);
-    const std::string detail = name_of_call(request.method, request.url) + ": " + error.detail;
+    std::string detail = name_of_call(request.method, request.url) + ": " + error.detail;
+    if (code == "bad-answer") {
+        detail += wire::unreadable_response;
+    }
     return std::unexpected(ClientError{code, detail, error.effect, retryable, 0, {}});
 }
 

@@ -229,7 +229,7 @@ TEST(JoiningTest, an_unreadable_response_counts_as_an_attempt) {
     ASSERT_FALSE(result);
     EXPECT_FALSE(inbox::asks_to_wait(std::bad_expected_access(result.error())));
     EXPECT_FALSE(inbox::asks_to_wait(std::bad_expected_access(Error(result.error()))));
-    const ClientError of_node{"bad-answer", "no transaction", Effect::unknown, false, 0, "x"};
+    const ClientError of_node{"bad-answer", "no transaction", Effect::unknown, false, 0, {}};
     EXPECT_TRUE(inbox::asks_to_wait(std::bad_expected_access(Error(of_node))));
 }
 
