@@ -3,6 +3,7 @@
 // A leader with prepare_in_order, whose teams send at steady rates to services of limited capacity.
 // Time is virtual.
 
+#include "coordinator/core/levels.hpp"
 #include "tests/unit/core/one_node.hpp"
 
 #include <algorithm>

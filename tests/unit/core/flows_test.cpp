@@ -320,7 +320,7 @@ protected:
 // Purpose: a team whose service is down must not shut out a team that shares nothing but the node.
 TEST_P(SharedNode, keeps_a_reserve_for_small_flows) {
     services["d"].is_dead = true;
-    Team& stuck = teams["stuck"] = {.participants = "cd", .per_second = 40, .timeout = 1h};
+    const Team& stuck = teams["stuck"] = {.participants = "cd", .per_second = 40, .timeout = 1h};
     run_for(10s);
     EXPECT_GT(stuck.rejected, 0U);
     expect_commits("shop", {.participants = "ab"}, 1s);
