@@ -1,4 +1,4 @@
-"""Several teams share the shop's inventory, which can do eight calls a second. README.md in this folder has the method."""
+"""Several teams share the shop's inventory, which can do eight calls a second. README.md has the method."""
 
 import contextlib
 import hashlib

@@ -19,7 +19,7 @@ project(examples CXX)
 find_package(concordat CONFIG REQUIRED COMPONENTS {" ".join(COMPONENTS)})
 include_directories(.)
 add_compile_definitions(CONCORDAT_VERSION="")
-link_libraries({" ".join(f"concordat::{name}" for name in COMPONENTS)} fmt gtest_main gtest)
+link_libraries({" ".join(f"concordat::{name}" for name in COMPONENTS)} fmt)
 """
 # The shop borrows the nodes' code for its log and its spans. That code is no part of the SDK, so it is not installed.
 OUTSIDE_THE_SDK = {
@@ -69,15 +69,16 @@ def test_the_first_program_of_the_manual_builds(commit, installed, tmp_path):
 def test_the_examples_build(commit, installed, tmp_path):
     examples = files_of_commit(commit, [EXAMPLES])
     files = {name: content.decode() for name, content in examples.items() if name.endswith((".cpp", ".hpp"))}
-    programs = {}
+    targets = {}
     for name in files:
-        if name.endswith(".cpp"):  # Each source is a program, except those of the inventory.
-            target = "inventory" if "/inventory/" in name else "-".join(name.removesuffix(".cpp").split("/")[2:])
-            programs.setdefault(target, []).append(name)
-    targets = (f"add_executable({target} {' '.join(sources)})\n" for target, sources in programs.items())
-    files["CMakeLists.txt"] = PROJECT + "".join(targets)
+        if name.endswith(".cpp"):
+            folder, file = name.split("/")[2:]
+            # The short examples leave some functions to the reader, so they cannot be linked.
+            target = "consumer" if file == "consumer.cpp" else folder
+            targets.setdefault("library(short" if folder == "short" else f"executable({target}", []).append(name)
+    files["CMakeLists.txt"] = PROJECT + "".join(f"add_{head} {' '.join(names)})\n" for head, names in targets.items())
     for name, text in OUTSIDE_THE_SDK.items():
         files[f"participant-sdk/base/daemon/{name}"] = f"#pragma once\nnamespace concordat::daemon {{ {text} }}\n"
     build(files, installed, tmp_path)
-    for service in ("inventory", "order-main"):
+    for service in ("inventory", "order"):
         assert "--database" in run(f"build/{service}", "--help", cwd=tmp_path)

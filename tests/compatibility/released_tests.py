@@ -47,7 +47,7 @@ def check_out(commit, tree):
 
 
 def run(tree, arguments, reports):
-    """Returns the results of pytest, and of the suites that its tests start. The programs are those of today's build."""
+    """Returns the results of pytest, and of the suites that its tests start. They run today's programs."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     environment |= {"CONCORDAT_SOURCE_DIR": str(tree), "CONCORDAT_REPORTS": str(reports), "CONCORDAT_SAMPLE": ""}
     outer = reports / "pytest.xml"

@@ -17,7 +17,8 @@ FUNCTIONS = """
              WHERE specific_name = proname || '_' || p.oid AND specific_schema = 'public' AND parameter_mode <> 'OUT')
       FROM pg_proc p WHERE pronamespace = 'public'::regnamespace AND prorettype <> 'trigger'::regtype"""
 PROCEDURES = """
-    SELECT r.routine_name, GROUP_CONCAT(p.parameter_mode, ' ', p.dtd_identifier ORDER BY p.ordinal_position SEPARATOR ', ')
+    SELECT r.routine_name,
+           GROUP_CONCAT(p.parameter_mode, ' ', p.dtd_identifier ORDER BY p.ordinal_position SEPARATOR ', ')
       FROM information_schema.routines r LEFT JOIN information_schema.parameters p
         ON p.specific_schema = r.routine_schema AND p.specific_name = r.specific_name
      WHERE r.routine_schema = DATABASE() GROUP BY r.routine_name"""
