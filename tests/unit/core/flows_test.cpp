@@ -70,6 +70,18 @@ TEST_F(SharedServices, dozens_of_flows_take_turns) {
     }
 }
 
+// Purpose: rule 1 among large flows. Rule 3 alone would give the later one only an eighth.
+TEST_F(SharedServices, two_batches_get_similar_shares) {
+    slow_down("a");
+    for (const char* caller : {"first", "second"}) {
+        teams[caller] = {.participants = "ab", .timeout = 1h};
+        submit(caller, 500);
+    }
+    run_for(1min);
+    EXPECT_GT(2 * teams["second"].committed, teams["first"].committed);
+    EXPECT_GT(2 * teams["first"].committed, teams["second"].committed);
+}
+
 // Purpose: two participants whose reserves are full too never have room at the same moment.
 TEST_F(SharedServices, a_flow_that_needs_two_full_participants_does_not_starve) {
     for (const char* name : {"a", "b"}) {
