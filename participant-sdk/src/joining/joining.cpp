@@ -463,7 +463,7 @@ TransactionResult<void> Joining::run(std::string_view name,
         const auto worked = work(branch);
         using enum PartFailure::Kind;
         return worked ? PartResult()
-                      : part_failure(worked.error().is_outage ? unavailable : part_failed,
+                      : part_failure(inbox::must_wait(worked.error()) ? unavailable : part_failed,
                                      worked.error().detail);
     };
     return impl_->run_caller(name, as_part, kind, options);

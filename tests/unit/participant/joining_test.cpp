@@ -221,6 +221,21 @@ TEST(JoiningTest, an_unavailable_callee_lets_a_record_wait) {
     }
 }
 
+// Purpose: the same if the work passes on the unknown outcome of another transaction.
+TEST(JoiningTest, an_unknown_outcome_in_the_work_lets_a_record_wait) {
+    using enum TransactionError::Kind;
+    for (const auto kind : {unknown, refused}) {
+        const scripted::Node node({{201, scripted::active},
+                                   {200, R"({"xid":"x","state":"aborted","outcome":"aborted"})"}});
+        const auto joining = Joining::open("shop", {.coordinators = {node.url()}}).value();
+        const auto result = joining->transaction("buy", [kind]() -> TransactionResult<void> {
+            return std::unexpected(TransactionError{kind, "of another transaction"});
+        });
+        ASSERT_FALSE(result);
+        EXPECT_EQ(inbox::must_wait(result.error()), kind == unknown);
+    }
+}
+
 // Purpose: a record whose call gets too large a response must not block its partition.
 TEST(JoiningTest, an_unreadable_response_counts_as_an_attempt) {
     const scripted::Node callee({{200, std::string((16UL << 20) + 1, ' ')}});
