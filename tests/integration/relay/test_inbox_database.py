@@ -126,3 +126,13 @@ def test_a_mysql_url_may_list_several_hosts(outbox, tmp_path):
     topic, hosts = outbox.topic(), [f"127.0.0.1:{port}" for port in free_ports(2)]
     with Worker(tmp_path, outbox.kafka.bootstrap, f"mysql://shop@{','.join(hosts)}/shop", f"outbox.event.{topic}") as worker:
         wait_until(lambda: all(f"{host}: " in worker.log() for host in hosts), worker.log)
+
+
+def test_a_handler_may_read_slowly(effects):
+    """PostgreSQL would end a slow stream after tcp_user_timeout, so the consumer asks only for keepalives."""
+    limits = "current_setting('tcp_user_timeout') || ' ' || current_setting('tcp_keepalives_count')"
+    effects.execute(f"ALTER TABLE effect ADD limits text DEFAULT {limits}")
+    topic = effects.topic(partitions=1)
+    with effects.relay(), effects.worker(topic) as worker:
+        effects.publish(topic, "k", "any")
+        assert wait_until(lambda: effects.execute("SELECT limits FROM effect"), worker.log) == [("0 3",)]
