@@ -145,7 +145,9 @@ Forwarder::Forwarder(transport::IoThreads& threads, const ApiOptions& options)
     for (int kind = 0; kind <= std::to_underlying(Waits::for_change); ++kind) {
         clients_.emplace_back(threads, client_options(options, static_cast<Waits>(kind)));
     }
-    clients_.emplace_back(threads, client_options(options, Waits::no));
+    transport::ClientOptions reserve = client_options(options, Waits::no);
+    reserve.max_connections_per_origin = std::max(2 * max_forwards_, urgent_connections);
+    clients_.emplace_back(threads, std::move(reserve));
 }
 
 // Requests that wait for one team's service must not delay other teams. So small flows pass a busy

@@ -104,10 +104,15 @@ std::string owner_of(const Api& api, const Identity& caller) {
                                                                                  : std::string();
 }
 
+/// Each name counts once, because carts with any number of branches there are one flow.
 std::size_t hash_of_participants(const core::BeginRequest& request) {
+    const auto& branches = request.branches;
     std::size_t hash = 0;
-    for (const core::BranchSpec& branch : request.branches) {
-        hash += std::hash<std::string>()(branch.participant.value());
+    for (const core::BranchSpec& branch : branches) {
+        const auto& name = branch.participant;
+        if (&*std::ranges::find(branches, name, &core::BranchSpec::participant) == &branch) {
+            hash += std::hash<std::string>()(name.value());
+        }
     }
     return hash;
 }

@@ -43,8 +43,9 @@ class Teams:
             return 200, {"status": 200, "vote": "no", "kind": "conflict", "reason": "conflict: lock timeout"}
         return (200, DEFAULTS[operation].body) if operation in DEFAULTS else (404, {})
 
-    def order(self, caller, xid):
-        body = {"branches": [{"participant": name, "payload": {}} for name in ("stock", "till")], "timeout": "5m"}
+    def order(self, caller, xid, lines=1):
+        names = [*["stock"] * lines, "till"]
+        body = {"branches": [{"participant": name, "payload": {}} for name in names], "timeout": "5m"}
         sent = call("PUT", f"{self.follower}/v1/transactions/{xid}", body, headers=login(caller), timeout=50)
         return sent.member("outcome")
 
@@ -64,7 +65,9 @@ def teams(tmp_path):
         yield teams
 
 
-def test_a_stuck_job_is_shown_and_delays_no_order_at_a_follower(teams, specification):
+@pytest.mark.parametrize("has_carts", [False, True])
+def test_a_stuck_job_is_shown_and_delays_no_order_at_a_follower(teams, specification, has_carts):
+    """Carts of all sizes are one flow. As many small ones they would fill the follower's reserve."""
     api = Api(teams.follower, specification)
 
     def get(caller):
@@ -75,7 +78,8 @@ def test_a_stuck_job_is_shown_and_delays_no_order_at_a_follower(teams, specifica
         return float(re.search(r"(?m)^concordat_forwarded_requests\S* (\S+)", metrics)[1])
 
     with ThreadPoolExecutor(5 * FORWARDS) as pool:
-        jobs = [pool.submit(teams.order, "job", f"stuck-{number}") for number in range(5 * FORWARDS)]
+        lines = [1 + number // 2 if has_carts else 1 for number in range(5 * FORWARDS)]
+        jobs = [pool.submit(teams.order, "job", f"stuck-{number}", count) for number, count in enumerate(lines)]
         try:
             wait_until(lambda: forwarded() == len(jobs), "the job fills the follower's connections")
             assert [teams.order("shop", f"order-{number}") for number in range(3)] == ["committed"] * 3
