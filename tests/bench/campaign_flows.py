@@ -36,7 +36,9 @@ class Shop:
         for node in self.cluster.nodes:
             node.start()
         self.postgres = running.enter_context(PostgresCluster(max_prepared_transactions=300, settings=UNSYNCED))
-        for name, port in zip(("inventory", "order", "payment"), free_ports(3), strict=True):
+        ports = dict(zip(("inventory", "order", "payment"), free_ports(3), strict=True))
+        self.inventory = f"http://127.0.0.1:{ports['inventory']}"
+        for name, port in ports.items():
             if name != "payment":
                 running.callback(self._start(name, port, language, folder).kill)
             self.ask("ops", "PUT", f"participants/{name}", {"base_url": f"http://127.0.0.1:{port}"})
@@ -131,6 +133,8 @@ NEIGHBOURS = {
 def test_orders_beside_a_neighbour(neighbour, language, running, tmp_path):
     shop, (before, rate, options) = Shop(running, tmp_path, language), NEIGHBOURS[neighbour]
     caller = "job" if neighbour == "other_token" else "shop"
+    if language != "cpp":  # The guide advises this limit for a library with slow handlers.
+        shop.ask("ops", "PUT", "participants/inventory", {"base_url": shop.inventory, "max_concurrent_calls": WORKERS})
     if neighbour != "dead_service":
         shop.slow_down()
     shop.burst(before, caller, **options)

@@ -9,6 +9,7 @@ DRIVER = "coordinator/core/transactions/two_phase/driver.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
 
 STANDSTILL = ("a holder makes no progress",)
+BACKLOG_FIRST = "branch.begins && !transaction.is_backlog ? CallKind::ordinary : CallKind::urgent"
 
 HOT_ROWS: list[Mutant] = [
     Mutant(
@@ -50,5 +51,21 @@ HOT_ROWS: list[Mutant] = [
         "sale",
         ("prepared branches exceed their bound",),
         (expression(DRIVER, "is_resumed ? Room::resumed : Room::wanted", "Room::taken"),),
+    ),
+    Mutant(
+        "new_leader_starts_everything",
+        "I5",
+        "after a hand-over, all waiting transactions prepare at once",
+        "sale",
+        ("prepared branches exceed their bound",),
+        (expression(DRIVER, "is_resumed ? Room::resumed : Room::wanted", "is_resumed ? Room::taken : Room::wanted"),),
+    ),
+    Mutant(
+        "batch_takes_every_turn",
+        "I5",
+        "the calls of a large flow go before those of all other flows",
+        "sale",
+        ("a flow starves",),
+        (expression(CALLS, "branch.begins ? CallKind::ordinary : CallKind::urgent", BACKLOG_FIRST),),
     ),
 ]

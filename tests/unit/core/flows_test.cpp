@@ -195,6 +195,14 @@ TEST_F(SharedServices, orders_pass_payloads_that_always_fail) {
     expect_commits("shop", {.participants = "ab"}, 1s);
 }
 
+// Purpose: rule 4 must not give a failing participant one place, which this payload would keep.
+TEST_F(SharedServices, a_single_bad_payload_does_not_close_a_service) {
+    teams["bad"] = {.participants = "ab", .timeout = 1h, .put_off_by = "b"};
+    submit("bad", 1);
+    run_for(5s);
+    expect_commits("shop", {.participants = "ab"}, 1s);
+}
+
 // Purpose: rule 3 must keep the bound, although these flows share it.
 TEST_F(SharedServices, stuck_flows_of_one_combination_stay_within_its_bound) {
     teams["stuck"] = {.participants = "ab", .timeout = 1h, .put_off_by = "b"};
