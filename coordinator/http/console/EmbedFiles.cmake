@@ -61,15 +61,20 @@ endfunction()
 
 set(script "")
 join_module(main)
-# Spaces around punctuation go. Strings stay, and so does the rest of a line from a template or a regular expression on.
-set(kept "\"([^\"\\]|\\\\.)*\"|[`/'][^\n]*|[=,;:?&|<>{}()]")
+# Spaces around punctuation go. Strings and templates stay, and so does the rest of a line from a nested template or a
+# regular expression on.
+set(kept "\"([^\"\\]|\\\\.)*\"|`([^`$\\\n]|[$]{[^`{}\n]*})*`|[`/'][^\n]*|[][=,;:?&|<>{}()!*]")
 string(REGEX REPLACE " ?(${kept})" "\\1" script "${script}")
 string(REGEX REPLACE "(${kept}) ?" "\\1" script "${script}")
-string(REGEX REPLACE "([;,{])\n" "\\1" script "${script}")
+# Line breaks go where no statement can end, or where one has ended with its own mark.
+string(REGEX REPLACE "[;,]\n}" "}" script "${script}")
+string(REGEX REPLACE "\n([].?:)|&])" "\\1" script "${script}")
+string(REGEX REPLACE "([[;,{}(:?=>|&])\n" "\\1" script "${script}")
 file(READ "${FOLDER}/console.css" style)
 string(REGEX REPLACE "/\\*[^*]*\\*/" "" style "${style}")
 string(REGEX REPLACE "[ \n]*([{};,])[ \n]*" "\\1" style "${style}")
 string(REPLACE ": " ":" style "${style}")
+string(REPLACE ";}" "}" style "${style}")
 if("${script}${style}" MATCHES "</script|</style|<!--")
     message(FATAL_ERROR "The console's scripts and styles stand inside HTML, so they cannot contain `${CMAKE_MATCH_0}`")
 endif()
