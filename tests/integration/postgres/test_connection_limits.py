@@ -49,7 +49,7 @@ def test_every_branch_has_tcp_limits_unless_the_user_has_set_others(distant_clus
     database.execute(f"ALTER DATABASE {database.name} SET {setting}")
     try:
         service = database.service(url=database.url.replace("127.0.0.1", "127.0.0.2"), connections=1)
-        record = f"INSERT INTO item VALUES ({LIMITS}, 1)"
+        record = {"add": f"INSERT INTO item VALUES ({LIMITS}, 1)"}  # transaction() would lift the last limit
         for xid in ("first", "second"):
             assert service.prepare(xid, record).vote == "yes"
             assert service.commit(xid).status == 200
