@@ -83,7 +83,11 @@ MAY_PRINT = "coordinator/core/assert.cpp"
 
 PUBLIC_HEADERS = "participant-sdk/include/"
 # For services that use the library themselves; no other header includes it.
-MADE_FOR_A_LIBRARY = {PUBLIC_HEADERS + "concordat/typed.hpp": "<nlohmann/", PUBLIC_HEADERS + "concordat/asio.hpp": "<boost/"}
+MADE_FOR_A_LIBRARY = {
+    PUBLIC_HEADERS + "concordat/typed.hpp": "<nlohmann/",
+    PUBLIC_HEADERS + "concordat/typed_values.hpp": "<nlohmann/",
+    PUBLIC_HEADERS + "concordat/asio.hpp": "<boost/",
+}
 # What a service would have to install and compile only because it includes one of our headers.
 KEPT_OUT_OF_PUBLIC_HEADERS = (
     "<nlohmann/", "<boost/", "<spdlog/", "<prometheus/", "<librdkafka/", "<libpq-fe.h>", "<openssl/", "<google/",

@@ -97,6 +97,7 @@ public:
     virtual void run_apart(const Statement& statement) = 0;
     virtual pqxx::transaction_base& transaction() = 0;
     virtual void add_hook(Outcome /*outcome*/, const std::function<void()>& /*hook*/) {}
+    virtual void savepoint(const std::function<void()>& work) { work(); }
 };
 
 /// A branch while the service's work runs.
@@ -137,6 +138,11 @@ public:
     /// add() for a write that must change a row. If run() would report no affected row, the vote is
     /// no with this reason, even if the work catches the exception of its next run().
     void require(Statement statement, std::string reason) const;
+    /// Runs `work` in a savepoint. If it throws, its writes and hooks are taken back and the
+    /// exception passes on, so the handler can catch that and continue. Inside it, add() and
+    /// require() send their statements at once. The refusal of a require() stays final, and so does
+    /// the error of a statement that was queued before this call.
+    void savepoint(const std::function<void()>& work) const;
     /// Where the service's SQL runs through libpqxx. It must not be kept, and the SDK ends it: its
     /// commit() commits nothing, and after its abort() the vote is no. What add() has put off comes
     /// first if it was put off before this call. The session is as new for every branch: settings,

@@ -15,12 +15,11 @@
 #include <concordat/client.hpp>
 #include <concordat/postgres.hpp>
 #include <concordat/saga.hpp>
+#include <concordat/typed_values.hpp>
 
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <cmath>
 #include <concepts>
 #include <cstddef>
@@ -41,8 +40,6 @@ namespace concordat {
 
 /// Internal: see docs/reference/stability.md.
 namespace typing {
-
-using Json = nlohmann::json;
 
 /// "key 'amount' not found" → "amount"
 [[nodiscard]] inline std::string key_in(std::string_view error) {
@@ -258,28 +255,6 @@ struct Parts<std::function<Returned(Branch, Payload, Result)>> {
     }
 };
 
-template <class Value>
-[[nodiscard]] std::optional<std::string> text_of(const Value& value) {
-    if constexpr (std::same_as<Value, std::nullopt_t> || std::same_as<Value, std::nullptr_t>) {
-        return std::nullopt;
-    } else if constexpr (requires { value.has_value(); }) {
-        return value ? text_of(*value) : std::nullopt;
-    } else if constexpr (std::same_as<Value, Json>) {
-        return value.dump();
-    } else if constexpr (std::is_pointer_v<Value> && std::convertible_to<Value, const char*>) {
-        return value == nullptr ? std::nullopt : std::optional<std::string>(value);
-    } else if constexpr (std::convertible_to<const Value&, std::string_view>) {
-        return std::string(std::string_view(value));
-    } else if constexpr (std::floating_point<Value> && PQXX_VERSION_MAJOR >= 8) {
-        // clang cannot link this conversion of conda-forge's libpqxx, which g++ has built.
-        std::array<char, 64> text{};
-        return std::string(text.data(),
-                           std::to_chars(text.data(), text.data() + text.size(), value).ptr);
-    } else {
-        return pqxx::to_string(value);
-    }
-}
-
 } // namespace typing
 
 /// Reads JSON text as typed() does, for example the body of a request. Throws
@@ -314,7 +289,7 @@ template <std::same_as<char> Char>
 }
 
 /// sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1", "lamp", 3). Values are of any
-/// type that libpqxx can write, JSON, or optional; a null pointer is NULL.
+/// type that libpqxx can write, JSON, vectors, bytes, times or optional; a null pointer is NULL.
 template <class... Values>
 [[nodiscard]] Statement sql(std::string text, const Values&... values) {
     return {std::move(text), {typing::text_of(values)...}};

@@ -5,14 +5,15 @@
 //   for (const auto& [sku, left] : rows_as<std::string, long>(branch.run(statement))) …
 //   const std::optional<long> balance = row_as<long>(service.query(statement));
 //
-// A column can be a number, a bool, a std::string, or a std::optional of these if it may be NULL.
-// Any other type is read from a column of JSON as by parse_as(), so `SELECT to_json(o) FROM orders
-// o` gives a struct.
+// A column can be a number, a bool, a std::string, a std::vector for an array or for bytes, a time,
+// date or duration of std::chrono, or a std::optional of these if it may be NULL. Any other type is
+// read from a column of JSON as by parse_as(), so `SELECT to_json(o) FROM orders o` gives a struct.
 
 #include <concordat/statement.hpp>
 #include <concordat/typed.hpp>
 
 #include <charconv>
+#include <chrono>
 #include <concepts>
 #include <optional>
 #include <stdexcept>
@@ -25,6 +26,61 @@ namespace concordat {
 
 /// Internal: see docs/reference/stability.md.
 namespace typing {
+
+template <class Value>
+[[nodiscard]] Value from_nullable(const Cell& cell);
+
+template <class Value>
+[[nodiscard]] Value from_json_text(const std::string& text) {
+    return Json::accept(text) ? read<Value>(text, "its JSON", /*checks_numbers=*/true)
+                              : throw std::invalid_argument("it is not JSON");
+}
+
+/// Whether from_literal() reads it. Vectors of other types come only from JSON.
+template <class Value>
+[[nodiscard]] consteval bool has_literal(bool is_element = false) {
+    if constexpr (Optional<Value> || (Vector<Value> && !Bytes<Value>)) {
+        return has_literal<typename Value::value_type>(true);
+    } else {
+        return Bytes<Value> || Chrono<Value> ||
+               (is_element && (std::is_arithmetic_v<Value> || std::same_as<Value, std::string> ||
+                               std::same_as<Value, Json>));
+    }
+}
+
+/// Reads an array, bytes or a time from PostgreSQL's own text.
+template <class Value>
+[[nodiscard]] Value from_literal(const std::string& text) {
+    if constexpr (Bytes<Value>) {
+        return ValueReader(text, "binary data in the format hex").bytes<Value>();
+    } else if constexpr (Vector<Value>) {
+        Value values;
+        for (const Cell& cell : ValueReader(text, "an array of one dimension").array()) {
+            values.push_back(from_nullable<typename Value::value_type>(cell));
+        }
+        return values;
+    } else if constexpr (Date<Value>) {
+        return from_literal<std::chrono::sys_days>(text);
+    } else if constexpr (Time<Value>) {
+        return Value(exactly<typename Value::duration>(
+            ValueReader(text, "a finite time in the DateStyle ISO").time_since_epoch()));
+    } else {
+        return exactly<Value>(ValueReader(text, "an interval without months").interval());
+    }
+}
+
+/// Whether nlohmann can read it, perhaps by a conversion of the service's own.
+template <class Value>
+[[nodiscard]] consteval bool fits_json() {
+    using Serializer = nlohmann::adl_serializer<Value>;
+    if constexpr (Vector<Value>) { // nlohmann accepts any vector, and then fails to compile
+        return fits_json<typename Value::value_type>();
+    } else {
+        return std::same_as<Value, Json> || requires(const Json json, Value value) {
+            Serializer::from_json(json, value);
+        } || requires(const Json json) { Serializer::from_json(json); };
+    }
+}
 
 // The errors quote no value, because clients read the reason of a no.
 template <class Value>
@@ -41,22 +97,32 @@ template <class Value>
             throw std::invalid_argument("it is not a number that its type can hold");
         }
         return value;
+    } else if constexpr (has_literal<Value>()) {
+        if constexpr (fits_json<Value>()) { // only the empty array is valid in both forms
+            if (text != "{}" && Json::accept(text)) {
+                return from_json_text<Value>(text);
+            }
+        }
+        return from_literal<Value>(text);
     } else {
-        return Json::accept(text) ? read<Value>(text, "its JSON", /*checks_numbers=*/true)
-                                  : throw std::invalid_argument("it is not JSON");
+        return from_json_text<Value>(text);
+    }
+}
+
+template <class Value>
+[[nodiscard]] Value from_nullable(const Cell& cell) {
+    if constexpr (Optional<Value>) {
+        return cell ? Value(from_text<typename Value::value_type>(*cell)) : Value();
+    } else {
+        return cell ? from_text<Value>(*cell)
+                    : throw std::invalid_argument("it is NULL, which needs a std::optional");
     }
 }
 
 template <class Value>
 [[nodiscard]] Value from_cell(const StatementResult& result, std::size_t row, std::size_t column) {
-    const std::optional<std::string>& cell = result.rows[row][column];
     try {
-        if constexpr (requires(Value value) { value.has_value(); }) {
-            return cell ? Value(from_text<typename Value::value_type>(*cell)) : Value();
-        } else {
-            return cell ? from_text<Value>(*cell)
-                        : throw std::invalid_argument("it is NULL, which needs a std::optional");
-        }
+        return from_nullable<Value>(result.rows[row][column]);
     } catch (const std::invalid_argument& error) {
         const std::string name =
             column < result.columns.size() ? " (" + result.columns[column] + ")" : "";

@@ -39,6 +39,8 @@ struct SqlError {
     std::string message;
     bool connection_lost = false;
     Source source = Source::statement;
+    /// The server has skipped a command about a savepoint, which the work believes to have run.
+    bool has_skipped_savepoint = false;
 };
 
 namespace sqlstate {

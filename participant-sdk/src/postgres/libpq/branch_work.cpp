@@ -12,6 +12,7 @@
 #include <exception>
 #include <optional>
 #include <stdexcept>
+#include <tuple>
 #include <utility>
 
 namespace concordat::postgres {
@@ -19,6 +20,10 @@ namespace concordat::postgres {
 namespace {
 
 thread_local bool runs_work = false;
+
+constexpr const char* why_it_is_final =
+    "The handler has caught this error, but it is final, because it comes from a queued "
+    "statement, and a savepoint's command may have been skipped. Use savepoint().";
 
 Command command_of(Statement statement) {
     const auto has_nul = [](const auto& text) {
@@ -67,9 +72,12 @@ private:
 /// the work would make of an error is not asked for.
 struct NotEntered {};
 
-/// The branch's own database takes no further connection.
-struct NoConnection : pqxx::broken_connection {
-    using pqxx::broken_connection::broken_connection;
+/// Thrown at work that goes on after a final error. It is no sql_error, because a loop that retries
+/// after one would never end.
+struct FailedEarlier : std::runtime_error {
+    explicit FailedEarlier(const SqlError& error)
+        : std::runtime_error(error.message), sqlstate(error.sqlstate) {}
+    std::string sqlstate;
 };
 
 class LibpqBranchSession final : public BranchSession {
@@ -85,17 +93,42 @@ public:
     }
 
     StatementResult run(const Statement& statement) override {
-        repeat_refusal();
+        repeat_final_error();
+        has_savepoint_by_hand_ |= is_savepoint(statement.sql);
         Rows rows;
         session_.queue(into(rows, command_of(statement)));
         check(session_.send_queue(), statement.sql);
         return copy_of(rows);
     }
 
-    void add(Statement statement) override { session_.queue(command_of(std::move(statement))); }
+    void add(Statement statement) override { queue(std::move(statement), std::nullopt); }
 
     void require(Statement statement, std::string reason) override {
-        session_.queue(command_of(std::move(statement)), std::move(reason));
+        queue(std::move(statement), std::move(reason));
+    }
+
+    void savepoint(const std::function<void()>& work) override {
+        const std::string name = "concordat_" + std::to_string(++savepoints_);
+        const std::size_t earlier_hooks = hooks_.size();
+        session_.queue({"SAVEPOINT " + name});
+        if (loan_) { // SQL on a kept reference would overtake the queue
+            flush();
+        }
+        const bool was_inside = std::exchange(is_in_savepoint_, true);
+        try {
+            work();
+            static_cast<void>(run({"RELEASE " + name}));
+            is_in_savepoint_ = was_inside;
+        } catch (...) {
+            is_in_savepoint_ = was_inside;
+            hooks_.resize(earlier_hooks);
+            check(session_.send_queue()); // only if the work has sent nothing
+            // If this fails, the transaction had failed before, and the first error says more.
+            session_.queue({"ROLLBACK TO " + name});
+            session_.queue({"RELEASE " + name});
+            std::ignore = session_.send_queue();
+            throw;
+        }
     }
 
     void run_apart(const Statement& statement) override {
@@ -111,8 +144,13 @@ public:
     // A nontransaction sends what it is given and nothing of its own: neither a BEGIN nor, when it
     // is destroyed, a ROLLBACK. A pqxx::work could not be ended by PREPARE TRANSACTION.
     pqxx::transaction_base& transaction() override {
-        repeat_refusal();
-        check(session_.allow_streams());
+        repeat_final_error();
+        SqlDone sent = session_.allow_streams();
+        // Work that queues no savepoints may be about to send one through libpqxx.
+        if (!sent && !has_savepoint_by_hand_) {
+            sent.error().has_skipped_savepoint = true;
+        }
+        check(sent);
         if (!loan_) {
             session_.lend();
             loan_.emplace(session_);
@@ -131,7 +169,7 @@ public:
 
     /// Call it when the work has agreed. Otherwise its queue is dropped with this object.
     void finish(PutOff rest) {
-        repeat_refusal();
+        repeat_final_error();
         refuse_if_aborted();
         // After an error, the queue may hold the ROLLBACK TO SAVEPOINT that repairs the
         // transaction.
@@ -142,6 +180,20 @@ public:
     }
 
 private:
+    // Inside savepoint(), each error must come out of the call that has caused it.
+    void queue(Statement statement, std::optional<std::string> refusal) {
+        has_savepoint_by_hand_ |= is_savepoint(statement.sql);
+        session_.queue(command_of(std::move(statement)), std::move(refusal));
+        if (is_in_savepoint_) {
+            flush();
+        }
+    }
+
+    void flush() {
+        repeat_final_error();
+        check(session_.send_queue());
+    }
+
     /// The abort() of a nontransaction sends nothing, but the work relies on it. Its commit() sends
     /// nothing either, and fails after an abort().
     void refuse_if_aborted() {
@@ -174,21 +226,32 @@ private:
         if (done.error().source == SqlError::Source::refusal) {
             refusal_ = done.error().message;
         }
-        repeat_refusal();
+        repeat_final_error();
+        if (done.error().has_skipped_savepoint) {
+            final_error_ = done.error();
+        }
         throw_error(done.error(), statement);
     }
 
-    // A refusal by require() stands, even if the work has caught it.
-    void repeat_refusal() const {
+    // A refusal by require() stands, even if the work has caught it. So does an error that has made
+    // the server skip a savepoint's command, because ROLLBACK TO might then undo the wrong writes.
+    void repeat_final_error() const {
         if (refusal_) {
             throw store::Refusal(*refusal_);
+        }
+        if (final_error_) {
+            throw FailedEarlier(*final_error_);
         }
     }
 
     LibpqConnection& session_;
     store::Hooks& hooks_;
     bool leaves_rest_ = false;
+    bool is_in_savepoint_ = false;
+    bool has_savepoint_by_hand_ = false; ///< by add() or run()
+    std::size_t savepoints_ = 0;
     std::optional<std::string> refusal_;
+    std::optional<SqlError> final_error_;
     std::optional<PqxxLoan> loan_;
     std::optional<pqxx::nontransaction> transaction_;
 };
@@ -197,6 +260,13 @@ Worked worked_later(NotDone answer) {
     Worked worked = vote_no("later: " + answer.reason);
     worked.later = std::move(answer);
     return worked;
+}
+
+Worked worked_after(std::string_view state, std::string_view message) {
+    std::string reason =
+        is_about_guard(state, message) ? work_has_ended_transaction : reason_of(state, message);
+    return sqlstate::is_unavailable(state) ? worked_later(store::later(std::move(reason)))
+                                           : Worked(vote_no(std::move(reason)));
 }
 
 /// What `act` returns, or what its exception means.
@@ -222,12 +292,10 @@ Worked result_of(const ErrorSink& errors, const BranchKey& key, const Act& act) 
                       error.what()));
     } catch (const pqxx::sql_error& error) {
         tell(errors, key, error.what());
-        std::string reason = is_about_guard(error.sqlstate(), error.what())
-                                 ? work_has_ended_transaction
-                                 : reason_of(error.sqlstate(), error.what());
-        return sqlstate::is_unavailable(error.sqlstate())
-                   ? worked_later(store::later(std::move(reason)))
-                   : Worked(vote_no(std::move(reason)));
+        return worked_after(error.sqlstate(), error.what());
+    } catch (const FailedEarlier& error) {
+        tell(errors, key, std::string(error.what()) + why_it_is_final);
+        return worked_after(error.sqlstate, error.what());
     } catch (const std::exception& error) {
         tell(errors, key, error.what());
         return vote_no(store::text_of(error));
@@ -393,6 +461,21 @@ void PostgresBranch::require(Statement statement, std::string reason) const {
         session_->require(std::move(statement), std::move(reason));
     } else if (run(statement).affected_rows == 0) {
         throw store::Refusal(reason);
+    }
+}
+
+void PostgresBranch::savepoint(const std::function<void()>& work) const {
+    if (session_ != nullptr) {
+        session_->savepoint(work);
+        return;
+    }
+    transaction_->exec("SAVEPOINT concordat_test");
+    try {
+        work();
+        transaction_->exec("RELEASE concordat_test");
+    } catch (...) {
+        transaction_->exec("ROLLBACK TO concordat_test; RELEASE concordat_test");
+        throw;
     }
 }
 

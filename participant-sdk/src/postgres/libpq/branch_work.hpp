@@ -12,6 +12,11 @@
 
 namespace concordat::postgres {
 
+/// No connection was available, so nothing was sent. Work that passes it on is tried again later.
+struct NoConnection : pqxx::broken_connection {
+    using pqxx::broken_connection::broken_connection;
+};
+
 /// What PostgresBranch::add() has put off and no later statement has taken along.
 enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
+#include <span>
 #include <utility>
 
 namespace concordat::postgres {
@@ -44,6 +45,14 @@ void add(Requests& requests, Commands commands) {
     for (Command& command : commands) {
         requests.push_back({std::move(command)});
     }
+}
+
+// The caller of run() learns from its exception that a RELEASE or ROLLBACK TO has not happened.
+// Its handler may still roll back to a SAVEPOINT that has not, and find an older one of that name.
+bool misleads_if_skipped(const Request& request) {
+    const Command& command = request.command;
+    return is_savepoint(command.sql) ||
+           (command.result == nullptr && leaves_savepoint(command.sql));
 }
 
 // The tag of a statement such as CALL has no number of rows.
@@ -380,6 +389,8 @@ SqlDone LibpqConnection::send(Requests own) {
     const std::size_t done = answers.results.size();
     if (answers.error && done < requests.size()) {
         answers.error = explain(std::move(*answers.error), requests[done]);
+        answers.error->has_skipped_savepoint =
+            std::ranges::any_of(std::span(requests).subspan(done + 1), misleads_if_skipped);
     }
     if (answers.error && answers.error->source == Source::session) {
         given_up_ = answers.error;

@@ -162,6 +162,10 @@ bool is_savepoint(std::string_view sql) {
     return is_any(first_word(sql), {"savepoint"});
 }
 
+bool leaves_savepoint(std::string_view sql) {
+    return is_any(first_word(sql), {"release", "rollback"});
+}
+
 bool reads_clock_early(std::string_view sql) {
     Tokens tokens(sql);
     for (std::string_view token = tokens.next(); !token.empty(); token = tokens.next()) {

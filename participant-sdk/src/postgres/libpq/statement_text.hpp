@@ -25,6 +25,9 @@ namespace concordat::postgres {
 /// Whether it creates a savepoint.
 [[nodiscard]] bool is_savepoint(std::string_view sql);
 
+/// Whether it releases a savepoint, or rolls back to one.
+[[nodiscard]] bool leaves_savepoint(std::string_view sql);
+
 /// 'now' or 'today' as a literal, which the server reads when it prepares the statement.
 [[nodiscard]] bool reads_clock_early(std::string_view sql);
 

@@ -11,6 +11,7 @@
 #include <concordat/testing.hpp>
 #include <concordat/typed_rows.hpp>
 
+#include <cstdlib>
 #include <iostream>
 #include <map>
 
@@ -152,6 +153,60 @@ Handlers with_statements() {
     return all;
 }
 
+// The first line of a cart can be sold, and the second violates the CHECK. Each has an optional
+// insert, whose errors the handler ignores.
+Handlers with_savepoints() {
+    const auto cart = [](void (*optional_insert)(Branch&)) {
+        return [optional_insert](Branch& b) {
+            for (const char* sku : {"lamp", "desk"}) {
+                b.require(sql("UPDATE stock SET quantity = quantity - 1 WHERE sku = $1", sku), "");
+                optional_insert(b);
+            }
+        };
+    };
+    Handlers all;
+    all["cart with savepoints by hand"] = cart([](Branch& b) {
+        b.add(sql("SAVEPOINT s"));
+        if (throws<pqxx::sql_error>([&] { run(b, sql(note, "a")); })) {
+            b.add(sql("ROLLBACK TO s"));
+        }
+    });
+    all["cart with savepoints in the try block"] = cart([](Branch& b) {
+        if (throws<pqxx::sql_error>([&] { run(b, sql("SAVEPOINT s")); })) {
+            b.add(sql("ROLLBACK TO s"));
+        }
+    });
+    all["cart with savepoints through libpqxx"] = cart([](Branch& b) {
+        if (throws<pqxx::sql_error>([&] { b.transaction().exec("SAVEPOINT s"); })) {
+            b.transaction().exec("ROLLBACK TO s");
+        }
+        b.savepoint([] {}); // It must not count as a savepoint that the handler may return to.
+    });
+    all["cart with savepoint()"] = cart([](Branch& b) {
+        while (throws<pqxx::sql_error>([&] { b.savepoint([&] { b.add(sql(note, "a")); }); })) {
+        }
+    });
+    all["savepoint() takes back its writes"] = [](Branch& b) {
+        pqxx::transaction_base& kept = b.transaction();
+        b.savepoint([&] { b.add(sql(note, "a")); });
+        throws<pqxx::unique_violation>([&] {
+            b.savepoint([&] {
+                kept.exec_params(note, "taken back");
+                b.add(sql(duplicate));
+            });
+        });
+    };
+    all["hooks in savepoints"] = [](Branch& b) {
+        throws<std::range_error>([&] {
+            b.savepoint([&] {
+                b.after_commit([] { std::abort(); });
+                throw std::range_error("told to");
+            });
+        });
+    };
+    return all;
+}
+
 void copy_in(pqxx::transaction_base& transaction, bool completes) {
 #if PQXX_VERSION_MAJOR < 7
     pqxx::stream_to stream(transaction, "note");
@@ -224,6 +279,7 @@ const Handlers& handlers() {
     static const Handlers all = [] {
         Handlers joined = with_require();
         joined.merge(with_statements());
+        joined.merge(with_savepoints());
         joined.merge(with_libpqxx());
         return joined;
     }();
