@@ -115,6 +115,12 @@ _PARTS = (
         _tests("fault/test_plain_services.py", SAGAS=1000),
     ),
     _part("branches", Pytest(_SCHEDULES, options=("-k", "not broken_guard"), counts={"SCHEDULES": 200})),
+    _part(
+        "differential",
+        _tests("integration/postgres/test_differential.py", HANDLERS=50_000),
+        targets=("bin/differential",),
+        needs=("pytest", "postgres"),
+    ),
     _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
     _part(
         "silence",

@@ -27,3 +27,8 @@ concordat_add_executable(
     OUTPUT handler_table
     SOURCES programs/handler_table.cpp
     PRIVATE concordat::outbox concordat::service concordat_dep::json)
+concordat_add_executable(
+    concordat_differential
+    OUTPUT differential
+    SOURCES programs/differential.cpp
+    PRIVATE concordat::postgres concordat::wire concordat_dep::json concordat_dep::fmt)

@@ -1,0 +1,39 @@
+"""Generated handlers commit the same rows through the C++ SDK as on a bare connection: see programs/differential.cpp.
+
+CONCORDAT_HANDLERS sets their number.
+"""
+
+import json
+import os
+import subprocess
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import run_seed
+from postgres import UNSYNCED, PostgresCluster
+from stack import program
+
+HANDLERS = int(os.environ.get("CONCORDAT_HANDLERS", "400"))
+IN_A_ROUND, PROCESSES = 200, 2
+
+
+@pytest.mark.timeout(120 + HANDLERS // 5)
+def test_handlers_commit_what_plain_execution_commits():
+    rounds = -(-HANDLERS // IN_A_ROUND // PROCESSES)
+    first = run_seed.generator("the differential test").randrange(2**32)
+
+    def play(number):
+        # Half of the handlers fail on purpose, and their errors would fill the log.
+        settings = {"log_min_messages": "fatal", "timezone": ("UTC", "America/St_Johns")[number % 2]}
+        with PostgresCluster(settings=UNSYNCED | settings) as server:
+            command = [program("differential"), server.url(), str(first + number * rounds), str(rounds)]
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return Counter(json.loads(done.stdout))
+
+    with ThreadPoolExecutor(PROCESSES) as pool:
+        counts = sum(pool.map(play, range(PROCESSES)), Counter())
+    print(dict(counts))
+    assert counts.total() >= HANDLERS
+    assert min(counts["committed"], counts["refused"]) > HANDLERS / 10 > counts["refused by the SDK alone"]
