@@ -12,8 +12,8 @@ from stack import Cluster, call, wait_until
 
 USE = "{0}-{0}.{0}.{0}".format("4f2a" * 4)
 ENTER = ["BEGIN", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT AND CHAIN", "INSERT INTO concordat_outcome"]
-LEAVE = ["SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT set_config(",
-         "PREPARE TRANSACTION"]
+LEAVE = ["SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT set_config('lock_timeout'",
+         "SELECT set_config(", "PREPARE TRANSACTION"]
 BRANCHES = {
     "order": [[*ENTER, "WITH changed AS (UPDATE customer_balance", "INSERT INTO customer_order", "INSERT INTO concordat_outbox", *LEAVE],
               ["COMMIT PREPARED"]],

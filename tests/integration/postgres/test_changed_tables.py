@@ -5,8 +5,11 @@ PostgreSQL keeps the types of a prepared statement's parameters, and refuses it 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from concurrent.futures import Executor
+from contextlib import contextmanager
 
+import psycopg
 import pytest
 from branch_process import BranchService, Database
 from stack import wait_until
@@ -196,3 +199,45 @@ def test_other_changes_repeat_nothing(visits: Database) -> None:
         visits.execute(sql)
         branch(service, f"y{number}", visit | {"values": ["y", "2026-01-05"]})
     assert visits.cluster.log.read_text().count("ERROR:") == before
+
+
+@contextmanager
+def migration_of(table: str, database: Database) -> Iterator[None]:
+    """Its first change is committed, so sessions must look at the table again. The second keeps it locked."""
+    database.execute(f"ANALYZE {table}; GRANT SELECT ON {table} TO PUBLIC")
+    with psycopg.connect(database.url) as migration:
+        migration.execute(f"LOCK TABLE {table}")
+        yield
+
+
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("ending", ["yes", "one phase", "no"])
+def test_a_branch_does_not_wait_for_a_table_of_earlier_work(visits: Database, style: str, ending: str) -> None:
+    """Such migrations are routine, so the session also keeps preparing statements."""
+    visits.execute("CREATE TABLE visit (id text, at date); CREATE TABLE report (total bigint)")
+    service = visits.service(style=style, connections=1, lock_timeout_ms=600_000)
+    visit = {"run": "INSERT INTO visit (id) VALUES ($1) RETURNING true", "values": ["x"]}
+    for number in range(6):
+        branch(service, f"report{number}", {"add": "INSERT INTO report VALUES ($1)", "values": ["1"]}, visit)
+        with migration_of("report", visits):
+            answer = run(service, f"visit{number}", ending, visit)
+            assert answer.vote == ending or answer.outcome == "committed", answer
+            service.commit(f"visit{number}")
+    assert visits.execute("SELECT count(*) FROM visit") == [(6 if ending == "no" else 12,)]
+    branch(service, "last", visit, {"run": "SELECT bool_or(statement ~ '^INSERT INTO visit') FROM pg_prepared_statements"})
+
+
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("ending", ["yes", "one phase"])
+def test_the_records_of_a_branch_have_the_lock_timeout(visits: Database, style: str, ending: str) -> None:
+    """The check of types shortens it, and the reset of the session lifts it."""
+    visits.execute("CREATE TABLE seen (timeout text); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS "
+                   "$$ BEGIN INSERT INTO seen VALUES (current_setting('lock_timeout')); RETURN NULL; END $$; "
+                   "CREATE TRIGGER note AFTER INSERT OR UPDATE ON concordat_outcome FOR EACH ROW EXECUTE FUNCTION note()")
+    service = visits.service(style=style, connections=1, lock_timeout_ms=7000)
+    for number in range(WARM):
+        payload = {"steps": [{"add": "INSERT INTO item VALUES ($1, 1)", "values": ["a"]}], "result": "1"}
+        operation = "prepare" if ending == "yes" else "commit-one-phase"
+        assert service.operation(operation, f"x{number}", payload=payload).status == 200
+        assert service.commit(f"x{number}").status == 200
+    assert visits.execute("SELECT DISTINCT timeout FROM seen") == [("7s",)]

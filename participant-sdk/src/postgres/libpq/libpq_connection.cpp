@@ -36,6 +36,9 @@ constexpr const char* sql_settings_for_commit =
     "CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') "
     "THEN set_config('synchronous_commit', 'on', false) END";
 
+// It counts from the next statement on, which takes its locks before it runs.
+constexpr const char* sql_wait_for_no_lock = "SELECT set_config('lock_timeout', '1', true)";
+
 // The cache's names have 16 digits after their prefix.
 constexpr const char* sql_statements_of_work =
     "SELECT string_agg(format('DEALLOCATE %I', name), '; ') FROM pg_prepared_statements "
@@ -252,7 +255,7 @@ SqlDone LibpqConnection::end(Ending ending) {
     if (work_.is_opaque && work_.uses_cache) { // the check must not be read under the work's role
         add(requests, {{"SELECT true"}});
     }
-    requests.back() = with_type_check(std::move(requests.back().command));
+    add_type_check(requests);
     add(requests, std::move(ending.records));
     Rows before_last;
     Rows last;
@@ -312,7 +315,8 @@ bool LibpqConnection::reset() {
             add(requests, {{"ROLLBACK"}});
         }
         if (work_.uses_cache) { // an outdated statement may have caused the work's refusal
-            requests.push_back(with_type_check({"SELECT true"}));
+            add(requests, {{"SELECT true"}});
+            add_type_check(requests);
         }
         return send_and_renew(std::move(requests), !work_.has_used_session).has_value();
     };
@@ -329,13 +333,18 @@ bool LibpqConnection::reset() {
     return is_clean;
 }
 
-// The request fails if a table has changed since the work's statements were prepared.
-Request LibpqConnection::with_type_check(Command select) {
+// Lets the last request, a SELECT, fail if a table has changed since the work's statements were
+// prepared. The check covers all tables of the session, and the server locks those that have
+// changed. The transaction's own are locked already, so it fails rather than wait for another.
+void LibpqConnection::add_type_check(Requests& requests) {
     if (!work_.uses_cache || pipeline_.cache().condition().empty()) {
-        return {std::move(select)};
+        return;
     }
-    select.sql += pipeline_.cache().condition();
-    return {std::move(select), Request::Kind::type_check};
+    Request& check = requests.back();
+    check.kind = Request::Kind::type_check;
+    check.command.sql += fmt::format(", set_config('lock_timeout', '{}', true){}",
+                                     settings_.lock_timeout.count(), pipeline_.cache().condition());
+    requests.insert(requests.end() - 1, Request{{sql_wait_for_no_lock}});
 }
 
 Requests LibpqConnection::reset_settings() const {

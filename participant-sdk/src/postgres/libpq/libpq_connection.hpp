@@ -84,7 +84,7 @@ private:
     [[nodiscard]] SqlDone set_up();
     void run_attempts(const std::function<bool()>& attempt) override;
     void guard();
-    [[nodiscard]] Request with_type_check(Command select);
+    void add_type_check(Requests& requests);
     [[nodiscard]] Requests reset_settings() const;
     [[nodiscard]] SqlDone send_and_renew(Requests requests, bool is_renewed = false);
     [[nodiscard]] SqlDone send(Requests own);

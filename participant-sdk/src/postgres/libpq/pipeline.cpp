@@ -228,6 +228,10 @@ bool Pipeline::blame_cache(const Sent& sent, const PGresult* error) {
         cache_.disable(); // the work runs DEALLOCATE ALL, or a pooler shares sessions
         return true;
     }
+    if (sent.kind == Request::Kind::type_check && state == sqlstate::lock_not_available) {
+        cache_.clear(); // a migration has a table of earlier work, which may happen often
+        return true;
+    }
     const bool has_other_columns =
         field_of(error, PG_DIAG_SOURCE_FUNCTION) == "RevalidateCachedQuery";
     const bool has_other_types = sent.kind == Request::Kind::work && is_about_meaning(state) &&

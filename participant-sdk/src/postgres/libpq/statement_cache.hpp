@@ -11,7 +11,8 @@
 // columns. From then on condition() travels with the end of each transaction, in a statement that
 // is itself prepared. It compares these types, and the server never evaluates it, so it costs
 // nothing. But the server analyses it again after a change, and that fails when a type differs.
-// The tables are still locked then, so nothing can change behind it.
+// The tables are still locked then, so nothing can change behind it. It also fails if another
+// transaction has locked a table that only earlier work has used, so that it never waits.
 //
 // Only a service's statements need that: those of the SDK say the types of their values.
 //
