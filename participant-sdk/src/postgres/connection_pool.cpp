@@ -13,14 +13,15 @@ ConnectionPool::ConnectionPool(SessionFactory open, std::size_t max_connections,
 std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire(Use use) {
     const bool is_limited = use == Use::work && max_connections_ > 2;
     const auto has_room = [&] {
-        return in_use_ < max_connections_ && (!is_limited || at_work_ + 1 < max_connections_);
+        return use == Use::nested ||
+               (in_use_ < max_connections_ && (!is_limited || at_work_ + 1 < max_connections_));
     };
     const auto deadline = std::chrono::steady_clock::now() + acquire_timeout_;
     std::unique_lock lock(mutex_);
     if (!returned_.wait_until(lock, deadline, has_room)) {
         return std::unexpected(SqlError{{}, "all database connections are in use", false});
     }
-    ++in_use_;
+    in_use_ += use != Use::nested ? 1 : 0;
     at_work_ += use == Use::work ? 1 : 0;
     if (idle_.empty()) {
         lock.unlock();
@@ -29,8 +30,10 @@ std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire(Use use) 
         if (opened) {
             idle_.push_back(std::move(*opened));
         }
-        // A server that refuses a connection may only be full. Then a leased one comes back.
-        returned_.wait_until(lock, deadline, [this] { return !idle_.empty() || leased_ == 0; });
+        // A server that refuses a connection may only be full. Then a leased one comes back,
+        // unless their holders all wait here.
+        returned_.wait_until(lock, deadline,
+                             [&] { return !idle_.empty() || leased_ == 0 || use == Use::nested; });
         if (idle_.empty()) {
             vacate(use);
             return std::unexpected(std::move(opened.error()));
@@ -52,18 +55,18 @@ void ConnectionPool::give_back(std::unique_ptr<Connection> connection, Use use) 
     const bool usable = connection->reset();
     std::vector<std::unique_ptr<Connection>> stale; // closed outside the lock
     const std::lock_guard lock(mutex_);
-    if (usable) {
-        idle_.push_back(std::move(connection));
-    } else {
+    if (!usable) {
         // The others were most likely lost with it, by the same restart of the server.
         stale.swap(idle_);
+    } else if (idle_.size() < max_connections_) { // nested uses may have opened more
+        idle_.push_back(std::move(connection));
     }
     --leased_;
     vacate(use);
 }
 
 void ConnectionPool::vacate(Use use) {
-    --in_use_;
+    in_use_ -= use != Use::nested ? 1 : 0;
     at_work_ -= use == Use::work ? 1 : 0;
     returned_.notify_all(); // the first waiter may be work that has to go on waiting
 }

@@ -22,7 +22,8 @@ namespace concordat::postgres {
 class ConnectionPool {
 public:
     /// Work leaves one connection to the decision that frees its row, unless the pool has only two.
-    enum class Use : std::uint8_t { other, work };
+    /// A nested use neither waits nor counts, because its thread holds a connection already.
+    enum class Use : std::uint8_t { other, work, nested };
 
     /// Returns its connection on destruction; one that is lost or cannot be reset is closed.
     class Lease {

@@ -62,17 +62,18 @@ LocalDatabase::LocalDatabase(PostgresOptions options, std::size_t connections)
 // The server may have closed an idle connection, and a commit must not be sent twice. If one is
 // dead, the pool drops all its idle connections.
 std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
-    if (auto lease = pool_.acquire();
+    const auto use = is_inside_work() ? ConnectionPool::Use::nested : ConnectionPool::Use::other;
+    if (auto lease = pool_.acquire(use);
         !lease || dynamic_cast<LibpqConnection&>(**lease).is_alive()) {
         return lease;
     }
-    return pool_.acquire();
+    return pool_.acquire(use);
 }
 
 StatementResult LocalDatabase::query(const Statement& statement) {
     const auto lease = connect();
     if (!lease) {
-        throw pqxx::broken_connection(lease.error().message);
+        throw NoConnection(lease.error().message);
     }
     return run_alone(**lease, statement);
 }

@@ -3,7 +3,8 @@
 // A service's own use of its database, outside distributed transactions.
 //
 // Branches have another pool, so work that waits here for a prepared row cannot take the connection
-// of the decision that frees it.
+// of the decision that frees it. A query inside a handler or a local transaction never waits for
+// the pool, whose other connections may all be waiting for that work.
 //
 // Threading: any thread. Errors: as Service::query() and Service::local_transaction().
 

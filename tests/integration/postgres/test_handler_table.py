@@ -6,12 +6,15 @@ The handlers are in programs/handler_table.cpp.
 import json
 import subprocess
 import uuid
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
 from branch_process import Database
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, call, free_ports, program, wait_until
+from test_changed_tables import migration_of
 
 TIMES = 2  # The second run finds its statements prepared.
 ENDED = "it must neither commit nor roll back"
@@ -232,3 +235,33 @@ def test_a_local_transaction_cannot_outlast_the_abort_of_its_caller(served):
     seen = served.locally(name="nothing", nested={"name": "add"}, vote="no")
     assert served.take_notes() == []
     assert "local_transaction() cannot run inside" in seen["detail"]
+
+
+def test_queries_inside_local_transactions_do_not_wait_for_each_other(served):
+    """All 16 connections of the pool are in local transactions, whose queries need further ones."""
+    with ThreadPoolExecutor(256) as clients:
+        seen = clients.map(lambda _: served.locally(name="read then write", query="SELECT 1"), range(512))
+        details = Counter(one.get("detail") for one in seen)
+    assert (details, len(served.take_notes())) == ({None: 512}, 512)
+
+
+def test_the_write_of_an_inner_query_outlasts_an_abort(served):
+    seen = served.locally(name="pqxx exec", query="INSERT INTO note VALUES ('audit')", vote="no")
+    assert (seen["kind"], served.take_notes()) == ("refused", ["audit"])
+
+
+def test_a_query_without_a_connection_is_no_refusal(server, tmp_path):
+    """The pool has one connection, and the database takes no second one."""
+    with ExitStack() as stack:
+        alone = Served(stack, server, tmp_path)
+        alone.query("SELECT 1")
+        server.execute("postgres", f"ALTER DATABASE {alone.database.name} ALLOW_CONNECTIONS false")
+        assert alone.locally(name="nothing", query="SELECT 1")["kind"] == "aborted"
+
+
+def test_local_work_passes_the_migration_of_another_table(served):
+    served.query("CREATE TABLE report (total bigint)")
+    served.query("INSERT INTO report VALUES ($1)", "1")
+    with migration_of("report", served.database):
+        assert "kind" not in served.locally(name="add")
+        assert served.query("DELETE FROM note WHERE text = $1 RETURNING text", "a") == ["a"]

@@ -329,6 +329,9 @@ Json run_locally(concordat::Service& service, const Json& order) {
         if (order.contains("nested")) {
             run_locally(service, order["nested"]);
         }
+        if (order.contains("query")) {
+            service.query({order["query"].get<std::string>()});
+        }
         if (order.contains("then")) {
             branch.add({order["then"].get<std::string>()});
         }
