@@ -171,6 +171,8 @@ struct ClientError {
     bool retryable = false; ///< the same call may succeed later
     int http_status = 0;    ///< 0: no answer
     std::string xid;        ///< to submit the same again when the effect is unknown
+    /// Set if the transaction was decided, and only the wait for its completion has failed.
+    std::optional<Outcome> outcome{};
 };
 
 template <class T>

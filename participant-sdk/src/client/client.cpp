@@ -275,13 +275,7 @@ public:
         while (!reached(status, wait_for)) {
             const auto left = std::chrono::floor<milliseconds>(until - Clock::now());
             if (left.count() <= 0) {
-                ClientError error{"outcome-unknown",
-                                  "the deadline passed before the outcome",
-                                  Effect::unknown,
-                                  true,
-                                  0,
-                                  xid.value()};
-                co_return std::unexpected(std::move(error));
+                co_return std::unexpected(with_outcome(too_late(xid, status), status));
             }
             const milliseconds held = std::min<milliseconds>(hold_back, left);
             const Call call{.method = "GET",
@@ -295,12 +289,33 @@ public:
                             .held = held};
             auto next = co_await run(waiter, call, until);
             if (!next) {
-                next.error().effect = Effect::unknown; // of the transaction, not of the question
-                co_return next;
+                ClientError& error = next.error();
+                error.effect = Effect::unknown; // of the transaction, not of the question
+                // The node holds its answer for as long as a participant is away.
+                const bool is_cut_off =
+                    status.outcome && error.code == "unreachable" && Clock::now() >= until;
+                co_return std::unexpected(
+                    with_outcome(is_cut_off ? too_late(xid, status) : error, status));
             }
             status = std::move(*next);
         }
         co_return status;
+    }
+
+    static ClientError too_late(const Xid& xid, const TransactionStatus& status) {
+        const char* const detail =
+            status.outcome ? "the deadline has passed" : "the deadline passed before the outcome";
+        return {"outcome-unknown", detail, Effect::unknown, true, 0, xid.value()};
+    }
+
+    // After a conflict, a retry of the submission may still commit in its next run.
+    static ClientError with_outcome(ClientError error, const TransactionStatus& status) {
+        if (status.outcome && !is_conflict(status)) {
+            error.outcome = status.outcome;
+            error.detail = "the transaction is " + std::string(name_of(*status.outcome)) +
+                           ", but some participants may not have finished it: " + error.detail;
+        }
+        return error;
     }
 
     static void prefer(Call& call, WaitFor wait_for) {

@@ -17,6 +17,18 @@ namespace {
 using namespace std::chrono_literals;
 using namespace scripted;
 
+// Purpose: the node holds its answer while a participant is away. That must not hide the decision.
+TEST(Client, tells_the_outcome_if_only_the_completion_is_late) {
+    Node node({{202, committed}, {silence, ""}});
+    Submission waiting = submission();
+    waiting.wait_for = WaitFor::completion;
+    const auto done = Client(options_for({node.url()}, 2s)).submit(waiting);
+    ASSERT_FALSE(done);
+    EXPECT_EQ(done.error().outcome, Outcome::committed);
+    EXPECT_EQ(done.error().code, "outcome-unknown");
+    EXPECT_TRUE(done.error().detail.starts_with("the transaction is committed"));
+}
+
 // Purpose: a node without a leader, and one that is not there, must only cost an attempt.
 TEST(Client, fails_over_to_a_node_that_answers) {
     Node leaderless({{503, no_leader}});
