@@ -189,6 +189,8 @@ public:
             const std::jthread interrupter([&](const std::stop_token& stop) {
                 std::unique_lock lock(mutex);
                 ended.wait_for(lock, stop, grace * 3 / 4, [] { return false; });
+                is_interrupted_ = true;
+                service_.run_queued();
                 if (options_.interrupt_service) {
                     options_.interrupt_service();
                 }
@@ -258,16 +260,19 @@ private:
         const bool is_probe = path == "/readyz";
         const auto limit = is_probe ? std::chrono::milliseconds{0} : options_.max_queue_time;
         participant::WorkerPool& workers = is_probe ? readiness_ : service_;
-        const bool queued = workers.submit(
-            [this, answer, arrival, limit, is_probe, plain = from_transport(std::move(request))] {
-                const bool is_late =
-                    limit.count() > 0 && std::chrono::steady_clock::now() - arrival > limit;
-                if (is_late || is_probe) {
-                    (*answer)(to_transport(is_late ? overloaded() : readiness()));
-                } else {
-                    run_route(plain, std::move(*answer));
-                }
-            });
+        const bool queued = workers.submit([this, answer, arrival, limit, is_probe,
+                                            plain = from_transport(std::move(request))] {
+            const bool is_late =
+                limit.count() > 0 && std::chrono::steady_clock::now() - arrival > limit;
+            if (is_late || is_probe) {
+                (*answer)(to_transport(is_late ? overloaded() : readiness()));
+            } else if (is_interrupted_) { // its answer might not reach the caller any more
+                (*answer)(to_transport(
+                    problem(503, "not-ready", "the service stops, and has not run the request")));
+            } else {
+                run_route(plain, std::move(*answer));
+            }
+        });
         if (!queued) {
             (*answer)(to_transport(overloaded()));
         }
@@ -324,6 +329,7 @@ private:
     const ParticipantServerOptions options_;
     const Tls tls_;
     std::atomic<bool> is_started_{false};
+    std::atomic<bool> is_interrupted_{false}; ///< by stop(), so no further route begins
     const std::shared_ptr<participant::OpenRequests> open_ =
         std::make_shared<participant::OpenRequests>();
     transport::IoThreads threads_;

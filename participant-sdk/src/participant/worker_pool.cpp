@@ -32,6 +32,17 @@ bool WorkerPool::submit(Task&& task) {
     return true;
 }
 
+void WorkerPool::run_queued() {
+    std::deque<Task> queued;
+    {
+        const std::lock_guard lock(mutex_);
+        queued.swap(tasks_);
+    }
+    for (Task& task : queued) {
+        task();
+    }
+}
+
 void WorkerPool::stop() {
     {
         const std::lock_guard lock(mutex_);

@@ -28,6 +28,8 @@ public:
     WorkerPool& operator=(const WorkerPool&) = delete;
 
     [[nodiscard]] bool submit(Task&& task);
+    /// Runs what is queued on the calling thread, for tasks that will now end at once.
+    void run_queued();
     void stop();
     [[nodiscard]] std::size_t queued() const;
 
