@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include <array>
+#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -62,6 +63,42 @@ using Json = nlohmann::json;
 [[nodiscard]] inline std::string after(std::string_view target, std::string_view prefix) {
     target = target.substr(0, target.find('?'));
     return target.starts_with(prefix) ? std::string(target.substr(prefix.size())) : std::string{};
+}
+
+[[nodiscard]] inline concordat::HttpResponse wrong_method(const std::string& allowed) {
+    concordat::HttpResponse response = answer(405, {{"error", "this resource takes " + allowed}});
+    response.headers.emplace_back("Allow", allowed);
+    return response;
+}
+
+[[nodiscard]] inline bool only_reads(const concordat::HttpRequest& request) {
+    return request.method == "GET" || request.method == "HEAD";
+}
+
+/// The name that a part of a path stands for: "ada%40example.org" → "ada@example.org". Earlier
+/// versions stored names as they stood in the path, so one that `exists` in that form stays.
+[[nodiscard]] std::string name_in(const std::string& part, const auto& exists) {
+    std::string name;
+    for (std::size_t at = 0; at < part.size(); ++at) {
+        const std::string_view digits = std::string_view(part).substr(at + 1, 2);
+        unsigned char byte = 0;
+        const bool is_escape =
+            part[at] == '%' && digits.size() == 2 &&
+            std::from_chars(digits.begin(), digits.end(), byte, 16).ptr == digits.end();
+        name += is_escape ? static_cast<char>(byte) : part[at];
+        at += is_escape ? 2 : 0;
+    }
+    if (name == part || exists(part)) {
+        return part;
+    }
+    const auto written = [&name](auto on_error) {
+        return Json(name).dump(-1, ' ', false, on_error);
+    };
+    if (name.contains('\0') ||
+        written(Json::error_handler_t::ignore) != written(Json::error_handler_t::replace)) {
+        throw std::invalid_argument("the path must encode text in UTF-8");
+    }
+    return name;
 }
 
 /// A UUID that begins with the time, so that new rows share the last pages of their indexes.

@@ -75,12 +75,14 @@ HttpResponse put_stock(const example::Shelves& shelves, const std::string& sku,
 int main(int argc, char** argv) {
     example::Shelves shelves;
     const auto route = [&shelves](const HttpRequest& request, const concordat::Respond& respond) {
-        const auto sku = example::after(request.target, "/stock/");
+        const auto sku = example::name_in(example::after(request.target, "/stock/"), shelves.count);
         if (sku.empty()) {
             respond(example::answer(404, {{"error", "no such resource"}}));
+        } else if (request.method == "PUT") {
+            respond(put_stock(shelves, sku, request));
         } else {
-            respond(request.method == "PUT" ? put_stock(shelves, sku, request)
-                                            : get_stock(shelves, sku));
+            respond(example::only_reads(request) ? get_stock(shelves, sku)
+                                                 : example::wrong_method("GET, HEAD, PUT"));
         }
     };
     // After a conflict, the coordinator prepares this service before the order service. The shorter

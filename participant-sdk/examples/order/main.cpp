@@ -179,14 +179,19 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
 
 // ----------------------------------------------------------------------------------- other routes
 
-HttpResponse get_order(Service& service, const std::string& id) {
-    const auto order = find_order(service, id);
+HttpResponse get_order(Service& service, const std::string& path) {
+    const auto find = [&service](const std::string& id) { return find_order(service, id); };
+    const auto order = find(example::name_in(path, find));
     return order ? answer(200, describe(*order)) : answer(404, {{"error", "no such order"}});
 }
 
-HttpResponse get_balance(Service& service, const std::string& customer) {
-    const auto balance = concordat::row_as<std::int64_t>(
+std::optional<std::int64_t> balance_of(Service& service, const std::string& customer) {
+    return concordat::row_as<std::int64_t>(
         service.query(sql("SELECT balance FROM customer_balance WHERE customer = $1", customer)));
+}
+
+HttpResponse get_balance(Service& service, const std::string& customer) {
+    const auto balance = balance_of(service, customer);
     return balance ? answer(200, {{"customer", customer}, {"balance", *balance}})
                    : answer(404, {{"error", "no such customer"}});
 }
@@ -200,16 +205,26 @@ HttpResponse put_balance(Service& service, const std::string& customer,
     return answer(200, {{"customer", customer}, {"balance", balance}});
 }
 
+HttpResponse serve_balance(Service& service, const std::string& path, const HttpRequest& request) {
+    const auto customer = example::name_in(path, std::bind_front(balance_of, std::ref(service)));
+    if (request.method == "PUT") {
+        return put_balance(service, customer, request);
+    }
+    return example::only_reads(request) ? get_balance(service, customer)
+                                        : example::wrong_method("GET, HEAD, PUT");
+}
+
 void route(Service& service, const Names& names, const HttpRequest& request,
            const Respond& respond) {
     if (request.method == "POST" && request.target == "/orders") {
         post_order(service, names, request, respond);
+    } else if (request.target == "/orders") {
+        respond(example::wrong_method("POST"));
     } else if (const auto id = example::after(request.target, "/orders/"); !id.empty()) {
-        respond(get_order(service, id));
-    } else if (const auto customer = example::after(request.target, "/balances/");
-               !customer.empty()) {
-        respond(request.method == "PUT" ? put_balance(service, customer, request)
-                                        : get_balance(service, customer));
+        respond(example::only_reads(request) ? get_order(service, id)
+                                             : example::wrong_method("GET, HEAD"));
+    } else if (const auto name = example::after(request.target, "/balances/"); !name.empty()) {
+        respond(serve_balance(service, name, request));
     } else {
         respond(answer(404, {{"error", "no such resource"}}));
     }
