@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 
 HEADERS = ("concordat/inbox.hpp", "concordat/joining.hpp", "concordat/locks.hpp", "concordat/outbox.hpp", "concordat/saga.hpp",
-           "concordat/testing.hpp", "concordat/typed.hpp", "gtest/gtest.h", "iostream")
+           "concordat/service.hpp", "concordat/testing.hpp", "concordat/typed_rows.hpp", "gtest/gtest.h", "iostream")
 # Fragments show calls, and leave out what a program does with the results.
 TOLERATED = ("unused-result", "unused-variable", "unused-but-set-variable", "unused-parameter", "shadow")
 

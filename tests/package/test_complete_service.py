@@ -11,7 +11,7 @@ import pytest
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, call, free_ports, program, wait_until
 
-ORDERS, EMBEDDED = manual.blocks("docs/guides/cpp-service.md", "cpp")
+ORDERS, CHECK_OUT, EMBEDDED = manual.blocks("docs/guides/cpp-service.md", "cpp")
 ARGUMENTS = {
     "main()": "main(int, char** argv)",
     '"dbname=sales"': "argv[1]",
@@ -20,6 +20,10 @@ ARGUMENTS = {
     "8081": "std::uint16_t(std::stoi(argv[4]))",
 }
 ONLY_STEPS = ".tables = tables, .postgres = {.needs_prepared_transactions = false},"
+CHECKOUT_ROUTE = """if (request.method == "PUT") {
+    const auto done = check_out(service, request.target.substr(1), {.branches = {{"inventory", request.body}}});
+    return respond(text(200, done ? std::string(name_of(done->outcome.value())) : done.error().detail));
+} """
 MORE_CMAKE = """find_package(PkgConfig)
 pkg_check_modules(httplib REQUIRED IMPORTED_TARGET cpp-httplib)
 add_executable(embedded embedded.cpp)
@@ -34,7 +38,8 @@ def built(installed, tmp_path_factory):
         assert constant in embedded
         embedded = embedded.replace(constant, argument)
     (folder / "embedded.cpp").write_text(embedded)
-    (folder / "main.cpp").write_text(ORDERS.replace(".tables = tables,", ONLY_STEPS))
+    orders = ORDERS.replace(".tables = tables,", ONLY_STEPS).replace("void route(", CHECK_OUT + "void route(")
+    (folder / "main.cpp").write_text(orders.replace("    if (request.method", CHECKOUT_ROUTE + "if (request.method", 1))
     cmake = manual.blocks("docs/sdk/cpp.md", "cmake")[0].replace("inventory", "orders")
     (folder / "CMakeLists.txt").write_text(cmake + MORE_CMAKE)
     options = ["-GNinja", f"-DCMAKE_PREFIX_PATH={installed}", "-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"]
@@ -55,7 +60,7 @@ class Site:
         self.node = nodes.urls[0]
         self.serve(program("inventory-service"), self.server)
         self.orders = self.serve(folder / "orders", self.plain)
-        self.server.execute("postgres", "INSERT INTO stock VALUES ('desk', 2), ('lamp', 64)")
+        self.server.execute("postgres", "INSERT INTO stock VALUES ('desk', 2), ('chair', 9), ('lamp', 64)")
 
     def serve(self, executable, server):
         [port] = free_ports(1)
@@ -100,10 +105,23 @@ def test_a_local_payment_commits_or_says_why_not(site, balance):
 
 
 def test_an_order_returns_its_number_also_to_a_retry(site):
-    order = {"customer": "ada", "sku": "desk", "quantity": 1}
+    order = {"customer": "ada", "lines": [{"sku": "desk", "quantity": 1}, {"sku": "chair", "quantity": 2}]}
     answers = [call("POST", f"{site.orders}/orders", order | {"id": name}) for name in "abac"]
     assert [(one.status, one.text) for one in answers[:3]] == [(201, "1"), (201, "2"), (201, "1")]
     assert (answers[3].status, "out of stock" in answers[3].text, site.left("desk")) == (409, True, 0)
+    lines = site.plain.execute("postgres", "SELECT * FROM purchase_line WHERE purchase = 2 ORDER BY sku")
+    assert lines == [(2, "chair", 2), (2, "desk", 1)]
+
+
+def test_a_refused_checkout_can_be_tried_again_and_commits_once(site):
+    def check_out(_=None):
+        return call("PUT", f"{site.orders}/cart", {"sku": "sofa", "quantity": 1}).text
+
+    site.plain.execute("postgres", "CREATE TABLE checkout (cart text PRIMARY KEY, refusals bigint)")
+    assert [check_out(), check_out()] == ["aborted"] * 2
+    site.server.execute("postgres", "INSERT INTO stock VALUES ('sofa', 5)")
+    with ThreadPoolExecutor(8) as customers:
+        assert (set(customers.map(check_out, range(8))), site.left("sofa")) == ({"committed"}, 4)
 
 
 def test_an_operation_has_its_own_undo(site, balance):
