@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from ports import free_ports
+from postgres import UNSYNCED, PostgresCluster
 from relay_process import Worker, probe
 from stack import program, wait_until
 
@@ -128,11 +129,15 @@ def test_a_mysql_url_may_list_several_hosts(outbox, tmp_path):
         wait_until(lambda: all(f"{host}: " in worker.log() for host in hosts), worker.log)
 
 
-def test_a_handler_may_read_slowly(effects):
+def test_a_handler_may_read_slowly(outbox, tmp_path):
     """PostgreSQL would end a slow stream after tcp_user_timeout, so the consumer asks only for keepalives."""
     limits = "current_setting('tcp_user_timeout') || ' ' || current_setting('tcp_keepalives_count')"
-    effects.execute(f"ALTER TABLE effect ADD limits text DEFAULT {limits}")
-    topic = effects.topic(partitions=1)
-    with effects.relay(), effects.worker(topic) as worker:
-        effects.publish(topic, "k", "any")
-        assert wait_until(lambda: effects.execute("SELECT limits FROM effect"), worker.log) == [("0 3",)]
+    with PostgresCluster(settings=UNSYNCED | {"listen_addresses": "127.0.0.1,127.0.0.2"}) as server:
+        distant = type(outbox)(server, outbox.kafka, tmp_path)
+        distant.url = distant.url.replace("127.0.0.1", "127.0.0.2")  # a client at the server's address gets no limits
+        distant.make_effect_table()
+        distant.execute(f"ALTER TABLE effect ADD limits text DEFAULT {limits}")
+        topic = distant.topic(partitions=1)
+        with distant.relay(), distant.worker(topic) as worker:
+            distant.publish(topic, "k", "any")
+            assert wait_until(lambda: distant.execute("SELECT limits FROM effect"), worker.log) == [("0 3",)]
