@@ -175,15 +175,20 @@ void World::share_services() {
     await_commits(committed + clients, bound);
     come_to_rest();
 
-    // Orders that arrive behind a batch commit before most of it.
+    // Orders commit beside a batch. It has no end, because their clients may first try followers.
     committed = ledger_.committed();
     const auto received = participants_.at("gamma")->balance();
     place(2 * clients, "beta", 2, std::chrono::hours{1}, any_protocol());
     await_commits(committed + 5, bound);
     place(2, "gamma", 3, std::chrono::seconds{30}, any_protocol());
-    await_commits(committed + clients + clients / 2, bound + 2);
-    if (participants_.at("gamma")->balance() == received) {
-        throw Violation("a flow starves" + describe());
+    const Milliseconds latest = timeline_.now() + 10'000;
+    while (participants_.at("gamma")->balance() == received) {
+        if (timeline_.now() > latest) {
+            throw Violation("a flow starves" + describe());
+        }
+        committed += clients / 2;
+        await_commits(committed, bound + 2);
+        place(clients / 2, "beta", 2, std::chrono::hours{1}, any_protocol());
     }
 
     // Here the holder of the row need not be among the oldest. All must end, and agree.
