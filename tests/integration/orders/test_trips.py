@@ -21,7 +21,10 @@ def test_a_trip_is_whole_or_given_back(agency):
     assert booked.status == 201 and booked.json["hotel"]["booking"] == 1, booked
     full = agency.book("ivy", "inn", "oslo", 900)
     assert (full.status, full.json["reason"]) == (409, "flights: nothing is free")
-    wait_until(lambda: agency.left()["inn"] == 1, "the room is given back", explain=agency.log_tails)
+    # The flight's no can decide the trip before the hotel has booked, so a free room proves nothing yet.
+    trip = f"{agency.cluster.urls[0]}/v1/transactions/{full.json['trip']}"
+    wait_until(lambda: call("GET", trip).json.get("finished_at"), "the trip has ended", explain=agency.log_tails)
+    assert agency.left()["inn"] == 1
     call("PUT", f"{agency.urls['flights']}/places/oslo", {"free": 1})
     poor = agency.book("jack", "inn", "oslo", 900)
     assert (poor.status, poor.json["reason"]) == (409, "payments: out of money")
