@@ -134,7 +134,9 @@ const drizzleActions = (db: any): Omit<Application, "store" | "insert" | "close"
   rollback: (tx) => tx.rollback(),
 });
 
-export function prismaOnMysql(url: string, options = `connectionLimit=${POOL}`) {
+// The pool uses its connections in turn, and pings one that has been idle for half a second. On a busy machine that is
+// each of them, which would change the count of round trips.
+export function prismaOnMysql(url: string, options = `connectionLimit=${POOL}&minDelayValidation=60000`) {
   const adapter = new PrismaMariaDb(`${url}?${options}&${URL_OPTIONS}`);
   return new MysqlClient({ adapter, transactionOptions });
 }
