@@ -1,7 +1,6 @@
 package franz
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,6 +30,7 @@ type partition[Tx any] struct {
 	committed  string // a checkpoint
 	resumeAt   time.Time
 	backoff    time.Duration
+	lookups    chan lookup // while one runs, or waits to be used
 }
 
 // consumer has two clients: a member of the group that fetches nothing, and a reader outside the group. A member
@@ -59,7 +59,7 @@ func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 	}
 	wait := pollTimeout
 	for _, p := range c.partitions {
-		if !c.mustYield(ctx) && time.Now().After(p.resumeAt) {
+		if !c.mustYield(ctx) && c.isDue(ctx, p) {
 			if err := c.resume(ctx, p); err != nil && ctx.Err() == nil {
 				p.StoreError(ctx, err)
 				c.backOff(p, err)
@@ -124,6 +124,7 @@ func (c *consumer[Tx]) replaceReader() {
 	c.reader.Close()
 	c.reader, c.isReaderStale = reader, false
 	for _, p := range c.partitions {
+		p.lookups = nil
 		if p.isReading {
 			p.isReading, p.resumeAt = false, time.Time{}
 		}
@@ -143,13 +144,10 @@ func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) (err error)
 		}
 	}
 	before := p.Offset
-	switch {
-	case p.isReading:
+	if p.isReading {
 		err = p.Locate(ctx, nil)
-	case p.hasResumed:
-		err = c.locateInRange(ctx, p, 0)
-	default:
-		err = c.start(ctx, p)
+	} else {
+		err = c.locateInRange(ctx, p)
 	}
 	if err != nil {
 		return err
@@ -164,41 +162,50 @@ func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) (err error)
 	return nil
 }
 
-func (c *consumer[Tx]) start(ctx context.Context, p *partition[Tx]) error {
-	found, err := committed(ctx, c.reader, c.Group, p.place)
-	if err != nil {
-		return err
+// isDue first starts a lookup if the partition needs one. That runs beside the loop, so that an unreachable broker
+// delays no other.
+func (c *consumer[Tx]) isDue(ctx context.Context, p *partition[Tx]) bool {
+	if time.Now().Before(p.resumeAt) {
+		return false
 	}
-	p.Offset, p.Checkpoint = found[p.place].offset, found[p.place].checkpoint
-	hasVanished, latestPartitions := p.Offset < 0 && c.hadOffset[p.place], 0
-	if p.Offset >= 0 {
-		c.hadOffset[p.place] = true
+	if !p.isReading && p.lookups == nil {
+		wanted := lookup{place: p.place, needsGroup: !p.hasResumed, needsCount: !p.hasResumed && c.StartAtEnd}
+		// The client asks any broker for metadata, also an unreachable one, so the first attempts give up soon.
+		wanted.patience = min(requestTimeout, time.Second+10*p.backoff)
+		reader, lookups := c.reader, make(chan lookup, 1)
+		p.lookups = lookups
+		go func() { lookups <- wanted.run(ctx, reader, c.Group) }()
 	}
-	if c.StartAtEnd && !hasVanished {
-		if latestPartitions, err = countPartitions(ctx, c.reader, p.place.Topic); err != nil {
-			return err
-		}
+	return p.isReading || len(p.lookups) > 0
+}
+
+func (c *consumer[Tx]) locateInRange(ctx context.Context, p *partition[Tx]) error {
+	found := <-p.lookups
+	p.lookups = nil
+	if found.err != nil {
+		return found.err
 	}
-	if err = c.locateInRange(ctx, p, latestPartitions); err == nil && hasVanished {
+	hasVanished := false
+	if found.needsGroup {
+		p.Offset, p.Checkpoint = found.group.offset, found.group.checkpoint
+		hasVanished = p.Offset < 0 && c.hadOffset[p.place]
+		c.hadOffset[p.place] = c.hadOffset[p.place] || p.Offset >= 0
+	}
+	if hasVanished {
+		found.offsets.LatestPartitions = 0
+	}
+	if p.Offset > found.offsets.End {
+		c.Log.Error("concordat: the partition ends before the offset, so the consumer reads it from its start",
+			"partition", p.place, "offset", p.Offset)
+		p.Offset, found.offsets.LatestPartitions = -1, 0
+	}
+	err := p.Locate(ctx, &found.offsets)
+	if err == nil && hasVanished {
 		c.Log.Warn("concordat: the consumer starts again at the earliest offset: "+
 			"the group's offset has vanished, as it does when a topic is recreated", "partition", p.place)
 		delete(c.hadOffset, p.place)
 	}
 	return err
-}
-
-func (c *consumer[Tx]) locateInRange(ctx context.Context, p *partition[Tx], latestPartitions int) error {
-	first, firstErr := p.place.offsetAt(ctx, c.reader, earliest)
-	end, endErr := p.place.offsetAt(ctx, c.reader, latest)
-	if err := cmp.Or(firstErr, endErr); err != nil {
-		return err
-	}
-	if p.Offset > end {
-		c.Log.Error("concordat: the partition ends before the offset, so the consumer reads it from its start",
-			"partition", p.place, "offset", p.Offset)
-		p.Offset, latestPartitions = -1, 0
-	}
-	return p.Locate(ctx, &concordat.PartitionRange{First: first, End: end, LatestPartitions: latestPartitions})
 }
 
 // stopReading also drops the records that the client has fetched.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	concordat "example.org/concordat.git/participant-sdk/go"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,36 @@ func (p place) String() string { return fmt.Sprintf("%s[%d]", p.Topic, p.Partiti
 type position struct {
 	offset     int64
 	checkpoint string
+}
+
+// lookup is what Kafka says about a partition that is not being read.
+type lookup struct {
+	place                  place
+	needsGroup, needsCount bool
+	patience               time.Duration
+	group                  position
+	offsets                concordat.PartitionRange
+	err                    error
+}
+
+func (l lookup) run(ctx context.Context, client *kgo.Client, group string) lookup {
+	ctx, cancel := context.WithTimeout(ctx, l.patience)
+	defer cancel()
+	if l.needsGroup {
+		var found map[place]position
+		found, l.err = committed(ctx, client, group, l.place)
+		l.group = found[l.place]
+	}
+	if l.err == nil && l.needsCount {
+		l.offsets.LatestPartitions, l.err = countPartitions(ctx, client, l.place.Topic)
+	}
+	if l.err == nil {
+		l.offsets.First, l.err = l.place.offsetAt(ctx, client, earliest)
+	}
+	if l.err == nil {
+		l.offsets.End, l.err = l.place.offsetAt(ctx, client, latest)
+	}
+	return l
 }
 
 // committed returns the group's position in each of the places. Its offset is negative if the group has none.

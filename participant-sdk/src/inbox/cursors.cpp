@@ -27,6 +27,13 @@ void Cursors::check(const Seek& seek) {
             cursors_[partition] = {.next = committed};
         }
     }
+    std::set<Partition> without_range;
+    for (const auto& [partition, cursor] : cursors_) {
+        if (cursor.needs_range()) {
+            without_range.insert(partition);
+        }
+    }
+    const Ranges ranges = source_.ranges(without_range, std::chrono::milliseconds(500));
     // An exception ends the check. The next one begins after that partition, which may be locked.
     auto entry = cursors_.upper_bound(last_checked_);
     for (std::size_t i = 0; i < cursors_.size(); ++i, ++entry) {
@@ -38,9 +45,16 @@ void Cursors::check(const Seek& seek) {
         if (cursor.next.offset < 0 && start_of(options_) == Start::error) {
             continue; // the client reports it, and reads nothing
         }
-        const auto view = ask_kafka(partition, cursor);
+        if (const auto range = ranges.find(partition);
+            cursor.needs_range() && (range == ranges.end() || !range->second)) {
+            cursor.obstacle =
+                waits_for_kafka +
+                (range == ranges.end() ? "its broker has not answered" : range->second.error());
+            continue;
+        }
+        const auto view = ask_kafka(partition, cursor, ranges);
         if (!view) {
-            cursor.obstacle = "the consumer waits for Kafka: " + view.error();
+            cursor.obstacle = waits_for_kafka + view.error();
             return; // each further partition could take as long
         }
         try {
@@ -52,15 +66,11 @@ void Cursors::check(const Seek& seek) {
     }
 }
 
-std::expected<KafkaView, std::string> Cursors::ask_kafka(const Partition& partition,
-                                                         const Cursor& cursor) {
+std::expected<KafkaView, std::string>
+Cursors::ask_kafka(const Partition& partition, const Cursor& cursor, const Ranges& ranges) {
     KafkaView view{.from = cursor.next};
-    if (cursor.next.offset < 0 || cursor.is_overtaken) {
-        const auto range = source_.range(partition);
-        if (!range) {
-            return std::unexpected(range.error());
-        }
-        view.range = *range;
+    if (cursor.needs_range()) {
+        view.range = *ranges.at(partition);
     }
     if (cursor.is_new && start_of(options_) == Start::latest) {
         const auto count = source_.count_partitions(partition.first);

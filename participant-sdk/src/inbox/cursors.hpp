@@ -30,16 +30,19 @@ public:
 private:
     static constexpr const char* not_compared =
         "the group's offset is not yet compared with the database";
+    static constexpr const char* waits_for_kafka = "the consumer waits for Kafka: ";
 
     struct Cursor {
         GroupOffset next;
         std::string obstacle = not_compared; // why no record may be processed, unless it is empty
         bool is_new = true;                  // it has not been located since the assignment
         bool is_overtaken = false;           // Kafka has deleted the next offset
+
+        [[nodiscard]] bool needs_range() const noexcept { return next.offset < 0 || is_overtaken; }
     };
 
-    [[nodiscard]] std::expected<KafkaView, std::string> ask_kafka(const Partition& partition,
-                                                                  const Cursor& cursor);
+    [[nodiscard]] std::expected<KafkaView, std::string>
+    ask_kafka(const Partition& partition, const Cursor& cursor, const Ranges& ranges);
     void locate(const Partition& partition, KafkaView view, const Seek& seek);
     std::vector<Verdict> receive(std::span<const Message> batch, std::span<const Arrival> arrivals);
 

@@ -3,6 +3,7 @@
 #include "participant-sdk/src/kafka/client.hpp"
 
 #include <fmt/format.h>
+#include <pthread.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -10,12 +11,14 @@
 #include <iterator>
 #include <span>
 #include <stdexcept>
+#include <system_error>
 
 namespace concordat::inbox {
 namespace {
 
 constexpr int seek_timeout_ms = 5000;
 constexpr int query_timeout_ms = 5000;
+constexpr std::chrono::seconds range_lifetime{15};
 constexpr std::chrono::seconds commit_interval{1};
 constexpr std::chrono::seconds check_interval{5};
 
@@ -143,6 +146,7 @@ KafkaSource::open(const Options& options, SourceListener& listener) {
 
 KafkaSource::~KafkaSource() {
     collected_.clear();
+    range_requests_.clear();
     if (handle_ != nullptr) {
         rd_kafka_destroy(handle_);
     }
@@ -186,11 +190,15 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
 // The tracker may still seek elsewhere. A lookup by the client itself could overrule that seek.
 void KafkaSource::start_at_end(rd_kafka_topic_partition_list_t* partitions) {
     const std::vector<Partition> added = partitions_in(partitions);
+    std::set<Partition> without_offset;
     for (const auto& [partition, found] : ask_group({added.begin(), added.end()})) {
-        if (found.offset >= 0) {
-            continue;
+        if (found.offset < 0) {
+            without_offset.insert(partition);
         }
-        if (const auto offsets = range(partition)) {
+    }
+    for (const auto& [partition, offsets] :
+         ranges(without_offset, std::chrono::milliseconds(query_timeout_ms))) {
+        if (offsets) {
             rd_kafka_topic_partition_list_set_offset(partitions, partition.first.c_str(),
                                                      partition.second, offsets->end);
         }
@@ -392,6 +400,46 @@ std::expected<Range, std::string> KafkaSource::range(const Partition& partition)
                                          &found.first, &found.end, query_timeout_ms);
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return std::unexpected(std::string(rd_kafka_err2str(code)));
+    }
+    return found;
+}
+
+KafkaSource::RangeRequest KafkaSource::request_range(const Partition& partition) {
+    const auto task = std::make_shared<std::packaged_task<Ranges::mapped_type()>>(
+        [this, partition] { return range(partition); });
+    RangeRequest request{.began = std::chrono::steady_clock::now(), .answer = task->get_future()};
+    try {
+        request.thread = std::jthread([task] {
+            pthread_setname_np(pthread_self(), "kafka-range");
+            (*task)();
+        });
+    } catch (const std::system_error&) { // no thread can start
+        (*task)();
+    }
+    return request;
+}
+
+Ranges KafkaSource::ranges(const std::set<Partition>& partitions,
+                           std::chrono::milliseconds patience) {
+    const auto now = std::chrono::steady_clock::now();
+    // A request that still runs must stay, because librdkafka can take a minute to end it.
+    std::erase_if(range_requests_, [now](const auto& entry) {
+        const RangeRequest& request = entry.second;
+        return now - request.began > range_lifetime &&
+               request.answer.wait_until(now) == std::future_status::ready;
+    });
+    for (const Partition& partition : partitions) {
+        if (!range_requests_.contains(partition)) {
+            range_requests_.emplace(partition, request_range(partition));
+        }
+    }
+    Ranges found;
+    for (const Partition& partition : partitions) {
+        RangeRequest& request = range_requests_.at(partition);
+        if (request.answer.wait_until(request.began + patience) == std::future_status::ready) {
+            found.emplace(partition, request.answer.get());
+            range_requests_.erase(partition);
+        }
     }
     return found;
 }

@@ -19,11 +19,13 @@
 
 #include <chrono>
 #include <expected>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace concordat::inbox {
@@ -33,6 +35,8 @@ struct Range {
     std::int64_t first = -1;
     std::int64_t end = -1;
 };
+
+using Ranges = std::map<Partition, std::expected<Range, std::string>>;
 
 // The user's auto.offset.reset: where to start if the group has no offset.
 enum class Start : std::uint8_t { earliest, latest, error };
@@ -69,6 +73,10 @@ public:
     // These two ask the brokers.
     [[nodiscard]] std::expected<Range, std::string> range(const Partition& partition);
     [[nodiscard]] std::expected<int, std::string> count_partitions(const std::string& topic);
+    // Asks for all at once and waits up to `patience`, so that an unreachable broker delays no
+    // other. Partitions without an answer are left out, and the next call may have theirs.
+    [[nodiscard]] Ranges ranges(const std::set<Partition>& partitions,
+                                std::chrono::milliseconds patience);
     // The range according to the latest fetch.
     [[nodiscard]] Range fetched_range(const Partition& partition) const;
     // Asks the brokers, unless the latest fetch rules it out. Throws if they do not answer.
@@ -83,8 +91,15 @@ public:
     void close();
 
 private:
+    struct RangeRequest {
+        std::chrono::steady_clock::time_point began;
+        std::future<Ranges::mapped_type> answer;
+        std::jthread thread{};
+    };
+
     KafkaSource(const Options& options, SourceListener& listener) noexcept
         : options_(options), listener_(listener) {}
+    [[nodiscard]] RangeRequest request_range(const Partition& partition);
     static void rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
                           rd_kafka_topic_partition_list_t* partitions, void* self);
     static void trouble(rd_kafka_t* handle, int code, const char* reason, void* self);
@@ -110,6 +125,7 @@ private:
     // After a seek, librdkafka reports its former position until it has delivered something.
     std::map<Partition, std::int64_t> stale_positions_;
     std::map<Partition, GroupOffset> uncommitted_;
+    std::map<Partition, RangeRequest> range_requests_;
     std::chrono::steady_clock::time_point next_commit_{};
     std::chrono::steady_clock::time_point next_check_{}; // of the group's offsets
 };

@@ -38,6 +38,7 @@ _LONGEST_PAUSE = 5.0
 _RESUME_INTERVAL = 5.0
 _COMMIT_INTERVAL = 1.0
 _KAFKA_TIMEOUT = 10.0
+_PROBE_TIMEOUT = 0.5
 _FIXED = {"enable.auto.commit": "false", "isolation.level": "read_committed"}
 _DEFAULTS = {"fetch.wait.max.ms": 50}  # a request for a partition's range waits behind the current fetch
 _EARLIEST = ("earliest", "smallest", "beginning")
@@ -51,6 +52,7 @@ class _Partition:
     number: int
     cursor: Cursor
     is_positioned: bool = False  # the client's next record is the cursor's next one
+    answered_at: float = 0  # when its leader last answered, or 0 if a request has failed since
     read_to: int = 0  # the end of the partition, when the client last reached it
     resume_at: float = 0
     pause: float = _SHORTEST_PAUSE
@@ -123,6 +125,7 @@ class _Consumer:
         # Partitions in which the group has had an offset. Deleting a topic ends the assignment, so the set outlasts it.
         self._had_offset: set[tuple[str, int]] = set()
         self._thread: ThreadPoolExecutor | None = None
+        self._probe_at = 0.0
         self._is_stopped = False
 
     def stop(self) -> None:
@@ -137,7 +140,10 @@ class _Consumer:
             self._client.subscribe(list(topics), on_assign=self._add, on_revoke=self._revoke, on_lost=self._drop)
             while not self._is_stopped:
                 # A poll follows each transaction, so that a slow database does not cost the membership.
-                first = min(self._partitions.values(), key=lambda one: one.resume_at, default=None)
+                # A request to a silent broker blocks the loop, so unreachable partitions pause after each failure.
+                may_probe = time.monotonic() >= self._probe_at
+                able = (one for one in self._partitions.values() if one.is_positioned or one.answered_at or may_probe)
+                first = min(able, key=lambda one: one.resume_at, default=None)
                 wait = _SHORTEST_PAUSE
                 if first and first.resume_at <= time.monotonic():
                     await self._resume(first)
@@ -175,8 +181,10 @@ class _Consumer:
             else:
                 _log.warning("consumer %s: %s", self._name, problem.str())
         elif partition and not partition.is_positioned:
+            partition.answered_at = time.monotonic()
             await self._ask(self._client.pause, [partition.at()])
         elif partition:
+            partition.answered_at = time.monotonic()
             try:
                 if await self._has_jumped(partition, message.offset() or 0):
                     partition.is_positioned, partition.resume_at = False, 0
@@ -242,7 +250,15 @@ class _Consumer:
         return None, None
 
     def _range(self, partition: _Partition) -> tuple[int, int]:
-        return self._client.get_watermark_offsets(partition.at(), _KAFKA_TIMEOUT)
+        timeout = _KAFKA_TIMEOUT if time.monotonic() < partition.answered_at + _KAFKA_TIMEOUT else _PROBE_TIMEOUT
+        try:
+            bounds: tuple[int, int] = self._client.get_watermark_offsets(partition.at(), timeout)
+        except KafkaException:
+            partition.answered_at, self._probe_at = 0, time.monotonic() + _RESUME_INTERVAL
+            self._client.resume([partition.at()])  # a fetch shows when the leader is back
+            raise
+        partition.answered_at = time.monotonic()
+        return bounds
 
     def _seek(self, partition: _Partition, offset: int) -> None:
         """The client drops what it has fetched before a seek."""
@@ -288,6 +304,7 @@ class _Consumer:
             one.committed = one.cursor.checkpoint
 
     def _add(self, _client: object, places: list[TopicPartition]) -> None:
+        self._probe_at = time.monotonic() + _PROBE_TIMEOUT  # the first fetches come sooner
         for one in places:
             cursor = Cursor(self._state, one.topic, one.partition)
             self._partitions[one.topic, one.partition] = _Partition(one.topic, one.partition, cursor)

@@ -1,6 +1,7 @@
 // Reads one assigned partition from its cursor, and commits the cursor to Kafka.
 const { Cursor } = require("../events/cursor.cjs");
 const { summarize } = require("../shared/failures.cjs");
+const { ignore } = require("../shared/waiting.cjs");
 const { describeKafkaError } = require("./kafka_client.cjs");
 
 /** @import { Settings } from "../events/cursor.cjs" */
@@ -32,6 +33,8 @@ class Partition {
    * @type {{ fetched: Fetched, isFetching: boolean } | undefined}
    */
   #reading;
+  /** The request for the partition's range. @type {{ answer: ReturnType<KafkaClient["range"]>, isDone: boolean } | undefined} */
+  #lookup;
   #locateAt = 0;
   #commitAt = 0;
   #pause = SHORTEST_PAUSE;
@@ -75,7 +78,7 @@ class Partition {
   /** Does what is due, and handles records for a short time. Never rejects. @param {Handler<any>} handler */
   async turn(handler) {
     try {
-      if (this.#isActive && performance.now() >= this.#locateAt) await this.#locate();
+      if (this.#isActive && performance.now() >= this.#locateAt && this.#lookup?.isDone !== false) await this.#locate();
       if (this.#isActive) await this.#cursor.retryNext(handler);
       if (this.#isActive) await this.#process(handler);
     } catch (error) {
@@ -129,18 +132,29 @@ class Partition {
   async #locate() {
     const { offset, checkpoint } = this.#cursor;
     await (offset === null ? this.#start() : this.#cursor.locate({ offset, checkpoint }));
+    if (this.#lookup) return;
     if (!this.#reading || this.#cursor.offset !== offset) this.#seek();
     this.#locateAt = performance.now() + LOCATE_INTERVAL;
   }
 
   async #start() {
     const [{ client, fromBeginning, hadOffset, log }, { name }] = [this.#member, this.#cursor];
+    const lookup = this.#lookup;
+    this.#lookup = undefined;
     const committed = await client.committed(this.place);
+    if (!committed && !lookup) return this.#askForRange();
     const hasVanished = !committed && hadOffset.has(name);
     const latestPartitions = fromBeginning || hasVanished ? null : client.partitionCount(this.place);
-    await this.#cursor.locate({ ...(committed ?? (await client.range(this.place))), latestPartitions });
+    await this.#cursor.locate({ ...(committed ?? (await lookup?.answer)), latestPartitions });
     if (committed) hadOffset.add(name);
     else if (hadOffset.delete(name)) log.warn(`${name} starts again at the earliest offset: ${VANISHED}`);
+  }
+
+  /** A later turn takes the answer, so that an unreachable broker delays no other. */
+  #askForRange() {
+    const lookup = { answer: this.#member.client.range(this.place), isDone: false };
+    this.#lookup = lookup;
+    void lookup.answer.catch(ignore).then(() => (lookup.isDone = true));
   }
 
   #seek() {

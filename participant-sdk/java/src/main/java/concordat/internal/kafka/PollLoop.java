@@ -55,6 +55,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         boolean isOutOfRange;
         long resumeAt = now();
         long backOffMs;
+        Long askedAt; // for its first offset, while the answer is missing
 
         Partition(TopicPartition name, Cursor cursor) {
             this.name = name;
@@ -164,6 +165,9 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private void resume(Partition partition) throws Exception {
         Cursor cursor = partition.cursor;
         Position before = cursor.position();
+        if ((before == null || partition.isOutOfRange) && !hasLeaderAnswered(partition)) {
+            return;
+        }
         if (before == null) {
             start(partition.name, cursor);
         } else if (partition.isOutOfRange) {
@@ -178,6 +182,28 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         }
         partition.isReading = true;
         partition.resumeAt = now() + RESUME_MS;
+    }
+
+    /**
+     * A request for the range blocks the loop. So poll() first asks the paused partition's leader
+     * in the background, and an unreachable broker delays no other.
+     */
+    private boolean hasLeaderAnswered(Partition partition) {
+        if (partition.askedAt == null) {
+            kafka.seekToBeginning(Set.of(partition.name));
+            partition.askedAt = now();
+        }
+        try {
+            kafka.position(partition.name, Duration.ZERO);
+            partition.askedAt = null;
+            return true;
+        } catch (TimeoutException e) {
+            if (now() - partition.askedAt < REQUEST.toMillis()) {
+                return false;
+            }
+            partition.askedAt = now();
+            throw new TimeoutException("the partition's leader does not answer", e);
+        }
     }
 
     private void start(TopicPartition name, Cursor cursor) throws Exception {
