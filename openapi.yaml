@@ -7673,7 +7673,7 @@ components:
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
-        slow-service or flow-aborts. Later versions may add values.
+        slow-service, flow-aborts or late-events. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7749,6 +7749,7 @@ components:
       - clean-up-behind
       - slow-service
       - flow-aborts
+      - late-events
     NodeFacts:
       type: object
       required:

@@ -126,17 +126,17 @@ const FLOW_BRIEFS = { "many-aborts": "briefAborts", "no-facts": "briefDown", "ce
 export function stoppages({ guarantees = [], advice = [] } = {}, participants = []) {
   /** @type {Map<import("./texts.js").Key, string[]>} */
   const named = new Map();
+  const add = (/** @type {import("./texts.js").Key} */ key, /** @type {string[]} */ subjects) => named.set(key, [...new Set([...named.get(key) || [], ...subjects])]);
   for (const { name, findings } of guarantees) {
     for (const { condition, verdict: found, subjects } of findings) {
       if (name === "transactions-commit" ? found !== "accepted" : name === "events-arrive" && found === "fails" && condition !== "lax-sql-mode") {
-        const key = name === "events-arrive" ? "briefEvents" : FLOW_BRIEFS[condition] || "briefTrouble";
-        named.set(key, [...new Set([...named.get(key) || [], ...subjects])]);
+        add(name === "events-arrive" ? "briefEvents" : FLOW_BRIEFS[condition] || "briefTrouble", subjects);
       }
     }
   }
   for (const { condition, subjects } of advice) {
-    if (condition === "flow-aborts") {
-      named.set("briefAborts", [...new Set([...named.get("briefAborts") || [], ...subjects])]);
+    if (condition === "flow-aborts" || condition === "late-events") {
+      add(condition === "late-events" ? "briefEvents" : "briefAborts", subjects);
     }
   }
   const isSlow = (/** @type {any} */ { name, health }) => health?.latency_ms

@@ -117,6 +117,7 @@ enum class Condition : std::uint8_t {
     clean_up_behind,
     slow_service,
     flow_aborts,
+    late_events,
 };
 
 /// From best to worst.
@@ -132,7 +133,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<74> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<75> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -205,7 +206,8 @@ inline constexpr Spellings<74> spellings<http::check::Condition>{"no-facts",
                                                                  "no-age-indexes",
                                                                  "clean-up-behind",
                                                                  "slow-service",
-                                                                 "flow-aborts"};
+                                                                 "flow-aborts",
+                                                                 "late-events"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -16,6 +16,7 @@
 namespace concordat::http::check {
 namespace {
 
+constexpr std::chrono::seconds late_event{30};
 constexpr std::chrono::minutes old_event{5};
 /// A branch may end between its service's answer and the look at the group.
 constexpr std::chrono::seconds time_to_end_a_branch{10};
@@ -384,10 +385,16 @@ private:
             fails(Guarantee::events_arrive, Condition::no_relay,
                   "events wait in its outbox, and no relay holds a lease",
                   "Start concordat-relay for its database");
-        } else if (outbox.oldest && *outbox.oldest >= old_event) {
-            fails(Guarantee::events_arrive, Condition::old_events,
-                  "an event has waited in its outbox for " + rough(*outbox.oldest),
-                  "concordat outbox status --relay URL shows what the relay waits for");
+        } else if (outbox.oldest && *outbox.oldest >= late_event) {
+            const std::string cause =
+                "an event has waited in its outbox for " + rough(*outbox.oldest);
+            const char* const remedy = "A relay is running, so look at Kafka first. concordat "
+                                       "outbox status --relay URL shows what the relay waits for";
+            if (*outbox.oldest >= old_event) {
+                fails(Guarantee::events_arrive, Condition::old_events, cause, remedy);
+            } else {
+                report_.advise(Condition::late_events, service_.names(), cause, remedy);
+            }
         }
         if (outbox.parked > 0) {
             fails(Guarantee::events_arrive, Condition::parked_events,

@@ -296,6 +296,8 @@ def test_events_that_do_not_arrive_are_named_and_the_remedies_work(installation,
     on.sql("SELECT concordat_publish('stock', '{}', 'lamp')")
     check_until(on.group.urls, ["no-relay"])
     with Relay(tmp_path, url, on.shop.orders_url.removeprefix("http://")) as astray:
+        on.sql("UPDATE concordat_outbox SET created_at = now() - interval '30 s'")
+        wait_until(lambda: "late-events" in check_until(on.group.urls, []).advice, "the check gives advice")
         on.sql("UPDATE concordat_outbox SET created_at = now() - interval '1 day'")
         assert "24h" in check_until(on.group.urls, ["old-events"]).findings["old-events"]["cause"]
         astray.terminate()
