@@ -29,7 +29,7 @@ void add_global_options(CommandLine& line) {
         ->default_str(line.settings.servers.front());
     parser
         .add_option("--relay", line.settings.relays,
-                    "Base URL of a concordat-relay; repeat to add fallbacks")
+                    "Base URL of a concordat-relay; repeat to add others")
         ->envname("CONCORDAT_RELAY")
         ->delimiter(',')
         ->allow_extra_args(false)

@@ -112,7 +112,7 @@ constexpr daemon::Setting<Options> option_table[] = {
      "bytes of rows that may be in memory and not yet acknowledged",
      size<0, &Options::pipeline, &Options::Pipeline::window_bytes>},
     {"pipeline.inline_payload_bytes", "4096",
-     "larger payloads are fetched one by one when their turn comes",
+     "larger payloads take a second poll, which reads at most a quarter of the window",
      size<0, &Options::pipeline, &Options::Pipeline::inline_payload_bytes>},
     {"pipeline.poll_min", "1ms", "pause between polls while rows come in",
      duration<&Options::pipeline, &Options::Pipeline::poll_min>},

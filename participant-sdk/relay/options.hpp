@@ -65,6 +65,9 @@ struct Options {
         std::chrono::milliseconds poll_max{50};
         std::chrono::milliseconds sweep_interval{5000};
         std::chrono::milliseconds longest_insert{60'000};
+
+        // What one poll should read, so that several batches fit into the window.
+        [[nodiscard]] std::size_t batch_bytes() const noexcept { return window_bytes / 4; }
     } pipeline;
 
     struct Lease {

@@ -350,6 +350,10 @@ std::map<std::string, std::string> StatusServer::troubles() const {
     if (!telemetry_.database_connected || !leases.connected) {
         troubles.emplace("database", leases.detail.empty() ? "not connected" : leases.detail);
     }
+    if (!leases.reaches_kafka) {
+        troubles.emplace("kafka",
+                         "no broker answers: check kafka.bootstrap_servers and the network");
+    }
     if (leases.name_is_shared) {
         troubles["instance"] = LeaseKeeper::name_is_shared;
     }
@@ -358,12 +362,12 @@ std::map<std::string, std::string> StatusServer::troubles() const {
 
 std::map<std::string, std::string> StatusServer::reasons_not_ready() const {
     auto reasons = troubles();
-    // A topic that is missing is the operator's business; the relay itself is fit for the others.
+    // A bad topic or partition is the operator's business; the relay itself is fit for the others.
     // A quota makes it slower, and another relay in its place would meet the same one. One that
     // shares its name waits for the end of the other.
     std::erase_if(reasons, [](const auto& trouble) {
         return trouble.first.starts_with("topic ") || trouble.first == Telemetry::quota ||
-               trouble.first == "instance";
+               trouble.first == Telemetry::partition || trouble.first == "instance";
     });
     if (!telemetry_.producer_ready) {
         reasons.emplace("kafka", "the producer is being made");
@@ -390,10 +394,12 @@ transport::Response StatusServer::outbox_status() const {
     transport::Response response;
     response.body =
         nlohmann::json{
+            {"instance", leases_.instance()},
             {"buckets_owned", leases.owned},
             {"instances", leases.instances},
             {"pending_rows", telemetry_.pending_rows.load()},
             {"oldest_pending_ms", telemetry_.oldest_pending_ms.load()},
+            {"oldest_pending_instance", telemetry_.oldest_owner()},
             {"parked_keys", telemetry_.parked_now.load()},
             {"dead_rows", telemetry_.dead_now.load()},
             {"rows_published", telemetry_.rows_published.load()},

@@ -39,4 +39,14 @@ std::map<std::string, std::string> Telemetry::troubles() const {
     return troubles_;
 }
 
+void Telemetry::set_oldest_owner(std::string instance) {
+    const std::lock_guard lock(mutex_);
+    oldest_owner_ = std::move(instance);
+}
+
+std::string Telemetry::oldest_owner() const {
+    const std::lock_guard lock(mutex_);
+    return oldest_owner_;
+}
+
 } // namespace concordat::relay

@@ -67,13 +67,19 @@ struct Telemetry {
 
     // A subject. The relay publishes as fast as it may.
     static constexpr const char* quota = "quota";
+    // A subject. One partition owes acknowledgements, and the others may be well.
+    static constexpr const char* partition = "partition";
     // Sentences for /readyz and the status route; empty: no trouble.
     void set_trouble(const std::string& subject, const std::string& text);
     [[nodiscard]] std::map<std::string, std::string> troubles() const;
+    // The instance whose bucket has the oldest pending row; empty: none.
+    void set_oldest_owner(std::string instance);
+    [[nodiscard]] std::string oldest_owner() const;
 
 private:
     mutable std::mutex mutex_;
     std::map<std::string, std::string> troubles_; // at most one per subject
+    std::string oldest_owner_;
 };
 
 } // namespace concordat::relay

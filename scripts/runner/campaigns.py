@@ -158,6 +158,7 @@ _PARTS = (
         _tests("integration/relay/test_inbox.py", CONSUMER_KILLS=10),
         _tests("integration/relay/campaign_restore_page.py"),
     ),
+    _part("brokers", _tests("integration/relay/campaign_brokers.py")),
     _part(
         "guards",
         Pytest(_SCHEDULES, options=("-k", "broken_guard")),

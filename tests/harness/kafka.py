@@ -122,14 +122,16 @@ class KafkaBroker:
     """One broker. Usable as a context manager; close() stops it and removes its directory."""
 
     def __init__(self, properties=None, sasl_users=None, start=True, measured=False, jvm_options=None, joins=None,
-                 system_properties=None, version=VERSION, tls=None):
+                 system_properties=None, version=VERSION, tls=None, place=None):
         """`sasl_users`: name → password; clients must then use SASL/PLAIN. `measured`: slow to start, fast in the end.
 
         `system_properties`: those of the JVM, for what is no setting of the broker.
         `tls`: the TlsListeners of kafka_tls.py.
         `joins`: the first broker of the cluster, which stays its only controller; this one has the node id 2.
+        `place`: another node id, and the address to listen on.
         """
         self.jars = broker_jars(version)
+        node_id, self.host = place or (1 if joins is None else 2, "127.0.0.1")
         if jvm_options is None:
             # Another version starts only once, so an archive of its classes would cost more than it saves.
             jvm_options = [f"-XX:SharedArchiveFile={class_archive(self.jars)}"] if version == VERSION else []
@@ -149,12 +151,12 @@ class KafkaBroker:
         if joins is not None:
             self.cluster_id = joins.cluster_id
             properties.update({
-                "process.roles": "broker", "node.id": "2",
-                "controller.quorum.voters": f"1@127.0.0.1:{joins.controller_port}",
-                "listeners": f"CLIENT://127.0.0.1:{self.port}"})
+                "process.roles": "broker", "node.id": node_id,
+                "controller.quorum.voters": f"1@{joins.host}:{joins.controller_port}",
+                "listeners": f"CLIENT://{self.host}:{self.port}"})
         self._write_configuration(properties, sasl_users)
         try:
-            self._format(Path(properties.get("log.dirs", self.directory / "data")), node_id=1 if joins is None else 2)
+            self._format(Path(properties.get("log.dirs", self.directory / "data")), node_id)
             if start:
                 self.start()
         except BaseException:
@@ -169,7 +171,7 @@ class KafkaBroker:
 
     @property
     def bootstrap(self):
-        return f"127.0.0.1:{self.port}"
+        return f"{self.host}:{self.port}"
 
     # -------------------------------------------------------------- life cycle
 
@@ -263,9 +265,9 @@ class KafkaBroker:
         values = {
             "process.roles": "broker,controller",
             "node.id": "1",
-            "controller.quorum.voters": f"1@127.0.0.1:{self.controller_port}",
-            "listeners": f"CLIENT://127.0.0.1:{self.port},CONTROLLER://127.0.0.1:{self.controller_port}",
-            "advertised.listeners": f"CLIENT://127.0.0.1:{self.port}",
+            "controller.quorum.voters": f"1@{self.host}:{self.controller_port}",
+            "listeners": f"CLIENT://{self.host}:{self.port},CONTROLLER://{self.host}:{self.controller_port}",
+            "advertised.listeners": f"CLIENT://{self.host}:{self.port}",
             "listener.security.protocol.map": f"CLIENT:{protocol},CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "CLIENT",
             "controller.listener.names": "CONTROLLER",
@@ -318,7 +320,7 @@ class KafkaBroker:
     def _ask(self, api_key, body, seconds):
         """Sends version 0 of a request. Returns the reply, which is empty if the broker closes the connection."""
         request = struct.pack(">hhih", api_key, 0, 1, 2) + b"hi" + body
-        with socket.create_connection(("127.0.0.1", self.port), seconds) as connection, connection.makefile("rb") as reply:
+        with socket.create_connection((self.host, self.port), seconds) as connection, connection.makefile("rb") as reply:
             connection.sendall(struct.pack(">i", len(request)) + request)
             return reply.read(int.from_bytes(reply.read(4), "big"))
 

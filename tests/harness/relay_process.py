@@ -24,7 +24,7 @@ def pause(seconds):
 class Relay:
     """One relay on one database. Options are given as section__key=value."""
 
-    def __init__(self, folder, url, bootstrap, **options):
+    def __init__(self, folder, url, bootstrap, command=None, **options):
         settings = {
             "database__conninfo": url,
             "kafka__bootstrap_servers": bootstrap,
@@ -33,13 +33,14 @@ class Relay:
             "log__level": "info",
         }
         settings.update(options)
+        self.host = settings.get("http__address", "127.0.0.1")
         folder.mkdir(parents=True, exist_ok=True)
         self.log_path = folder / f"relay-{time.monotonic_ns()}.log"
         arguments = [f"--{name.replace('__', '.', 1)}={value}" for name, value in settings.items()]
         self.watch = Watch("concordat-relay", lambda: self.log()[-LOG_TAIL:])
         with open(self.log_path, "wb") as log:
             self.process = self.watch.popen(
-                [program("concordat-relay"), *arguments], stdin=subprocess.DEVNULL, stderr=log)
+                [*(command or [program("concordat-relay")]), *arguments], stdin=subprocess.DEVNULL, stderr=log)
         self.port = wait_until(lambda: self.event("started"), self.log)["http_port"]
 
     def __enter__(self):
@@ -110,15 +111,15 @@ class Relay:
 
     def get(self, path):
         """(status, parsed body)"""
-        return self._call(urllib.request.Request(f"http://127.0.0.1:{self.port}{path}"))
+        return self._call(urllib.request.Request(f"http://{self.host}:{self.port}{path}"))
 
     def post(self, path, body):
         return self._call(urllib.request.Request(
-            f"http://127.0.0.1:{self.port}{path}", data=json.dumps(body).encode(), method="POST",
+            f"http://{self.host}:{self.port}{path}", data=json.dumps(body).encode(), method="POST",
             headers={"Content-Type": "application/json"}))
 
     def metrics(self):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics", timeout=30) as answer:
+        with urllib.request.urlopen(f"http://{self.host}:{self.port}/metrics", timeout=30) as answer:
             lines = answer.read().decode().splitlines()
         return {name: float(value) for name, value in
                 (line.rsplit(" ", 1) for line in lines if not line.startswith("#"))}

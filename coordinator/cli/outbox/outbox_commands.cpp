@@ -10,11 +10,13 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace concordat::cli {
 namespace {
@@ -68,6 +70,22 @@ ExitCode list(Session& session, const char* target, const Page& page, Print prin
     return ExitCode::ok;
 }
 
+/// Each relay knows only its own troubles.
+std::vector<OtherRelay> ask_other_relays(const Session& session, const std::string& answered) {
+    constexpr double patience_seconds = 5;
+    Settings brief = session.settings();
+    brief.timeout_seconds = std::min(brief.timeout_seconds, patience_seconds);
+    Session asking(brief);
+    std::vector<OtherRelay> others;
+    for (const std::string& url : brief.servers) {
+        if (url != answered) {
+            const auto answer = asking.ask(url, {.target = "/v1/outbox"});
+            others.push_back({url, answer ? answer->body : "", answer ? "" : answer.error()});
+        }
+    }
+    return others;
+}
+
 ExitCode show_outbox(Session& session) {
     const auto status = session.send({.target = "/v1/outbox"});
     if (!status) {
@@ -78,7 +96,8 @@ ExitCode show_outbox(Session& session) {
         return leases.error();
     }
     // Without its database a relay still says what troubles it.
-    print_outbox(status->body, leases ? leases->body : std::string(), session.settings().json);
+    print_outbox(status->body, leases ? leases->body : std::string(),
+                 ask_other_relays(session, status->server), session.settings().json);
     return leases ? ExitCode::ok : leases.error();
 }
 

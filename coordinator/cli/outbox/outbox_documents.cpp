@@ -38,6 +38,31 @@ void tell_of_more(const std::vector<Json>& page, const char* id, int limit) {
     }
 }
 
+/// A relay's status with its URL. One that gives none has the trouble "relay".
+Json status_of(const OtherRelay& relay) {
+    auto status = parse(relay.status);
+    if (!status || !status->is_object() || !status->contains("troubles")) {
+        const std::string why = relay.error.empty() ? "it gives no relay's status" : relay.error;
+        status = Json{{"troubles", {{"relay", why}}}};
+    }
+    (*status)["url"] = relay.url;
+    return *status;
+}
+
+void print_troubles(const Json& status) {
+    const auto troubles = status.find("troubles");
+    if (troubles == status.end() || !troubles->is_object() || troubles->empty()) {
+        return;
+    }
+    // Relays before 0.9.0 do not tell their name.
+    const char* const name = status.contains("instance") ? "instance" : "url";
+    std::vector<Row> rows{{"TROUBLE", status.contains(name) ? "of " + cell(status, name) : ""}};
+    for (const auto& [subject, text] : troubles->items()) {
+        rows.push_back({subject, text.is_string() ? text.get<std::string>() : text.dump()});
+    }
+    fmt::print("\n{}", format_table(rows));
+}
+
 bool is_printable(const std::string& text) {
     const bool control = std::ranges::any_of(
         text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
@@ -86,12 +111,16 @@ std::string change_body(const OutboxEntry& entry, const std::string& by,
     return body.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-void print_outbox(const std::string& status, const std::string& leases, bool json) {
+void print_outbox(const std::string& status, const std::string& leases,
+                  const std::vector<OtherRelay>& others, bool json) {
     const auto document = parse(status);
     const auto shares = parse(leases);
     if (json && document && shares) {
         Json both = *document;
         both["leases"] = *shares;
+        for (const OtherRelay& other : others) {
+            both["others"].push_back(status_of(other));
+        }
         fmt::print("{}\n", both.dump(-1, ' ', false, Json::error_handler_t::replace));
         return;
     }
@@ -100,6 +129,9 @@ void print_outbox(const std::string& status, const std::string& leases, bool jso
     }
     print_outbox_fact("pending rows", count(*document, "pending_rows"));
     print_outbox_fact("lag", readable_duration(number(*document, "oldest_pending_ms")));
+    if (const std::string owner = cell(*document, "oldest_pending_instance"); !owner.empty()) {
+        print_outbox_fact("oldest row at", owner);
+    }
     print_outbox_fact("parked keys", count(*document, "parked_keys"));
     print_outbox_fact("dead rows", count(*document, "dead_rows"));
     const std::int64_t rate = number(*document, "published_per_second");
@@ -119,13 +151,9 @@ void print_outbox(const std::string& status, const std::string& leases, bool jso
             fmt::print("{} buckets are free\n", number(*shares, "free_buckets"));
         }
     }
-    const auto troubles = document->find("troubles");
-    if (troubles != document->end() && troubles->is_object() && !troubles->empty()) {
-        std::vector<Row> rows{{"TROUBLE", ""}};
-        for (const auto& [subject, text] : troubles->items()) {
-            rows.push_back({subject, text.is_string() ? text.get<std::string>() : text.dump()});
-        }
-        fmt::print("\n{}", format_table(rows));
+    print_troubles(*document);
+    for (const OtherRelay& other : others) {
+        print_troubles(status_of(other));
     }
 }
 

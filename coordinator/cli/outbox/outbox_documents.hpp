@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace concordat::cli {
 
@@ -28,7 +29,14 @@ struct OutboxEntry {
 [[nodiscard]] std::string change_body(const OutboxEntry& entry, const std::string& by,
                                       const std::string& reason);
 
-void print_outbox(const std::string& status, const std::string& leases, bool json);
+/// A further relay of --relay, with its status or the reason why there is none.
+struct OtherRelay {
+    std::string url;
+    std::string status;
+    std::string error;
+};
+void print_outbox(const std::string& status, const std::string& leases,
+                  const std::vector<OtherRelay>& others, bool json);
 /// `limit`: of the page; a full one has a successor, which is told on stderr.
 void print_parked(const std::string& body, int limit, bool json);
 void print_dead(const std::string& body, int limit, bool json);

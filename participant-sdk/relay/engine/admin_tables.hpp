@@ -42,6 +42,7 @@ public:
         std::int64_t oldest_pending_ms;
         std::int64_t parked_keys;
         std::int64_t dead_rows;
+        std::string oldest_owner; // of the oldest row's bucket; empty: none
     };
     struct ChangedRow {
         std::int64_t id; // in the outbox

@@ -5,6 +5,12 @@
 
 namespace concordat::relay {
 
+std::size_t StoredRow::bytes() const noexcept {
+    constexpr std::size_t fixed = 200; // ids, times, type, and bookkeeping
+    return fixed + view.topic.size() + view.key.value_or("").size() +
+           view.headers_json.value_or("").size() + payload.value_or("").size();
+}
+
 RowIdentity Batch::identity(const Row& row) const {
     RowIdentity out{.id = row.id, .bucket = static_cast<std::int16_t>(row.bucket), .event_id = {}};
     const std::string_view event = view(row).event_id;
@@ -13,19 +19,8 @@ RowIdentity Batch::identity(const Row& row) const {
     return out;
 }
 
-std::optional<std::string_view> Batch::payload(const Row& row) const {
-    return row.payload_elsewhere ? payloads.at(row.id) : stored[row.index].payload;
-}
-
 bool Batch::exceeds(const Row& row, std::size_t limit) const {
     return static_cast<std::size_t>(payload_bytes(row)) > limit;
-}
-
-std::size_t Batch::bytes_here(const Row& row) const {
-    constexpr std::size_t fixed = 200; // ids, times, type, and bookkeeping
-    return fixed + topic(row).size() + key(row).value_or("").size() +
-           view(row).headers_json.value_or("").size() +
-           stored[row.index].payload.value_or("").size();
 }
 
 std::unique_ptr<Batch> Batch::row_alone(const Row& row) const {
@@ -40,11 +35,7 @@ std::unique_ptr<Batch> Batch::row_alone(const Row& row) const {
         }
     }
     auto alone = std::make_unique<Batch>(std::vector{copy}, copies);
-    alone->bytes = bytes_here(row);
-    if (const auto found = payloads.find(row.id); found != payloads.end()) {
-        alone->bytes += found->second.size();
-        alone->payloads.emplace(row.id, copies->emplace_back(found->second));
-    }
+    alone->bytes = copy.bytes();
     alone->rows.push_back(row);
     alone->rows.front().batch = alone.get();
     alone->rows.front().index = 0;

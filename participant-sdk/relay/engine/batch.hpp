@@ -1,8 +1,8 @@
 // Rows of the outbox on their way through the relay.
 //
 // A batch owns the database's result; its rows and the records made from them point into it, so it
-// lives until the last of its rows is acknowledged or dropped. A payload above the inline limit
-// comes later, in a result of its own, when the row's turn has come.
+// lives until the last of its rows is acknowledged or dropped. Each row has its payload, unless no
+// message can hold that.
 #pragma once
 
 #include "participant-sdk/relay/kafka/envelope.hpp"
@@ -16,7 +16,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 namespace concordat::relay {
@@ -47,7 +46,6 @@ struct Row {
     std::uint32_t index;        // in Batch::stored
     std::uint16_t bucket;
     State state;
-    bool payload_elsewhere;      // larger than the inline limit
     Topic* topic = nullptr;      // of a row that was sent or set aside
     std::int32_t partition = -1; // where it is expected to go; -1: without a key
 };
@@ -64,8 +62,12 @@ struct StoredRow {
     std::int64_t id;
     std::uint16_t bucket;
     RowView view;
-    std::optional<std::string_view> payload; // no value: NULL, or above the inline limit
+    std::optional<std::string_view> payload; // no value: NULL, or too large to come unasked
     std::int32_t payload_bytes;
+
+    [[nodiscard]] bool lacks_payload() const noexcept { return !payload && payload_bytes > 0; }
+    // What it counts for in memory.
+    [[nodiscard]] std::size_t bytes() const noexcept;
 };
 
 // Keeps alive the memory that views point into.
@@ -73,16 +75,15 @@ using Memory = std::shared_ptr<const void>;
 
 struct Batch {
     Batch(std::vector<StoredRow> result, Memory owner)
-        : stored(std::move(result)), memory{std::move(owner)} {}
+        : stored(std::move(result)), memory(std::move(owner)) {}
 
     std::vector<StoredRow> stored;
-    std::vector<Memory> memory;
+    Memory memory;
     std::vector<Row> rows; // by id
     std::size_t next = 0;  // the first row that waits for its turn
     std::size_t unfinished = 0;
     bool topics_expected = false; // the prober has heard of all of them
     std::size_t bytes = 0;
-    std::unordered_map<std::int64_t, std::string_view> payloads; // that came later, by row id
 
     [[nodiscard]] const RowView& view(const Row& row) const { return stored[row.index].view; }
     [[nodiscard]] RowIdentity identity(const Row& row) const;
@@ -90,19 +91,16 @@ struct Batch {
     [[nodiscard]] std::optional<std::string_view> key(const Row& row) const {
         return view(row).key;
     }
-    // Empty optional: NULL. Only when the payload is here.
-    [[nodiscard]] std::optional<std::string_view> payload(const Row& row) const;
-    [[nodiscard]] bool has_payload(const Row& row) const {
-        return !row.payload_elsewhere || payloads.contains(row.id);
+    // Empty optional: NULL, unless the row exceeds the limit of a message.
+    [[nodiscard]] std::optional<std::string_view> payload(const Row& row) const {
+        return stored[row.index].payload;
     }
     [[nodiscard]] std::int32_t payload_bytes(const Row& row) const {
         return stored[row.index].payload_bytes;
     }
     // Such a payload is not fetched, for it may be too large for the memory as well.
     [[nodiscard]] bool exceeds(const Row& row, std::size_t limit) const;
-    // What a row counts for in memory; its payload only if it is in the result.
-    [[nodiscard]] std::size_t bytes_here(const Row& row) const;
-    // A batch of this row only, with its payload if it is here: it keeps none of the others.
+    // A batch of this row only: it keeps none of the others in memory.
     [[nodiscard]] std::unique_ptr<Batch> row_alone(const Row& row) const;
 };
 

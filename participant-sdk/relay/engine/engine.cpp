@@ -64,6 +64,7 @@ bool Engine::run() {
         wait_for_events();
     }
     publish_telemetry();
+    publisher_.close(); // nothing may be sent once the leases are given back
     return !gave_up_;
 }
 
@@ -71,6 +72,7 @@ void Engine::turn() {
     connect_if_needed();
     apply_grant();
     publisher_.look();
+    leases_->set_reaches_kafka(publisher_.brokers().reaches_kafka());
     if (!publisher_.is_running()) {
         if (const auto done = publisher_.continue_reset(stop_requested_); !done) {
             connection_failed(Lane::deleting, done.error());
@@ -85,7 +87,7 @@ void Engine::turn() {
     start_read();
     start_sweep();
     forget_struggle_of_idle();
-    report_drained();
+    hand_over();
     publish_telemetry();
 }
 
@@ -230,6 +232,9 @@ void Engine::apply_grant() {
             gained = gained || (next.owned.test(bucket) && !same);
             lost = lost || (grant_.owned.test(bucket) && !same && rows_.in_bucket(bucket) > 0);
         }
+        if ((next.leaving & ~grant_.leaving).any()) {
+            leaving_since_ = leaving_since_.value_or(now);
+        }
         grant_ = std::move(next);
         publisher_.grant_changed();
         if (lost) {
@@ -358,8 +363,14 @@ void Engine::finish_delete() {
     rows_.end_delete();
 }
 
-void Engine::report_drained() {
+// Leaving buckets publish nothing, so a few stuck rows must not keep them for long. Those rows are
+// given up with their producer, which could otherwise deliver them behind the next owner's.
+void Engine::hand_over() {
     if (grant_.leaving.none()) {
+        leaving_since_.reset();
+        return;
+    }
+    if (!publisher_.is_running() && publisher_.has_producer()) {
         return;
     }
     Buckets drained;
@@ -370,6 +381,13 @@ void Engine::report_drained() {
     }
     if (drained.any()) {
         leases_->drained(drained);
+    }
+    const BrokerWatch& brokers = publisher_.brokers();
+    if (drained != grant_.leaving && leaving_since_ &&
+        (brokers.silence_since(*leaving_since_) >= options_.lease.duration ||
+         !brokers.reaches_kafka())) {
+        leaving_since_.reset();
+        publisher_.begin_reset("rows that Kafka does not acknowledge delay a hand-over");
     }
 }
 

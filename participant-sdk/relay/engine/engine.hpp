@@ -73,7 +73,7 @@ private:
     void forget_struggle_of_idle();
     void apply_grant();
     [[nodiscard]] std::vector<std::int16_t> readable_buckets() const;
-    void report_drained();
+    void hand_over();
     void start_read();
     void finish_read();
     void start_sweep();
@@ -94,6 +94,8 @@ private:
     Clock::time_point next_connect_{};
     Clock::time_point next_delete_{};
     Clock::time_point stop_deadline_{};
+    // Since when leaving buckets may have had rows that wait for Kafka.
+    std::optional<Clock::time_point> leaving_since_;
     bool gave_up_ = false;
 
     Grant grant_;

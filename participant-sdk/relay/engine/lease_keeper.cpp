@@ -83,6 +83,14 @@ void LeaseKeeper::drained(const Buckets& buckets) {
     wake_.notify_all();
 }
 
+void LeaseKeeper::set_reaches_kafka(bool reaches) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(status_.reaches_kafka, reaches) != reaches) {
+        has_news_of_kafka_ = true;
+        wake_.notify_all();
+    }
+}
+
 void LeaseKeeper::stop() {
     {
         const std::lock_guard lock(mutex_);
@@ -124,6 +132,29 @@ std::chrono::milliseconds LeaseKeeper::granted() const noexcept {
            std::min(options_.lease.heartbeat, options_.lease.duration / 10);
 }
 
+std::expected<void, std::string> LeaseKeeper::join() {
+    const auto census = tables_->census();
+    if (!census) {
+        return fail(census.error());
+    }
+    const std::lock_guard lock(mutex_);
+    status_.instances = static_cast<std::size_t>(census->instances);
+    is_counted_ = status_.reaches_kafka || census->instances == 0;
+    next_renewal_ = {};
+    last_heartbeat_ = 0;
+    return {};
+}
+
+std::expected<void, std::string> LeaseKeeper::leave() {
+    if (const auto left = tables_->leave(); !left) {
+        return fail(left.error());
+    }
+    is_counted_ = false;
+    daemon::log_event(daemon::Severity::warning, "relay_stands_aside",
+                      {{"message", "no broker answers, so the other relays publish all keys"}});
+    return {};
+}
+
 std::expected<void, std::string> LeaseKeeper::renew() {
     const auto sent_at = std::chrono::steady_clock::now();
     if (sent_at < next_renewal_) {
@@ -161,12 +192,16 @@ std::expected<void, std::string> LeaseKeeper::balance() {
     }
     const auto instances = static_cast<std::size_t>(census->instances);
     const auto available = census->free_buckets;
-    const std::size_t share = fair_share(instances);
+    const bool stands_aside = instances > 1 && !status().reaches_kafka;
+    const std::size_t share = stands_aside ? 0 : fair_share(instances);
     const Grant held = grant();
     const std::size_t staying = (held.owned & ~held.leaving).count();
     {
         const std::lock_guard lock(mutex_);
         status_.instances = instances;
+    }
+    if (stands_aside && held.owned.none()) {
+        return leave();
     }
     if (staying > share) {
         const std::lock_guard lock(mutex_);
@@ -257,6 +292,11 @@ std::expected<void, std::string> LeaseKeeper::beat() {
         next_table_look_ = {};
         last_heartbeat_ = 0;
     }
+    if (!is_counted_) {
+        if (auto joined = join(); !is_counted_) {
+            return joined;
+        }
+    }
     // Shorter than a lease: by the time the leases of a dead one end, its share is counted free.
     const auto alive = tables_->heartbeat(options_.lease.duration / 2);
     if (!alive) {
@@ -288,7 +328,7 @@ std::expected<void, std::string> LeaseKeeper::beat() {
 }
 
 void LeaseKeeper::give_everything_back() {
-    if (!tables_) {
+    if (!tables_ || !is_counted_) {
         return;
     }
     if (const auto released = release(grant().owned); !released) {
@@ -305,12 +345,15 @@ void LeaseKeeper::give_everything_back() {
 void LeaseKeeper::run() {
     std::unique_lock lock(mutex_);
     while (!stopping_) {
+        has_news_of_kafka_ = false;
         lock.unlock();
         const auto done = beat();
         set_status(done.has_value(), done ? "" : done.error());
         lock.lock();
         const auto pause = done ? options_.lease.heartbeat : reconnect_pause;
-        wake_.wait_for(lock, pause, [&] { return stopping_ || (drained_ & grant_.leaving).any(); });
+        wake_.wait_for(lock, pause, [&] {
+            return stopping_ || has_news_of_kafka_ || (drained_ & grant_.leaving).any();
+        });
     }
     lock.unlock();
     give_everything_back();

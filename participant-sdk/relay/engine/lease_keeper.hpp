@@ -14,9 +14,13 @@
 // nothing of it is in flight, says drained(); then it is released and the other side takes it at
 // its next heartbeat.
 //
-// Threading: grant() and drained() from any thread; an own thread talks to the database.
-// Errors: without the database the grant runs out by itself; `detail` says why.
-// Source: Gray & Cheriton 1989, "Leases".
+// An instance that does not reach Kafka has no share while another one is counted. It hands all its
+// buckets over, and stops its heartbeat, so that the others' shares cover them. The last instance
+// stays, so leases rest while Kafka is down for all.
+//
+// Threading: grant(), drained() and set_reaches_kafka() from any thread; an own thread talks to the
+// database. Errors: without the database the grant runs out by itself; `detail` says why. Source:
+// Gray & Cheriton 1989, "Leases".
 #pragma once
 
 #include "participant-sdk/relay/engine/database.hpp"
@@ -49,6 +53,7 @@ public:
         std::size_t owned = 0;
         std::string detail;
         bool name_is_shared = false; // with another relay on this database
+        bool reaches_kafka = false;
     };
 
     // `changed` is called on the keeper's thread when the grant has changed other than by time; it
@@ -59,10 +64,12 @@ public:
     LeaseKeeper(const LeaseKeeper&) = delete;
     LeaseKeeper& operator=(const LeaseKeeper&) = delete;
 
+    [[nodiscard]] const std::string& instance() const noexcept { return instance_; }
     [[nodiscard]] Grant grant() const;
     [[nodiscard]] Status status() const;
     // Nothing of these leaving buckets is in flight any more.
     void drained(const Buckets& buckets);
+    void set_reaches_kafka(bool reaches);
     // Gives everything back and ends the thread. The caller has nothing in flight; if it has, the
     // next owner may send it again.
     void stop();
@@ -70,6 +77,9 @@ public:
 private:
     void run();
     [[nodiscard]] std::expected<void, std::string> beat();
+    // Begins to count among the instances, if it may.
+    [[nodiscard]] std::expected<void, std::string> join();
+    [[nodiscard]] std::expected<void, std::string> leave();
     [[nodiscard]] std::expected<void, std::string> renew();
     [[nodiscard]] std::expected<void, std::string> balance();
     [[nodiscard]] std::expected<void, std::string> release(const Buckets& which);
@@ -92,6 +102,8 @@ private:
     Buckets drained_;
     Status status_;
     bool stopping_ = false;
+    bool has_news_of_kafka_ = false;
+    bool is_counted_ = false; // it writes a heartbeat; the thread's own
     std::chrono::steady_clock::time_point next_renewal_{};
     std::int64_t last_heartbeat_ = 0; // as this relay has written it; the thread's own
     std::string missing_rights_;      // told of; the thread's own

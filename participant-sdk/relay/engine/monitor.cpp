@@ -118,6 +118,7 @@ OrError<> Monitor::measure() {
     }
     telemetry_.pending_rows = result->pending_rows;
     telemetry_.oldest_pending_ms = result->oldest_pending_ms;
+    telemetry_.set_oldest_owner(result->oldest_owner);
     telemetry_.parked_now = result->parked_keys;
     telemetry_.dead_now = result->dead_rows;
     return {};
@@ -127,6 +128,7 @@ OrError<> Monitor::measure() {
 void Monitor::forget_backlog() {
     telemetry_.pending_rows = -1;
     telemetry_.oldest_pending_ms = -1;
+    telemetry_.set_oldest_owner({});
 }
 
 void Monitor::measure_rate() {

@@ -39,6 +39,7 @@ void Publisher::look() {
     take_parked();
     release_topics();
     brokers_.look();
+    watch_partitions();
     if (producer_ != nullptr) {
         producer_->poll();
         watch_producer();
@@ -103,10 +104,6 @@ bool Publisher::feed_row(Batch& batch, Row& row) {
             return false;
         }
     }
-    const bool too_large = batch.exceeds(row, options_.kafka.max_message_bytes);
-    if (!too_large && !batch.has_payload(row)) {
-        return false;
-    }
     if (const auto key = batch.key(row); key && row.state == Row::State::waiting) {
         row.partition = topic.partitions.of(*key);
         if (topic.partitions.must_wait(row.partition)) {
@@ -115,7 +112,7 @@ bool Publisher::feed_row(Batch& batch, Row& row) {
         }
     }
     // In its turn, as if it had been sent: the search for refused rows counts on that.
-    if (too_large) {
+    if (batch.exceeds(row, options_.kafka.max_message_bytes)) {
         refuse(batch, row, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE);
         return false;
     }
@@ -291,7 +288,7 @@ void Publisher::on_report(void* tag, rd_kafka_resp_err_t code, std::int32_t part
         topic.last_progress = now;
         note_partition(topic, row, partition);
         fruitless_resets_ = 0;
-        brokers_.on_acknowledgement();
+        brokers_.on_acknowledgement(now);
         telemetry_.rows_published.fetch_add(1, std::memory_order_relaxed);
         telemetry_.age_at_acknowledgement.record(wall_clock_seconds_ -
                                                  static_cast<double>(row.created_at_us) / 1e6);

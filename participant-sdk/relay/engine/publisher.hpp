@@ -79,7 +79,8 @@ public:
     void forget_what_is_gone();
     // Their rows stay in the outbox for a reason that is known.
     [[nodiscard]] std::vector<std::string> waiting_topics() const;
-    [[nodiscard]] const Holds& holds() const noexcept { return holds_; }
+    [[nodiscard]] Holds& holds() noexcept { return holds_; }
+    [[nodiscard]] const BrokerWatch& brokers() const noexcept { return brokers_; }
     [[nodiscard]] bool has_producer() const noexcept { return producer_ != nullptr; }
     [[nodiscard]] std::size_t rows_at_kafka() const {
         return producer_ == nullptr ? 0 : producer_->outstanding();
@@ -117,6 +118,7 @@ private:
     // publisher_watch.cpp: what stands in the way.
     void watch_producer();
     [[nodiscard]] bool watch_topics();
+    void watch_partitions();
     void retry_stalled_topics();
     void end_stall(const std::string& name, Topic& topic);
     void count_partitions();
@@ -160,6 +162,7 @@ private:
 
     BrokerWatch brokers_{options_.kafka.stall_timeout, telemetry_};
     Clock::time_point next_topic_look_{};
+    Clock::time_point next_partition_look_{};
     bool trials_ended_ = false; // for the end
 
     std::atomic<bool> topics_changed_{false};

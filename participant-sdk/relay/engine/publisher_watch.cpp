@@ -67,6 +67,29 @@ bool Publisher::watch_topics() {
     return found;
 }
 
+// The two clocks miss one bad partition, because the acknowledgements of the others count for its
+// topic. This only tells the operator.
+void Publisher::watch_partitions() {
+    const auto now = Clock::now();
+    if (now < next_partition_look_) {
+        return;
+    }
+    next_partition_look_ = now + brokers_.worrying_silence() / 5;
+    std::string text;
+    auto longest = brokers_.worrying_silence();
+    for (const auto& [name, topic] : known_topics_) {
+        const auto slowest = topic.at_kafka > 0 ? topic.partitions.slowest() : std::nullopt;
+        if (slowest && brokers_.silence_since(slowest->since) >= longest) {
+            longest = brokers_.silence_since(slowest->since);
+            text = fmt::format("partition {} of {} has acknowledged nothing for {} s: {}",
+                               slowest->partition, topic.kafka_topic,
+                               std::chrono::duration_cast<std::chrono::seconds>(longest).count(),
+                               brokers_.likely_cause());
+        }
+    }
+    telemetry_.set_trouble(Telemetry::partition, text);
+}
+
 // A new producer has nothing on the way: the first row of each is to try it again.
 void Publisher::retry_stalled_topics() {
     for (const auto& [name, topic] : known_topics_) {

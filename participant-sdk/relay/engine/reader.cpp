@@ -3,14 +3,14 @@
 #include "participant-sdk/base/daemon/event_log.hpp"
 
 #include <algorithm>
-#include <tuple>
+#include <span>
 #include <utility>
 
 namespace concordat::relay {
 namespace {
 
-// Payloads that are fetched at once, unless a single one is larger.
-constexpr std::int64_t payload_fetch_bytes = 4 << 20;
+// Limits one poll, whatever the window, because a MySQL result may have at most 64 MiB.
+constexpr std::size_t most_large_bytes = 16U << 20U;
 
 // Clocks that are kept right differ by less.
 constexpr std::chrono::seconds clock_tolerance{60};
@@ -20,24 +20,20 @@ constexpr std::chrono::seconds clock_tolerance{60};
 Reader::Reader(const Options& options, RowTable& rows, Telemetry& telemetry)
     : options_(options), rows_(rows), telemetry_(telemetry), pause_(options.pipeline.poll_min) {}
 
-void Reader::begin(Job job) {
+void Reader::begin() {
     deleted_meanwhile_.clear();
     discard_ = false;
-    job_ = job;
+    is_busy_ = true;
     started_ = Clock::now();
     asked_at_ = std::chrono::system_clock::now();
 }
 
-Reader::Job Reader::end() {
-    const Job job = std::exchange(job_, Job::none);
-    if (std::exchange(discard_, false)) {
-        std::ignore = rows_.take_expecting();
-        return Job::none;
-    }
-    return job;
+bool Reader::end() {
+    is_busy_ = false;
+    return !std::exchange(discard_, false);
 }
 
-OrError<> Reader::start(const std::vector<std::int16_t>& buckets, const Holds& holds) {
+OrError<> Reader::start(const std::vector<std::int16_t>& buckets, Holds& holds) {
     if (restart_pending_) {
         // Ids that are known may belong to other rows by now: they are deleted, or dropped, first.
         if (!rows_.known().empty()) {
@@ -45,12 +41,6 @@ OrError<> Reader::start(const std::vector<std::int16_t>& buckets, const Holds& h
         }
         restart();
         restart_pending_ = false;
-    }
-    if (Batch* const head = rows_.next_batch();
-        head != nullptr && head->next < head->rows.size() &&
-        !head->has_payload(head->rows[head->next]) &&
-        !head->exceeds(head->rows[head->next], options_.kafka.max_message_bytes)) {
-        return request_payloads(*head);
     }
     if (rows_.known().size() >= options_.pipeline.window_rows ||
         rows_.bytes() >= options_.pipeline.window_bytes) {
@@ -60,7 +50,8 @@ OrError<> Reader::start(const std::vector<std::int16_t>& buckets, const Holds& h
     if (Clock::now() < next_) {
         return {};
     }
-    return poll(buckets, holds);
+    holds_ = &holds;
+    return poll(buckets, holds, std::exchange(large_, {}));
 }
 
 void Reader::note_poll(std::size_t rows, bool more, bool awaits_late_rows) {
@@ -106,26 +97,58 @@ void Reader::pace(std::size_t rows, bool more) {
     next_ = now + pause_;
 }
 
-std::unique_ptr<Batch> Reader::make_batch(std::vector<StoredRow> stored, Memory memory) {
-    auto batch = std::make_unique<Batch>(std::move(stored), std::move(memory));
-    batch->rows.reserve(batch->stored.size());
-    for (std::uint32_t index = 0; index < batch->stored.size(); ++index) {
-        const StoredRow& found = batch->stored[index];
+Reader::Taken Reader::make_batch(std::vector<StoredRow> stored, Memory memory) {
+    Taken taken{.batch = std::make_unique<Batch>(std::move(stored), std::move(memory)), .rest = {}};
+    Batch& batch = *taken.batch;
+    batch.rows.reserve(batch.stored.size());
+    for (std::uint32_t index = 0; index < batch.stored.size(); ++index) {
+        const StoredRow& found = batch.stored[index];
+        batch.bytes += found.bytes(); // the result stays in memory as a whole
         if (rows_.known().contains(found.id) || deleted_meanwhile_.contains(found.id)) {
             continue;
         }
-        const Row row{.batch = batch.get(),
-                      .id = found.id,
-                      .created_at_us = found.view.created_at_us,
-                      .index = index,
-                      .bucket = found.bucket,
-                      .state = Row::State::waiting,
-                      .payload_elsewhere = !found.payload && found.payload_bytes > 0};
-        batch->bytes += batch->bytes_here(row);
-        batch->rows.push_back(row);
+        // The publisher would drop it, so its payload is not worth fetching.
+        if (found.lacks_payload() && holds_->holds(found.view.topic, found.view.key, found.id)) {
+            continue;
+        }
+        batch.rows.push_back({.batch = &batch,
+                              .id = found.id,
+                              .created_at_us = found.view.created_at_us,
+                              .index = index,
+                              .bucket = found.bucket,
+                              .state = Row::State::waiting});
     }
-    std::ranges::sort(batch->rows, {}, &Row::id);
-    return batch;
+    std::ranges::sort(batch.rows, {}, &Row::id);
+    end_before_missing_payloads(taken);
+    return taken;
+}
+
+void Reader::end_before_missing_payloads(Taken& taken) {
+    Batch& batch = *taken.batch;
+    const auto must_fetch = [&](const Row& row) {
+        return batch.stored[row.index].lacks_payload() &&
+               !batch.exceeds(row, options_.kafka.max_message_bytes);
+    };
+    const auto rest = std::ranges::find_if(batch.rows, must_fetch);
+    if (rest == batch.rows.end()) {
+        return;
+    }
+    taken.rest = rest->id;
+    large_.clear();
+    const std::size_t most_bytes = std::min(options_.pipeline.batch_bytes(), most_large_bytes);
+    for (const Row& row : std::span(rest, batch.rows.end())) {
+        // A payload that has come is asked for again, because its row is not taken.
+        const auto size = static_cast<std::size_t>(batch.payload_bytes(row));
+        if (size <= options_.pipeline.inline_payload_bytes ||
+            batch.exceeds(row, options_.kafka.max_message_bytes)) {
+            continue;
+        }
+        taken.missing_bytes += size;
+        if (large_.empty() || taken.missing_bytes <= most_bytes) {
+            large_.push_back(row.id);
+        }
+    }
+    batch.rows.erase(rest, batch.rows.end());
 }
 
 void Reader::enqueue(std::unique_ptr<Batch> batch) {
@@ -133,47 +156,6 @@ void Reader::enqueue(std::unique_ptr<Batch> batch) {
         telemetry_.rows_read.fetch_add(batch->rows.size(), std::memory_order_relaxed);
     }
     rows_.add(std::move(batch));
-}
-
-OrError<> Reader::request_payloads(Batch& batch) {
-    std::vector<std::int16_t> buckets;
-    std::vector<std::int64_t> ids;
-    std::int64_t bytes = 0;
-    for (std::size_t index = batch.next; index < batch.rows.size(); ++index) {
-        const Row& row = batch.rows[index];
-        if (batch.has_payload(row) || batch.exceeds(row, options_.kafka.max_message_bytes)) {
-            continue;
-        }
-        bytes += batch.payload_bytes(row);
-        if (!ids.empty() && bytes > payload_fetch_bytes) {
-            break;
-        }
-        buckets.push_back(static_cast<std::int16_t>(row.bucket));
-        ids.push_back(row.id);
-    }
-    rows_.expect_payloads(batch);
-    return fetch_payloads(buckets, ids);
-}
-
-void Reader::take_payloads(const Payloads& payloads, Memory memory) {
-    Batch* const expecting = rows_.take_expecting();
-    if (expecting == nullptr) {
-        return;
-    }
-    Batch& batch = *expecting;
-    batch.memory.push_back(std::move(memory));
-    for (const auto& [id, payload] : payloads) {
-        batch.payloads.emplace(id, payload);
-        rows_.count_payload(batch, payload.size());
-    }
-    if (batch.next == batch.rows.size()) {
-        return;
-    }
-    Row& head = batch.rows[batch.next];
-    if (!batch.has_payload(head)) {
-        // It was taken away by hand meanwhile: nothing is left to send.
-        rows_.drop(head);
-    }
 }
 
 void Reader::rewind(std::int64_t id) {
@@ -184,9 +166,7 @@ void Reader::rewind(std::int64_t id) {
     if (const std::int64_t dropped = rows_.take_lowest_dropped(); dropped != 0) {
         lowest = std::min(lowest, dropped);
     }
-    if (job_ == Job::rows) {
-        discard_ = true;
-    }
+    discard();
     go_back(lowest);
     next_ = Clock::now();
 }
@@ -200,9 +180,9 @@ void Reader::lose_connection() {
     // Perhaps it crashed, or another server takes its place: what was seen counts no more.
     rewind(1);
     restart_pending_ = true;
-    job_ = Job::none;
+    is_busy_ = false;
     discard_ = false;
-    std::ignore = rows_.take_expecting();
+    large_.clear();
     deleted_meanwhile_.clear();
 }
 

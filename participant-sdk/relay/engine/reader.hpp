@@ -1,8 +1,12 @@
 // Reads the outbox into the table of rows: the part that is the same for every database.
 //
-// What: one statement at a time, while there is room, and less often while no rows come. Large
-// payloads are fetched when their turn comes. The subclass of a database finds the rows, in an
-// order in which each row comes after all rows that its writer could see.
+// What: one statement at a time, while there is room, and less often while no rows come. The
+// subclass of a database finds the rows, in an order in which each row comes after all rows that
+// its writer could see.
+//
+// A poll returns only the size of a large payload, unless it names that row. So a batch ends before
+// the first row that lacks its payload. The next poll begins there, and names as many large rows as
+// a batch may hold. That bounds the memory, and no row is in memory without its payload.
 //
 // Threading: one owner. Errors: of the connection; its loss is told with lose_connection().
 #pragma once
@@ -37,10 +41,11 @@ public:
     Reader(const Options& options, RowTable& rows, Telemetry& telemetry);
     virtual ~Reader() = default;
 
-    [[nodiscard]] bool is_busy() const noexcept { return job_ != Job::none; }
+    [[nodiscard]] bool is_busy() const noexcept { return is_busy_; }
     // The next statement on the rows of these buckets, if it is time and there is room for more.
     // It may leave out held rows: the end of a hold calls rewind().
-    [[nodiscard]] OrError<> start(const std::vector<std::int16_t>& buckets, const Holds& holds);
+    // `holds` must outlive the statement.
+    [[nodiscard]] OrError<> start(const std::vector<std::int16_t>& buckets, Holds& holds);
     // The result of the present statement is not wanted any more.
     void discard() noexcept { discard_ = is_busy(); }
     void lose_connection();
@@ -72,17 +77,19 @@ public:
     void note_deleted(std::int64_t id) { deleted_meanwhile_.insert(id); }
 
 protected:
-    enum class Job : std::uint8_t { none, rows, payloads };
-    using Payloads = std::vector<std::pair<std::int64_t, std::string_view>>; // by row id
+    struct Taken {
+        std::unique_ptr<Batch> batch;
+        std::optional<std::int64_t> rest; // the rows from this id on must be read again
+        std::size_t missing_bytes = 0;    // of their payloads
+    };
 
     // Before each statement.
-    void begin(Job job);
-    // After it: what its result holds, or none if the result is not wanted any more.
-    [[nodiscard]] Job end();
+    void begin();
+    // After it. False: its result is not wanted any more.
+    [[nodiscard]] bool end();
     // Leaves out the rows that are known.
-    [[nodiscard]] std::unique_ptr<Batch> make_batch(std::vector<StoredRow> stored, Memory memory);
+    [[nodiscard]] Taken make_batch(std::vector<StoredRow> stored, Memory memory);
     void enqueue(std::unique_ptr<Batch> batch);
-    void take_payloads(const Payloads& payloads, Memory memory);
     // Counts a poll that has found so many new rows, and plans the next one.
     void note_poll(std::size_t rows, bool more, bool awaits_late_rows);
     void pace(std::size_t rows, bool more);
@@ -93,18 +100,19 @@ protected:
     Telemetry& telemetry_;
 
 private:
+    // `large` has the ascending ids of the rows whose payloads must come despite their size.
     [[nodiscard]] virtual OrError<> poll(const std::vector<std::int16_t>& buckets,
-                                         const Holds& holds) = 0;
-    [[nodiscard]] virtual OrError<> fetch_payloads(const std::vector<std::int16_t>& buckets,
-                                                   const std::vector<std::int64_t>& ids) = 0;
+                                         const Holds& holds, std::vector<std::int64_t> large) = 0;
     // Later polls must find this row, and all after it, again.
     virtual void go_back(std::int64_t id) = 0;
     // Forgets all that it knows about the server, which may give ids out again.
     virtual void restart() = 0;
 
-    [[nodiscard]] OrError<> request_payloads(Batch& batch);
+    void end_before_missing_payloads(Taken& taken);
 
-    Job job_ = Job::none;
+    Holds* holds_ = nullptr;
+    std::vector<std::int64_t> large_; // for the next poll
+    bool is_busy_ = false;
     bool discard_ = false;
     bool restart_pending_ = false; // restart() follows when nothing is known any more
     bool blocked_ = false;         // by something that ends with an event, not with time

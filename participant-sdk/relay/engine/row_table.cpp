@@ -51,11 +51,6 @@ void RowTable::add(std::unique_ptr<Batch> batch) {
     batches_.push_back(std::move(batch));
 }
 
-void RowTable::count_payload(Batch& batch, std::size_t bytes) noexcept {
-    batch.bytes += bytes;
-    bytes_ += bytes;
-}
-
 void RowTable::set_aside(Row& row, Topic& topic) {
     assert_state(row, Row::State::waiting);
     ++row.batch->next;
@@ -202,9 +197,6 @@ void RowTable::finish(Row& row) {
         return;
     }
     bytes_ -= batch->bytes;
-    if (expects_payloads_ == batch) {
-        expects_payloads_ = nullptr;
-    }
     std::erase(waiting_, batch);
     std::erase_if(batches_, [batch](const auto& owned) { return owned.get() == batch; });
 }

@@ -37,12 +37,6 @@ public:
 
     // ---- Reading.
     void add(std::unique_ptr<Batch> batch); // or nothing
-    // Payloads that are fetched later. Null: the batch is gone meanwhile.
-    void expect_payloads(Batch& batch) noexcept { expects_payloads_ = &batch; }
-    [[nodiscard]] Batch* take_expecting() noexcept {
-        return std::exchange(expects_payloads_, nullptr);
-    }
-    void count_payload(Batch& batch, std::size_t bytes) noexcept;
 
     // ---- Sending.
     // The batch whose rows are next; null: none waits.
@@ -95,7 +89,6 @@ private:
     std::size_t bytes_ = 0;
     std::size_t on_trial_ = 0;
     std::int64_t lowest_dropped_ = 0;
-    Batch* expects_payloads_ = nullptr;
     std::vector<RowIdentity> acknowledged_;
     std::vector<RowIdentity> deleting_;
 };

@@ -9,8 +9,6 @@
 namespace concordat::relay {
 namespace {
 
-// Longer than an election of a partition's leader takes.
-constexpr std::chrono::milliseconds worrying_silence{5'000};
 // A relay that has more than it may send meets the quota again and again.
 constexpr std::chrono::seconds quota_forgotten_after{10};
 // librdkafka tells the same error of a broker at most so often.
@@ -50,13 +48,23 @@ void BrokerWatch::on_missing_producer(const std::string& reason) {
     topics_->check_cluster();
 }
 
-void BrokerWatch::on_acknowledgement() {
+void BrokerWatch::on_acknowledgement(Clock::time_point at) {
+    last_acknowledgement_ = at;
     clear_kafka_trouble();
     clear_silence();
 }
 
 BrokerWatch::Clock::duration BrokerWatch::silence_since(Clock::time_point progress) const {
     return std::max(Clock::duration::zero(), Clock::now() - std::max(progress, throttled_until_));
+}
+
+BrokerWatch::Clock::duration BrokerWatch::worrying_silence() const {
+    return std::min<Clock::duration>(std::chrono::seconds(5), stall_timeout_);
+}
+
+bool BrokerWatch::reaches_kafka() const {
+    return std::max({topics_->unanswered_since(), last_acknowledgement_, throttled_until_}) >
+           Clock::now() - stall_timeout_;
 }
 
 // It holds for what a broker has taken before; what waits there meanwhile is not lost.
@@ -89,7 +97,7 @@ void BrokerWatch::watch_quota() {
 // a disk that failed. librdkafka tries for ever and says nothing, so the relay does.
 BrokerWatch::Clock::duration BrokerWatch::watch_acknowledgements(std::size_t rows_at_kafka) {
     const auto silent = silence_since(last_progress_);
-    const auto worrying = std::min(worrying_silence, stall_timeout_);
+    const auto worrying = worrying_silence();
     // By the time that somebody is blamed there is an answer of this silence, and a fresh one.
     const auto now = Clock::now();
     if (silent >= worrying / 2 && cluster_asked_ < last_progress_) {

@@ -37,7 +37,7 @@ public:
     void on_missing_producer(const std::string& reason);
     // A silence counts from here: a report has come, or the first record has left.
     void on_progress(Clock::time_point at) noexcept { last_progress_ = at; }
-    void on_acknowledgement();
+    void on_acknowledgement(Clock::time_point at);
     // No acknowledgement is expected any more.
     void clear_silence();
 
@@ -45,7 +45,11 @@ public:
     [[nodiscard]] Clock::duration watch_acknowledgements(std::size_t rows_at_kafka);
     // For how long something has been due since then. While a quota holds, nothing is due.
     [[nodiscard]] Clock::duration silence_since(Clock::time_point progress) const;
+    // Longer than an election of a partition's leader takes.
+    [[nodiscard]] Clock::duration worrying_silence() const;
     [[nodiscard]] std::string likely_cause() const;
+    // False before the first answer of a broker, and after the stall timeout without any.
+    [[nodiscard]] bool reaches_kafka() const;
 
 private:
     void watch_quota();
@@ -61,8 +65,9 @@ private:
     std::string client_error_;
     Clock::time_point client_error_at_;
     Clock::time_point last_progress_;
+    Clock::time_point last_acknowledgement_ = Clock::time_point::min();
     Clock::time_point cluster_asked_; // whether it answers, during a silence
-    Clock::time_point throttled_until_;
+    Clock::time_point throttled_until_ = Clock::time_point::min();
     bool throttling_told_ = false;
     bool kafka_trouble_ = false;
     // A connection ended while nothing was on its way: brokers do that to idle ones.

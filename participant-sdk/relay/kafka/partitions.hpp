@@ -17,6 +17,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -53,8 +54,9 @@ public:
     void waits_no_more(std::int32_t partition) { --at(partition).waiting; }
     void sent(std::int32_t partition, Clock::time_point now) {
         State& state = at(partition);
-        if (state.on_the_way++ == 0 && now - state.acknowledged >= idle_limit) {
-            state.open = false;
+        if (state.on_the_way++ == 0) {
+            state.open = state.open && now - state.acknowledged < idle_limit;
+            state.began = now;
         }
     }
     // Of a record that was sent, whatever the report says.
@@ -68,6 +70,22 @@ public:
         state.acknowledged = now;
         return !std::exchange(state.open, true);
     }
+    struct Wait {
+        std::int32_t partition;
+        Clock::time_point since;
+    };
+    // The partition that has owed an acknowledgement for the longest time.
+    [[nodiscard]] std::optional<Wait> slowest() const {
+        std::optional<Wait> found;
+        for (std::int32_t partition = 0; partition < count_; ++partition) {
+            const State& state = at(partition);
+            const auto since = std::max(state.began, state.acknowledged);
+            if (state.on_the_way > 0 && (!found || since < found->since)) {
+                found = {partition, since};
+            }
+        }
+        return found;
+    }
     void forget_producer() {
         for (State& state : state_) {
             state.open = false;
@@ -79,6 +97,7 @@ private:
         std::uint32_t on_the_way = 0;
         std::uint32_t waiting = 0;
         bool open = false;
+        Clock::time_point began; // to have records on the way
         Clock::time_point acknowledged;
     };
     [[nodiscard]] State& at(std::int32_t partition) {

@@ -3,6 +3,8 @@
 #include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/relay/kafka/login.hpp"
 
+#include <sys/socket.h>
+
 #include <array>
 #include <utility>
 
@@ -13,6 +15,17 @@ void write_log(const rd_kafka_t*, int level, const char* facility, const char* t
     // Syslog levels; librdkafka's warnings are mostly what its error events say as well.
     daemon::log_event(level <= 3 ? daemon::Severity::warning : daemon::Severity::debug,
                       "kafka_client", {{"facility", facility}, {"message", text}});
+}
+
+// The kernel normally goes on sending what a closed socket holds. After a cut, an old event would
+// then arrive behind newer ones of its key, and compaction would keep it.
+int open_socket_without_linger(int domain, int type, int protocol, void* /*producer*/) {
+    const int descriptor = ::socket(domain, type | SOCK_CLOEXEC, protocol);
+    if (descriptor >= 0) {
+        const linger discards{.l_onoff = 1, .l_linger = 0};
+        ::setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &discards, sizeof discards);
+    }
+    return descriptor;
 }
 
 } // namespace
@@ -120,6 +133,7 @@ Producer::create(const Options::Kafka& options, std::size_t window_rows, int wak
     rd_kafka_conf_set_dr_msg_cb(conf->get(), report);
     rd_kafka_conf_set_error_cb(conf->get(), trouble);
     rd_kafka_conf_set_throttle_cb(conf->get(), throttle);
+    rd_kafka_conf_set_socket_cb(conf->get(), open_socket_without_linger);
     const auto handle = kafka::make_client(RD_KAFKA_PRODUCER, std::move(*conf));
     if (!handle) {
         return std::unexpected(handle.error());

@@ -77,6 +77,7 @@ public:
     [[nodiscard]] static std::expected<std::unique_ptr<Producer>, std::string>
     create(const Options::Kafka& options, std::size_t window_rows, int wake_descriptor,
            Listener& listener);
+    // Its sockets send nothing afterwards.
     ~Producer();
     Producer(const Producer&) = delete;
     Producer& operator=(const Producer&) = delete;

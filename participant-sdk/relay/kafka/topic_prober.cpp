@@ -22,7 +22,7 @@ constexpr int list_timeout_ms = 5000;
 constexpr int share_of_time = 10;
 // More than these are looked for in that list.
 constexpr std::size_t asked_one_by_one = 8;
-constexpr std::chrono::seconds handle_lifetime{3}; // of one that no broker answers
+constexpr std::chrono::seconds longest_handle_lifetime{24};
 
 // Brokers that are to make missing topics do so when they are asked about them by name.
 bool lets_brokers_make_topics(const Options::Kafka& options) {
@@ -35,6 +35,9 @@ TopicState judge(const rd_kafka_metadata_topic& topic) {
     if (topic.err == RD_KAFKA_RESP_ERR_NO_ERROR && topic.partition_cnt > 0) {
         state.kind = TopicState::Kind::ready;
         state.partitions = topic.partition_cnt;
+        const std::span partitions(topic.partitions, static_cast<std::size_t>(topic.partition_cnt));
+        state.replicas =
+            std::ranges::min(partitions, {}, &rd_kafka_metadata_partition::replica_cnt).replica_cnt;
         return state;
     }
     state.detail = rd_kafka_err2str(topic.err);
@@ -188,7 +191,8 @@ void TopicProber::read_settings(Answers& answers) {
          settings_of(handle_.get(), ready, Envelope::usual_time_limit,
                      std::chrono::milliseconds(answer_timeout_ms))) {
         answers[topic].time_limit = settings.time_limit;
-        if (const auto weakness = weakness_of(settings, brokers_); !weakness.empty()) {
+        if (const auto weakness = weakness_of(settings, brokers_, answers[topic].replicas);
+            !weakness.empty()) {
             daemon::log_event(daemon::Severity::warning, "topic_can_lose_events",
                               {{"topic", topic},
                                {"brokers", brokers_},
@@ -215,7 +219,9 @@ void TopicProber::check_cluster_again() {
 
 bool TopicProber::ask_cluster() {
     // The password file may have been corrected meanwhile; a handle keeps what it was made with.
-    if (std::chrono::steady_clock::now() - handle_made_ > handle_lifetime) {
+    // Each lives longer than the last, because a login may be slow.
+    if (std::chrono::steady_clock::now() - handle_made_ > handle_lifetime_) {
+        handle_lifetime_ = std::min(2 * handle_lifetime_, longest_handle_lifetime);
         make_handle();
     }
     if (handle_ == nullptr) {
@@ -232,6 +238,7 @@ bool TopicProber::ask_cluster() {
         return false;
     }
     rd_kafka_metadata_destroy(metadata);
+    handle_lifetime_ = first_handle_lifetime;
     return true;
 }
 
@@ -259,6 +266,7 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
         if (refused_writes_.pauses(topic, std::chrono::steady_clock::now())) {
             continue; // it was distrusted while the cluster was asked
         }
+        to_check_ = to_check_ || state.kind == TopicState::Kind::unknown; // the cluster may be away
         TopicState& known = topics_[topic];
         // An answer that is no answer does not undo an earlier one.
         if (state.kind != TopicState::Kind::unknown || known.kind == TopicState::Kind::unknown) {
@@ -273,16 +281,16 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
 void TopicProber::run() {
     make_handle();
     std::unique_lock lock(mutex_);
-    if (handle_ == nullptr) {
-        cluster_answers_ = false; // asking for it makes the handle anew
-    }
     while (!stopping_) {
         asked_for_ = false;
         bool changed = false;
         if (std::exchange(to_check_, false) || !cluster_answers_) {
             lock.unlock();
+            const auto asked_at = std::chrono::steady_clock::now();
             const bool answers = ask_cluster();
             lock.lock();
+            unanswered_since_ = answers ? std::chrono::steady_clock::time_point::max()
+                                        : std::min(unanswered_since_.load(), asked_at);
             changed = answers && !cluster_answers_;
             cluster_answers_ = answers;
             cluster_is_silent_ = !answers;

@@ -39,7 +39,8 @@ struct TopicState {
     };
     Kind kind = Kind::unknown;
     std::string detail;
-    std::int32_t partitions = 0; // of one that is ready, as the next
+    std::int32_t partitions = 0; // of one that is ready, as the next two
+    int replicas = 0;            // of the partition with the fewest
     std::chrono::milliseconds time_limit = Envelope::usual_time_limit;
 };
 
@@ -69,8 +70,14 @@ public:
     [[nodiscard]] bool cluster_answers() const noexcept { return cluster_answers_; }
     // It was asked since the latest check_cluster(), and no broker has answered.
     [[nodiscard]] bool cluster_is_silent() const noexcept { return cluster_is_silent_; }
+    // Since when no broker has answered: max() while they do, and min() before their first answer.
+    [[nodiscard]] std::chrono::steady_clock::time_point unanswered_since() const noexcept {
+        return unanswered_since_;
+    }
 
 private:
+    static constexpr std::chrono::seconds first_handle_lifetime{3}; // while no broker answers
+
     struct Destroy {
         void operator()(rd_kafka_t* handle) const noexcept { rd_kafka_destroy(handle); }
     };
@@ -89,14 +96,17 @@ private:
     // Of the prober's thread.
     std::unique_ptr<rd_kafka_t, Destroy> handle_;
     std::chrono::steady_clock::time_point handle_made_;
+    std::chrono::seconds handle_lifetime_ = first_handle_lifetime;
     int brokers_ = 0; // in the latest answer
     std::mutex mutex_;
     std::condition_variable wake_;
     std::unordered_map<std::string, TopicState> topics_;
     std::unordered_set<std::string> to_count_; // ready, but to be asked about
     RefusedWrites refused_writes_;
-    std::atomic<bool> cluster_answers_{true};
+    std::atomic<bool> cluster_answers_{false};
     std::atomic<bool> cluster_is_silent_{false};
+    std::atomic<std::chrono::steady_clock::time_point> unanswered_since_{
+        std::chrono::steady_clock::time_point::min()};
     bool to_check_ = false; // whether the cluster answers, although it did
     bool asked_for_ = false;
     std::atomic<bool> stopping_{false};

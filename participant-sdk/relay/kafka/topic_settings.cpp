@@ -82,12 +82,13 @@ std::map<std::string, TopicSettings> settings_of(rd_kafka_t* client,
     return out;
 }
 
-std::string_view weakness_of(const TopicSettings& topic, int brokers) noexcept {
+std::string_view weakness_of(const TopicSettings& topic, int brokers, int replicas) noexcept {
     if (topic.elects_unclean_leaders) {
         return "a replica that lacks acknowledged events may become the leader. Set "
                "unclean.leader.election.enable=false";
     }
-    if (topic.min_insync_replicas == 1 && brokers > 1) {
+    // Kafka lowers min.insync.replicas to the number of replicas.
+    if ((topic.min_insync_replicas == 1 || replicas == 1) && brokers > 1) {
         return "Kafka may acknowledge an event that only one broker has. Give the topic three "
                "replicas and min.insync.replicas=2";
     }

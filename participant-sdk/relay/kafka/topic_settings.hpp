@@ -31,6 +31,7 @@ settings_of(rd_kafka_t* client, const std::vector<std::string>& topics,
 
 // Why the loss of one broker can lose an acknowledged event, with the remedy. Empty if no setting
 // would help, as on a single broker.
-[[nodiscard]] std::string_view weakness_of(const TopicSettings& topic, int brokers) noexcept;
+[[nodiscard]] std::string_view weakness_of(const TopicSettings& topic, int brokers,
+                                           int replicas) noexcept;
 
 } // namespace concordat::relay

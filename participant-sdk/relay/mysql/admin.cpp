@@ -19,7 +19,9 @@ constexpr const char* sql_backlog =
     "SELECT (SELECT COUNT(*) FROM (SELECT 1 FROM concordat_outbox LIMIT 100000) c), "
     "(SELECT TIMESTAMPDIFF(MICROSECOND, created_at, UTC_TIMESTAMP(6)) DIV 1000 "
     " FROM concordat_outbox ORDER BY id LIMIT 1), (SELECT COUNT(*) FROM concordat_outbox_parked), "
-    "(SELECT COUNT(*) FROM (SELECT 1 FROM concordat_outbox_dead LIMIT 100000) d)";
+    "(SELECT COUNT(*) FROM (SELECT 1 FROM concordat_outbox_dead LIMIT 100000) d), "
+    "(SELECT owner FROM concordat_outbox_lease WHERE bucket = "
+    " (SELECT {} FROM concordat_outbox o ORDER BY id LIMIT 1))";
 
 // An instance that is alive may own nothing yet.
 std::string instances_with_leases() {
@@ -130,10 +132,12 @@ public:
     }
 
     OrError<Backlog> measure() override {
-        return transform(connection_.select(sql_backlog), [](const auto& rows) {
-            const Cells& row = rows.at(0);
-            return Backlog{integer(row[0]), integer(row[1]), integer(row[2]), integer(row[3])};
-        });
+        return transform(connection_.select(fmt::format(sql_backlog, sql::bucket)),
+                         [](const auto& rows) {
+                             const Cells& row = rows.at(0);
+                             return Backlog{integer(row[0]), integer(row[1]), integer(row[2]),
+                                            integer(row[3]), row[4].value_or("")};
+                         });
     }
 
     OrError<std::optional<std::string>> show(const AdminRequest& request) override {

@@ -19,6 +19,7 @@ namespace {
 constexpr std::int64_t ids_per_scan = 100'000;
 // The server reads a whole payload to tell its length, and a result may have 64 MiB.
 constexpr std::size_t rows_per_fetch = 250;
+constexpr std::size_t fewest_rows_per_fetch = 32;
 constexpr std::size_t most_uncommitted = 1000;
 constexpr std::chrono::milliseconds slow_scans{250};
 
@@ -132,19 +133,36 @@ OrError<std::vector<std::int64_t>> written_ids(MysqlConnection& connection, cons
     return transform(connection.run({"COMMIT"}), [&](const Results&) { return std::move(*ids); });
 }
 
-// Reads the first of these rows, as many as a batch may hold.
+std::string select_rows(std::span<const std::int64_t> ids, std::span<const std::int64_t> large,
+                        std::size_t inline_bytes) {
+    std::vector<std::int64_t> named;
+    std::ranges::set_intersection(ids, large, std::back_inserter(named));
+    return fmt::format(
+        "SELECT id, {}, {}, {}, topic, event_key, type, headers, IF({}LENGTH(payload) <= {}, "
+        "payload, NULL), LENGTH(payload) FROM {} WHERE id IN ({}) ORDER BY id",
+        sql::bucket, sql::event_bytes, sql::microseconds("created_at"),
+        named.empty() ? "" : fmt::format("id IN ({}) OR ", fmt::join(named, ",")), inline_bytes,
+        sql::outbox, fmt::join(ids, ","));
+}
+
+// Reads the first of these rows, as many as a batch may hold. Among large rows it reads about twice
+// as many, so that the next poll knows their sizes.
 OrError<> fetch_rows(MysqlConnection& connection, const Options::Pipeline& limits,
-                     std::span<const std::int64_t> ids, Polled& polled) {
+                     std::span<const std::int64_t> ids, std::span<const std::int64_t> large,
+                     Polled& polled) {
+    std::size_t per_fetch = rows_per_fetch;
+    std::size_t most_bytes = limits.batch_bytes();
+    if (!large.empty()) {
+        const auto due = std::ranges::upper_bound(ids, large.back()) - ids.begin();
+        per_fetch = std::clamp(2 * static_cast<std::size_t>(due), fewest_rows_per_fetch, per_fetch);
+        most_bytes += most_bytes / 2;
+    }
     std::size_t bytes = 0;
-    while (!ids.empty() && polled.rows.size() < limits.batch_rows &&
-           bytes < limits.window_bytes / 4) {
+    while (!ids.empty() && polled.rows.size() < limits.batch_rows && bytes < most_bytes) {
         const std::size_t count =
-            std::min({ids.size(), rows_per_fetch, limits.batch_rows - polled.rows.size()});
-        auto rows = connection.select(fmt::format(
-            "SELECT id, {}, {}, {}, topic, event_key, type, headers, IF(LENGTH(payload) <= {}, "
-            "payload, NULL), LENGTH(payload) FROM {} WHERE id IN ({}) ORDER BY id",
-            sql::bucket, sql::event_bytes, sql::microseconds("created_at"),
-            limits.inline_payload_bytes, sql::outbox, fmt::join(ids.first(count), ",")));
+            std::min({ids.size(), per_fetch, limits.batch_rows - polled.rows.size()});
+        auto rows =
+            connection.select(select_rows(ids.first(count), large, limits.inline_payload_bytes));
         if (!rows) {
             return std::unexpected(rows.error());
         }
@@ -220,7 +238,7 @@ OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& l
                        !std::ranges::binary_search(poll.known, id);
             }));
     }
-    if (const auto fetched = fetch_rows(connection, limits, *ids, polled); !fetched) {
+    if (const auto fetched = fetch_rows(connection, limits, *ids, poll.large, polled); !fetched) {
         return std::unexpected(fetched.error());
     }
     polled.has_more = polled.has_more || continues; // only a new list shows the end

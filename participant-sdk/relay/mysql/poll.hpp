@@ -25,6 +25,7 @@ struct Poll {
     std::string condition;            // for the rows to read
     std::vector<std::int64_t> known;  // in memory already
     std::vector<std::int64_t> listed; // to read instead of a new list, unless it is empty
+    std::vector<std::int64_t> large;  // ascending: their payloads come despite their size
     std::size_t wanted;               // unknown ids in a new list
     bool is_slow; // many deleted rows may lie above the floor, so pass over them only once
 };

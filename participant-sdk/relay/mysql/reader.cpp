@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace concordat::relay {
@@ -16,12 +17,14 @@ constexpr std::size_t batches_per_list = 10;
 
 } // namespace
 
-OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Holds& holds) {
+OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Holds& holds,
+                            std::vector<std::int64_t> large) {
     Poll poll{.floor = floor_,
               .rise = std::nullopt,
               .condition = sql::of_buckets(buckets, holds.held_topics()),
               .known = {rows_.known().begin(), rows_.known().end()},
               .listed = std::exchange(listed_, {}),
+              .large = std::move(large),
               .wanted = options_.pipeline.batch_rows * batches_per_list,
               .is_slow = is_slow_};
     if (const auto now = Clock::now(); now >= next_rise_) {
@@ -41,7 +44,7 @@ OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Hold
     if (std::exchange(listed_condition_, poll.condition) != poll.condition) {
         poll.listed.clear();
     }
-    begin(Job::rows);
+    begin();
     worker_.start([this, poll = std::move(poll), own_bucket = buckets.front()]() mutable {
         MysqlConnection& connection = *worker_.connection();
         connection.end_patience(options_.database);
@@ -59,55 +62,38 @@ OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Hold
     return {};
 }
 
-OrError<> MysqlReader::fetch_payloads(const std::vector<std::int16_t>& /*buckets*/,
-                                      const std::vector<std::int64_t>& ids) {
-    begin(Job::payloads);
-    worker_.start([this, ids] {
-        auto rows = worker_.connection()->select(
-            fmt::format("SELECT id, payload FROM {} WHERE id IN ({}) AND payload IS NOT NULL",
-                        sql::outbox, fmt::join(ids, ",")));
-        if (rows) {
-            result_.rows = std::move(*rows);
-        }
-        return without_value(rows);
-    });
-    return {};
-}
-
 void MysqlReader::finish() {
     const auto result = std::make_shared<Polled>(std::exchange(result_, {}));
-    const Job job = end();
-    if (job == Job::rows) {
+    if (end()) {
         take_rows(result);
-    } else if (job == Job::payloads) {
-        Payloads payloads;
-        for (const Cells& row : result->rows) {
-            if (const auto& payload = row[1]) {
-                payloads.emplace_back(integer(row[0]), *payload);
-            }
-        }
-        take_payloads(payloads, result);
     }
 }
 
 void MysqlReader::take_rows(const std::shared_ptr<Polled>& polled) {
     std::vector<StoredRow> stored;
     stored.reserve(polled->rows.size());
-    for (const Cells& cells : polled->rows) {
-        const std::int64_t id = stored.emplace_back(stored_row(cells)).id;
-        if (id < highest_read_) {
+    std::ranges::transform(polled->rows, std::back_inserter(stored), stored_row);
+    Taken taken = make_batch(std::move(stored), polled);
+    listed_.clear();
+    for (const StoredRow& row : taken.batch->stored) {
+        if (taken.rest && row.id >= *taken.rest) {
+            listed_.push_back(row.id);
+            continue;
+        }
+        if (row.id < highest_read_) {
             telemetry_.rows_late.fetch_add(1, std::memory_order_relaxed);
         }
-        highest_read_ = std::max(highest_read_, id);
+        highest_read_ = std::max(highest_read_, row.id);
     }
+    listed_.insert(listed_.end(), polled->listed.begin(), polled->listed.end());
+    polled->listed = std::vector<std::int64_t>(); // the batch keeps `polled` in memory
     floor_ = polled->floor;
     is_slow_ = polled->was_slow;
     uncommitted_ = polled->uncommitted.value_or(uncommitted_);
-    listed_ = std::exchange(polled->listed, {});
     highest_drawn_ = std::max({highest_drawn_, highest_read_, polled->highest_id});
     compare_clocks(polled->database_us);
-    note_poll(stored.size(), polled->has_more, false);
-    enqueue(make_batch(std::move(stored), polled));
+    note_poll(polled->rows.size(), polled->has_more || taken.rest, false);
+    enqueue(std::move(taken.batch));
 }
 
 // All the way: polls leave out held rows, so the caller does not know the lowest of them.

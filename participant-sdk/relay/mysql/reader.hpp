@@ -38,9 +38,8 @@ public:
     [[nodiscard]] Progress progress() const override { return {floor_, floor_, uncommitted_}; }
 
 private:
-    OrError<> poll(const std::vector<std::int16_t>& buckets, const Holds& holds) override;
-    OrError<> fetch_payloads(const std::vector<std::int16_t>& buckets,
-                             const std::vector<std::int64_t>& ids) override;
+    OrError<> poll(const std::vector<std::int16_t>& buckets, const Holds& holds,
+                   std::vector<std::int64_t> large) override;
     void go_back(std::int64_t id) override;
     void restart() override;
 

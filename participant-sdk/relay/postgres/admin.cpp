@@ -12,12 +12,15 @@ constexpr const char* sql_parked_keys =
     "SELECT topic, key, row_id FROM concordat_outbox_parked LIMIT $1";
 
 constexpr const char* sql_measure =
-    "SELECT (SELECT count(*) FROM (SELECT FROM concordat_outbox LIMIT 100000) c), "
-    "coalesce((SELECT (extract(epoch FROM clock_timestamp() - min(o.created_at)) * 1000)::bigint "
+    "WITH oldest AS (SELECT bucket, created_at "
     " FROM generate_series(0, 63) AS b (bucket) CROSS JOIN LATERAL (SELECT created_at FROM "
-    " concordat_outbox c WHERE c.bucket = b.bucket ORDER BY c.id LIMIT 1) o), 0), "
+    " concordat_outbox c WHERE c.bucket = b.bucket ORDER BY c.id LIMIT 1) o ORDER BY 2 LIMIT 1) "
+    "SELECT (SELECT count(*) FROM (SELECT FROM concordat_outbox LIMIT 100000) c), "
+    "coalesce((SELECT (extract(epoch FROM clock_timestamp() - created_at) * 1000)::bigint "
+    " FROM oldest), 0), "
     "(SELECT count(*) FROM concordat_outbox_parked), "
-    "(SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 100000) d)";
+    "(SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 100000) d), "
+    "coalesce((SELECT owner FROM concordat_outbox_lease JOIN oldest USING (bucket)), '')";
 
 // Keys and payloads may be any bytes: keys go out as hex, payloads as their size only.
 constexpr const char* sql_list_parked =
@@ -91,7 +94,8 @@ public:
 
     OrError<Backlog> measure() override {
         return transform(connection_.execute(sql_measure, Parameters()), [](const Result& row) {
-            return Backlog{row.int64(0, 0), row.int64(0, 1), row.int64(0, 2), row.int64(0, 3)};
+            return Backlog{row.int64(0, 0), row.int64(0, 1), row.int64(0, 2), row.int64(0, 3),
+                           row.text(0, 4)};
         });
     }
 

@@ -19,7 +19,7 @@ constexpr int topic = 4;
 constexpr int key = 5;
 constexpr int type = 6;
 constexpr int headers = 7;
-constexpr int payload = 8; // NULL above the limit
+constexpr int payload = 8; // NULL above the limit, unless the window names the row
 constexpr int payload_bytes = 9;
 } // namespace row_column
 
@@ -48,7 +48,8 @@ constexpr const char* sql_window =
     "age(pg_snapshot_xmax(pg_current_snapshot())::xid) AS payload_bytes "
     "UNION ALL "
     "SELECT bucket, id, event_id, created_at, topic, key, type, headers, "
-    "CASE WHEN octet_length(payload) <= $4 THEN payload END, octet_length(payload) "
+    "CASE WHEN octet_length(payload) <= $4 OR id IN (SELECT unnest($5::bigint[])) THEN payload "
+    "END, octet_length(payload) "
     "FROM concordat_outbox WHERE bucket = ANY($1) AND id > $2 AND id <= $3";
 
 constexpr const char* sql_late =
@@ -60,11 +61,6 @@ constexpr const char* sql_late =
 constexpr const char* sql_seek =
     "SELECT min(o.id) FROM unnest($1::smallint[]) AS b (bucket) CROSS JOIN LATERAL "
     "(SELECT id FROM concordat_outbox WHERE bucket = b.bucket AND id > $2 ORDER BY id LIMIT 1) o";
-
-constexpr const char* sql_payloads =
-    "SELECT o.id, o.payload FROM unnest($1::smallint[], $2::bigint[]) AS w (bucket, id) "
-    "CROSS JOIN LATERAL (SELECT id, payload FROM concordat_outbox c "
-    " WHERE c.bucket = w.bucket AND c.id = w.id OFFSET 0) o";
 
 constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
@@ -98,20 +94,16 @@ PostgresReader::PostgresReader(const Options& options, RowTable& rows, Telemetry
     : Reader(options, rows, telemetry),
       connection_(connection),
       cursor_(static_cast<std::int64_t>(options.pipeline.batch_rows),
-              options.pipeline.window_bytes / 4) {}
+              options.pipeline.batch_bytes()) {}
 
 OrError<> PostgresReader::send(Step step, const char* sql, const Parameters& parameters) {
     step_ = step;
-    begin(step == Step::payloads ? Job::payloads : Job::rows);
+    begin();
     return connection_->send(sql, parameters);
 }
 
-OrError<> PostgresReader::fetch_payloads(const std::vector<std::int16_t>& buckets,
-                                         const std::vector<std::int64_t>& ids) {
-    return send(Step::payloads, sql_payloads, Parameters().int16_array(buckets).int64_array(ids));
-}
-
-OrError<> PostgresReader::poll(const std::vector<std::int16_t>& buckets, const Holds& /*holds*/) {
+OrError<> PostgresReader::poll(const std::vector<std::int16_t>& buckets, const Holds& /*holds*/,
+                               std::vector<std::int64_t> large) {
     if (cursor_.wants_seek()) {
         return send(Step::seek, sql_seek,
                     Parameters().int16_array(buckets).int64(cursor_.position()));
@@ -123,11 +115,12 @@ OrError<> PostgresReader::poll(const std::vector<std::int16_t>& buckets, const H
                     .int16_array(buckets_)
                     .int64(window.after)
                     .int64(window.upto)
-                    .int32(static_cast<std::int32_t>(options_.pipeline.inline_payload_bytes)));
+                    .int32(static_cast<std::int32_t>(options_.pipeline.inline_payload_bytes))
+                    .int64_array(large));
 }
 
 OrError<> PostgresReader::finish(Result result) {
-    if (end() == Job::none) {
+    if (!end()) {
         return {};
     }
     switch (step_) {
@@ -139,14 +132,6 @@ OrError<> PostgresReader::finish(Result result) {
     case Step::seek:
         cursor_.skip_to(result.rows() == 1 && !result.is_null(0, 0) ? result.int64(0, 0) : never);
         break;
-    case Step::payloads: {
-        Payloads payloads;
-        for (int row = 0; row < result.rows(); ++row) {
-            payloads.emplace_back(result.int64(row, 0), result.bytes(row, 1));
-        }
-        take_payloads(payloads, std::make_shared<Result>(std::move(result)));
-        break;
-    }
     }
     return {};
 }
@@ -179,13 +164,16 @@ OrError<> PostgresReader::take_window(Result result) {
                                     "first one"});
     }
 
-    std::unique_ptr<Batch> batch = decode(std::move(result));
+    auto [batch, rest, missing_bytes] = decode(std::move(result));
     seen.rows = batch->rows.size();
-    seen.bytes = batch->bytes;
+    seen.bytes = batch->bytes + missing_bytes;
     seen.highest_id = batch->rows.empty() ? 0 : batch->rows.back().id;
     const bool more = seen.last_drawn > cursor_.window().upto;
     late_ = cursor_.advance(seen);
-    note_poll(seen.rows, more, late_.has_value());
+    if (rest) {
+        cursor_.rewind_to(*rest);
+    }
+    note_poll(seen.rows, more || rest, late_.has_value());
     if (!late_) {
         enqueue(std::move(batch));
         return {};
@@ -214,17 +202,21 @@ void PostgresReader::take_late(Result result) {
         rewind(first);
         return;
     }
-    std::unique_ptr<Batch> batch = decode(std::move(result));
+    auto [batch, rest, missing_bytes] = decode(std::move(result));
     telemetry_.rows_late.fetch_add(batch->rows.size(), std::memory_order_relaxed);
     if (!batch->rows.empty()) {
         pace(batch->rows.size(), false);
     }
     enqueue(std::move(batch));
     late_.reset();
+    if (rest) {
+        go_back(*rest); // the window's rows must not pass that row, so they come again
+        hurry();
+    }
     enqueue(std::move(behind_late_));
 }
 
-std::unique_ptr<Batch> PostgresReader::decode(Result result) {
+Reader::Taken PostgresReader::decode(Result result) {
     std::vector<StoredRow> stored;
     stored.reserve(static_cast<std::size_t>(result.rows()));
     for (int row = 0; row < result.rows(); ++row) {

@@ -30,18 +30,17 @@ public:
     }
 
 private:
-    enum class Step : std::uint8_t { window, late, seek, payloads };
+    enum class Step : std::uint8_t { window, late, seek };
 
-    OrError<> poll(const std::vector<std::int16_t>& buckets, const Holds& holds) override;
-    OrError<> fetch_payloads(const std::vector<std::int16_t>& buckets,
-                             const std::vector<std::int64_t>& ids) override;
+    OrError<> poll(const std::vector<std::int16_t>& buckets, const Holds& holds,
+                   std::vector<std::int64_t> large) override;
     void go_back(std::int64_t id) override;
     void restart() override { cursor_.restart(); }
 
     [[nodiscard]] OrError<> send(Step step, const char* sql, const Parameters& parameters);
     [[nodiscard]] OrError<> take_window(Result result);
     void take_late(Result result);
-    [[nodiscard]] std::unique_ptr<Batch> decode(Result result);
+    [[nodiscard]] Taken decode(Result result);
 
     const std::unique_ptr<Connection>& connection_;
     ReadCursor cursor_;

@@ -218,6 +218,11 @@ std::string describe_error(rd_kafka_t* handle, int code, const char* reason) {
             "images, archive and wheel",
             rd_kafka_version_str());
     }
+    // librdkafka blames the version of a broker that accepts a connection and then stays silent.
+    if (const auto guess = text.find("Timed out: probably due to broker version");
+        guess != std::string::npos) {
+        text.replace(guess, std::string::npos, "Timed out: check the broker and the network path");
+    }
     return text;
 }
 

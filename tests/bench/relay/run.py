@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures concordat-relay and prints tables, in four minutes.
 
-    build/venv/bin/python tests/bench/relay/run.py [--only drain|latency|poll|handover|missing] [--rows 1000000]
+    build/venv/bin/python tests/bench/relay/run.py [--only drain|latency|poll|handover|missing|memory] [--rows 1000000]
         [--seconds 15] [--json FILE] [--build build/release]
 
 drain     a backlog of rows of 200 bytes, against librdkafka's mock cluster and against a real Kafka broker, each
@@ -12,6 +12,7 @@ latency   from INSERT to the broker's acknowledgement, at steady rates against t
 poll      with as many dead rows as --rows that a pinned snapshot keeps, while a few rows come in
 handover  from kill -9, and from SIGTERM, of one of two relays until the other has all buckets
 missing   how long an event waits that was written behind those of 900 topics that nobody has made
+memory    the peak with backlogs of rows of 200 kB, against the mock cluster, and while that is down
 
 on_mysql.py measures the relay on MySQL and MariaDB.
 
@@ -36,7 +37,7 @@ sys.path.insert(0, str(SOURCE / "tests" / "harness"))
 PARTITIONS = 4
 TOPIC = "bench"
 KAFKA_TOPIC = f"outbox.event.{TOPIC}"
-PARTS = ("drain", "latency", "poll", "handover", "missing")
+PARTS = ("drain", "latency", "poll", "handover", "missing", "memory")
 MISSING_TOPICS = 900
 FILL = ("INSERT INTO concordat_outbox (topic, key, type, payload) SELECT 'bench', "
         "convert_to('key-' || i % 1000, 'UTF8'), 'bench', convert_to(repeat('x', 200), 'UTF8') "
@@ -315,6 +316,27 @@ def measure_missing(bench, kafka):
     print(f"| already running | {waited:.0f} | {words} |", flush=True)
 
 
+def measure_memory(bench):
+    from relay_process import MockCluster, Relay
+    from stack import wait_until
+
+    print("\n| rows of 200 kB | peak MiB without Kafka | after the drain | wanted |\n|---|---|---|---|")
+    for rows in (3000, 30_000):
+        bench.postgres.execute("bench", "TRUNCATE concordat_outbox")
+        with MockCluster(PARTITIONS, KAFKA_TOPIC) as mock, Relay(bench.folder, bench.url, mock.bootstrap) as relay:
+            bench.postgres.execute("bench", FILL.format(1))
+            relay.wait_deleted(1)
+            mock.order("down")
+            bench.postgres.execute("bench", "SET default_toast_compression = lz4; " + FILL.replace("200", "200000").format(rows))
+            relay.told("acknowledgements_missing")
+            without = relay.memory_bytes() / 2**20
+            mock.order("up")
+            wait_until(lambda relay=relay, rows=rows: relay.metric("deleted_total") > rows, relay.log, DEADLINE_SECONDS)
+            peak = relay.memory_bytes() / 2**20
+            relay.terminate()
+        print(f"| {rows:,} | {without:.0f} | {peak:.0f} | {bench.note('memory', f'MiB at {rows}', peak, ('<=', 128))} |", flush=True)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rows", type=int, default=1_000_000)
@@ -333,6 +355,8 @@ def main():
         bench = Bench(postgres, Path(folder), chosen)
         if "handover" in parts:
             measure_handover(bench)
+        if "memory" in parts:
+            measure_memory(bench)
         if "poll" in parts:
             measure_poll(bench)
         if {"drain", "latency", "missing"} & set(parts):

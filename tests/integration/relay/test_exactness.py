@@ -319,8 +319,8 @@ def test_vacuum_locks_nobody_out_to_give_pages_back(outbox):
 
 # The statement's own parameters are the first four. Its first row tells the last id drawn.
 REPEATED_POLL = """
-CREATE FUNCTION repeated_poll(smallint[], bigint, bigint, bigint, times int, OUT first bigint, OUT last bigint,
-                              OUT taken_back int) LANGUAGE plpgsql AS $$
+CREATE FUNCTION repeated_poll(smallint[], bigint, bigint, bigint, bigint[], times int, OUT first bigint,
+                              OUT last bigint, OUT taken_back int) LANGUAGE plpgsql AS $$
 DECLARE
     seen bigint;
 BEGIN
@@ -361,7 +361,7 @@ def test_ids_that_are_not_drawn_yet_are_not_taken_for_read(kafka, tmp_path):
         for thread in writers:
             thread.start()
         try:
-            [(first, last, taken_back)] = outbox.execute("SELECT * FROM repeated_poll('{0,1}', 0, 0, 1000, 120000)")
+            [(first, last, taken_back)] = outbox.execute("SELECT * FROM repeated_poll('{0,1}', 0, 0, 1000, '{}', 120000)")
         finally:
             stop.set()
             for thread in writers:

@@ -271,7 +271,7 @@ def test_sigterm_in_the_middle_of_a_backlog_loses_and_repeats_nothing(outbox):
 
 
 def test_large_payloads_keep_their_place_and_memory_stays_small(outbox):
-    """Payloads above the inline limit are fetched when their turn comes: order holds, memory is bounded."""
+    """Payloads above the inline limit take a second poll: order holds, memory is bounded."""
     topic = outbox.topic()
     with outbox.relay() as relay:
         outbox.execute(

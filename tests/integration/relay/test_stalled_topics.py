@@ -62,7 +62,7 @@ def test_topic_that_acknowledges_nothing_does_not_keep_the_others_waiting(half_d
     stall time and stay at it; the operator reads which topic it is; its rows arrive, in order, when it is back."""
     outbox, stuck, fine = half_dead.outbox, half_dead.stuck, half_dead.fine
     with outbox.relay(kafka__stall_timeout="3s", pipeline__batch_rows=200, pipeline__window_rows=400) as relay:
-        outbox.publish(stuck, "large", "x" * 10_000)  # its payload is fetched in its turn
+        outbox.publish(stuck, "large", "x" * 10_000)  # its payload takes a second poll
         outbox.publish_many(stuck, 1000)
         outbox.publish_many(fine, 300)
         wait_until(lambda: outbox.outstanding() == 1001, relay.log)
@@ -195,3 +195,20 @@ def test_no_topic_is_to_blame_while_no_broker_answers(half_dead):
         half_dead.broker.start()
         outbox.wait_empty(relay.log)
     assert_in_order(delivered(outbox, stuck), 10)
+
+
+def test_stuck_rows_are_named_and_delay_a_hand_over_only_for_a_lease(half_dead):
+    """The topic does not count as stalled yet, so its rows wait at Kafka when the second relay asks for their buckets."""
+    outbox, stuck, fine = half_dead.outbox, half_dead.stuck, half_dead.fine
+    with outbox.relay(kafka__stall_timeout="1h") as first:
+        outbox.publish_many(stuck, 100, keys=100)
+        wait_until(lambda: f"of outbox.event.{stuck}" in first.get("/v1/outbox")[1]["troubles"].get("partition", ""), first.log)
+        with outbox.relay(kafka__stall_timeout="1h") as second:
+            first.told("leases_leaving")
+            outbox.publish_many(fine, 200, keys=200)
+            wait_until(lambda: outbox.outstanding() == 100, first.log)
+            assert "hand-over" in first.told("producer_reset")["reason"]
+            half_dead.broker.start()
+            outbox.wait_empty(second.log)
+    assert_in_order(delivered(outbox, fine), 200)
+    assert_in_order(delivered(outbox, stuck), 100)

@@ -14,7 +14,7 @@
 namespace concordat::relay {
 namespace {
 
-// Two rows: "early" with its payload, "late" whose payload of five bytes is elsewhere.
+// Two rows: "early" with a key and headers, "late" without.
 Batch two_rows() {
     const auto texts = std::make_shared<std::list<std::string>>();
     const auto kept = [&](std::string text) -> std::string_view {
@@ -29,15 +29,14 @@ Batch two_rows() {
     RowView late;
     late.event_id = kept(std::string(16, 'b'));
     late.topic = kept("late");
-    Batch batch({{7, 3, early, kept("now"), 3}, {8, 3, late, std::nullopt, 5}}, texts);
+    Batch batch({{7, 3, early, kept("now"), 3}, {8, 3, late, kept("later"), 5}}, texts);
     for (std::uint32_t row = 0; row < 2; ++row) {
         batch.rows.push_back({.batch = &batch,
                               .id = row + 7,
                               .created_at_us = 42,
                               .index = row,
                               .bucket = 3,
-                              .state = Row::State::waiting,
-                              .payload_elsewhere = row == 1});
+                              .state = Row::State::waiting});
     }
     batch.next = 1;
     return batch;
@@ -70,17 +69,13 @@ TEST(RowAlone, has_everything_that_is_sent_and_outlives_its_batch) {
     EXPECT_EQ(alone->payload(row), "now");
 }
 
-TEST(RowAlone, takes_a_payload_that_came_later_and_keeps_what_is_null) {
+TEST(RowAlone, keeps_what_is_null) {
     std::unique_ptr<Batch> alone;
     {
-        Batch batch = two_rows();
-        std::string payload = "later";
-        batch.payloads.emplace(8, payload);
+        const Batch batch = two_rows();
         alone = batch.row_alone(batch.rows[1]);
-        payload = "other";
     }
     const Row& row = alone->rows[0];
-    EXPECT_TRUE(alone->has_payload(row));
     EXPECT_EQ(alone->payload(row), "later");
     EXPECT_EQ(alone->bytes, 200U + 4 + 5);
     EXPECT_EQ(alone->view(row).key, std::nullopt);

@@ -11,7 +11,7 @@ TEST(RowTableDeathTest, stops_at_a_row_in_an_impossible_state) {
     auto batch = std::make_unique<Batch>(std::vector<StoredRow>(2), nullptr);
     for (const std::uint32_t index : {0U, 1U}) {
         batch->stored[index].view.event_id = "0198c0de-0000-7000-8000-000000000001";
-        batch->rows.push_back({batch.get(), index + 1, 0, index, 0, Row::State::waiting, false});
+        batch->rows.push_back({batch.get(), index + 1, 0, index, 0, Row::State::waiting});
     }
     Row& first = batch->rows[0];
     Row& second = batch->rows[1];
