@@ -4455,6 +4455,7 @@ paths:
     delete:
       operationId: removeMember
       summary: Remove a node from the cluster
+      description: A leader that is to be removed hands over first, and returns the answer of the new leader.
       tags:
       - cluster
       x-roles:
@@ -7673,7 +7674,7 @@ components:
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
-        slow-service, flow-aborts or late-events. Later versions may add values.
+        slow-service, flow-aborts, late-events or shared-address. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7750,6 +7751,7 @@ components:
       - slow-service
       - flow-aborts
       - late-events
+      - shared-address
     NodeFacts:
       type: object
       required:

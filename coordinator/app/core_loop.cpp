@@ -119,7 +119,9 @@ void CoreLoop::change_member(core::NodeId node, bool add, core::OperatorAction a
                              std::function<void(std::string why_not)> done) {
     post([this, node, add, audit = std::move(audit), done = std::move(done)]() mutable {
         const auto begun = add ? log_->add_member(node) : log_->remove_member(node);
-        if (begun) {
+        const log::Status status = log_->status();
+        if (begun && status.role == log::Role::leader &&
+            (add || status.leader != node)) { // else the heir records it
             ask(core::AuditRequest{std::move(audit)}, [](const core::Reply&) {});
         }
         done(begun ? std::string{} : begun.error());

@@ -129,7 +129,7 @@ void add_admission(CommandLine& line, CLI::App& group) {
                        .target = "/v1/cluster/members",
                        .body = reason_body(arguments->consent.reason,
                                            {{"id", std::to_string(arguments->node)}})},
-                      "it has begun; see concordat cluster status");
+                      "the node is joining; see concordat cluster status");
         if (code == ExitCode::ok && !session.settings().curl) {
             compare_members_with_list(session, arguments->node);
         }

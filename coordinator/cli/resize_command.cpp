@@ -68,6 +68,7 @@ change_until_wanted(Session& session, std::uint64_t wait_seconds,
                     const std::function<Change(const ClusterFacts& group)>& next) {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds{wait_seconds};
     std::string said;
+    bool had_trouble = false;
     for (;;) {
         const auto answer = ask_for_cluster(session);
         auto group = answer ? cluster_facts(answer->body) : std::nullopt;
@@ -81,11 +82,14 @@ change_until_wanted(Session& session, std::uint64_t wait_seconds,
                 trouble = begun.error();
             }
         }
-        if (!trouble.empty() && trouble != said) {
+        // A single refusal may only mean that a node's view was older than the change.
+        const bool is_over = std::chrono::steady_clock::now() >= until;
+        if (!trouble.empty() && trouble != said && (had_trouble || is_over)) {
             said = trouble;
             fmt::print(stderr, "concordat: waiting: {}\n", trouble);
         }
-        if (std::chrono::steady_clock::now() >= until) {
+        had_trouble = !trouble.empty();
+        if (is_over) {
             fmt::print(
                 stderr,
                 "concordat: the cluster is not as wanted yet; see concordat cluster status\n");

@@ -99,8 +99,10 @@ void Api::forward(const ExchangePtr& exchange) {
     } else if (view.has_left) {
         send_to_any(exchange, urls_of_other_members(view), turn_);
     } else if (!view.leader || *view.leader == view.self) {
-        try_later(exchange, {code, view.leader ? "this node was elected and is not ready yet"
-                                               : "no leader is known to this node"});
+        try_later(exchange,
+                  {code, view.leader_is_serving ? "this node is handing its leadership over"
+                         : view.leader          ? "this node was elected and is not ready yet"
+                                                : "no leader is known to this node"});
     } else if (hop.place.url.empty() || sender == Sender::member) {
         refuse(*exchange, Problem{ProblemCode::no_leader,
                                   hop.place.url.empty()

@@ -99,7 +99,7 @@ public:
     /// The same for the state that this node has kept at a cut.
     virtual void save_cut(std::string cut, std::string who, Saved done) = 0;
     /// Takes a node into the group, or lets it go. `done` hears on the core thread why not; empty:
-    /// it has begun.
+    /// it has begun. If this node is to go, only its hand-over has begun.
     virtual void change_member(core::NodeId node, bool add, std::string who, std::string why,
                                std::function<void(std::string why_not)> done) = 0;
     /// Server-sent events: decisions and state changes; an empty text where some are missing. At

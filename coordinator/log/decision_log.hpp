@@ -212,11 +212,12 @@ public:
     virtual void start() = 0;
     /// Of all that is applied; `done` runs on the core thread.
     virtual void take_snapshot(SnapshotTaken done) = 0;
-    /// Leader only: hand leadership to the most advanced other voter; no effect on others.
+    /// Leader only: hand leadership to that voter, or to the most advanced one, if it answers.
     virtual void transfer_leadership(std::optional<core::NodeId> to) = 0;
     /// Leader only: takes in a node that waits with an empty disk, or lets a member go. Done by
     /// steps, which status() shows; asked for again when the leader changes before the first one.
-    /// The error is a sentence, and nothing has happened.
+    /// The error is a sentence, and nothing has happened. A node that is to remove itself only
+    /// hands over, and the caller must then ask the next leader.
     virtual std::expected<void, std::string> add_member(core::NodeId node) = 0;
     virtual std::expected<void, std::string> remove_member(core::NodeId node) = 0;
     /// The nodes that there shall be by now; to be repeated whenever this node becomes the leader.

@@ -102,6 +102,7 @@ _PARTS = (
         "properties",
         shell(f"CONCORDAT_SEEDS=2000 {_CTEST} -R '^((core|log|relay)_unit_test|unit_(wire|participant))$'"),
         shell("build/release/bin/simulation_test --gtest_filter='Simulation.keeps_its*'", SEEDS=2000),
+        shell("CONCORDAT_SEEDS=20000 build/release/bin/log_unit_test --gtest_filter='ConsensusHistories.*'"),
     ),
     _part("processes", _tests("integration", "fault"), build=BUILD_SANITIZED),
     _part(

@@ -1,4 +1,4 @@
-"""What operations cost those who are served meanwhile: a leader that dies or is stopped, a backup, a start with much to read.
+"""What operations cost those who are served meanwhile: a follower that is down, a leader that dies or is stopped, a backup, a start with much to read.
 
     build/venv/bin/python tests/bench/group_runs.py [--transactions 1000000] [--times 20]
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import random
 import signal
 import statistics
 import subprocess
@@ -46,6 +47,27 @@ def pause_without(cluster: Cluster, leader: Node, how: int) -> float:
         if time.monotonic() > began + DECISION_SECONDS:
             raise StackFailure(f"no decision within {DECISION_SECONDS:.0f} s\n{cluster.log_tails()}")
     return (time.monotonic() - began) * 1000
+
+
+def follower_is_down(folder: Path) -> None:
+    """About five decisions a second, at random moments, with the default timers."""
+    def median(leader: Node) -> float:
+        times = []
+        for _ in range(60):
+            time.sleep(random.uniform(0.1, 0.3))
+            began = time.monotonic()
+            if not decide(leader.url):
+                raise StackFailure(f"no decision\n{cluster.log_tails()}")
+            times.append((time.monotonic() - began) * 1000)
+        return statistics.median(times)
+
+    folder.mkdir()
+    with Cluster(3, folder, {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}) as cluster:
+        cluster.start()
+        usual = median(cluster.wait_for_leader())
+        cluster.follower().terminate()
+        without = median(cluster.wait_for_leader())
+        say(f"a decision: p50 {usual:.1f} ms, and {without:.1f} ms with one follower down: {without / usual:.2f} times")
 
 
 def leaders_go(folder: Path, times: int) -> None:
@@ -122,11 +144,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--transactions", type=int, default=1_000_000)
     parser.add_argument("--times", type=int, default=20, help="that a leader is killed, and stopped")
+    parser.add_argument("--only-follower", action="store_true", help="measure only what a stopped follower costs")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="concordat-bench-") as name:
         try:
-            leaders_go(Path(name) / "three", options.times)
-            much_to_read(Path(name) / "one", options.transactions)
+            follower_is_down(Path(name) / "two")
+            if not options.only_follower:
+                leaders_go(Path(name) / "three", options.times)
+                much_to_read(Path(name) / "one", options.transactions)
         except StackFailure as failure:
             print(f"group_runs: {failure}", file=sys.stderr)
             return 1

@@ -356,7 +356,7 @@ void Node::admit(log::NodeName node) {
 
 void Node::remove(log::NodeName node) {
     if (process_) {
-        static_cast<void>(process_->replica->remove_member(node));
+        handle([this, node] { static_cast<void>(process_->replica->remove_member(node)); });
     }
 }
 

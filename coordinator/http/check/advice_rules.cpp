@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
 
 namespace concordat::http::check {
 namespace {
@@ -135,6 +136,26 @@ void advise_on_copies(const Observations& seen, const Service& service, Report& 
     }
 }
 
+/// One process may serve both names. But so it looks, too, if one service has got the address of
+/// another, and then it commits that one's branches.
+void advise_on_shared_address(const Service& service, Report& report) {
+    std::map<core::DatabaseId, std::vector<std::string>> names;
+    for (const auto& [name, definition] : service.participants) {
+        names[definition.database].push_back(name.value());
+    }
+    names.erase(core::DatabaseId{});
+    for (const auto& [database, sharing] : names) {
+        if (sharing.size() > 1 && !service.facts->has_secret) {
+            report.advise(
+                Condition::shared_address, sharing,
+                "these names have one address and one database id, and no secrets. Unless "
+                "one process serves them all, a service does the work of another",
+                "Compare the address with each service's own. Give each service its "
+                "secret, and each database its own id");
+        }
+    }
+}
+
 /// A list without any member's URL names a load balancer, which follows the members by itself.
 void advise_on_listed_urls(const Observations& seen, Report& report) {
     std::vector<std::string> urls;
@@ -185,6 +206,7 @@ void give_advice(const Observations& seen, Report& report) {
             advise_on_inbox(service, report);
             advise_on_clean_up(service, report);
             advise_on_copies(seen, service, report);
+            advise_on_shared_address(service, report);
         }
     }
 }

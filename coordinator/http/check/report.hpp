@@ -118,6 +118,7 @@ enum class Condition : std::uint8_t {
     slow_service,
     flow_aborts,
     late_events,
+    shared_address,
 };
 
 /// From best to worst.
@@ -133,7 +134,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<75> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<76> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -207,7 +208,8 @@ inline constexpr Spellings<75> spellings<http::check::Condition>{"no-facts",
                                                                  "clean-up-behind",
                                                                  "slow-service",
                                                                  "flow-aborts",
-                                                                 "late-events"};
+                                                                 "late-events",
+                                                                 "shared-address"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -116,14 +116,22 @@ void change_member(Api& api, const ExchangePtr& exchange, core::NodeId node, boo
         api.forward(exchange);
         return;
     }
+    // The wish lives only in a leader's memory, so the request itself must reach the heir.
+    const bool is_for_heir = !add && node == view.self;
+    if (!view.leader && exchange->tries > 0) {
+        api.forward(exchange); // it waits for the election
+        return;
+    }
     if (!view.leader) { // a new node knows nobody yet: whoever asks has other nodes to ask
         api.refuse(*exchange, {.code = ProblemCode::no_leader, .detail = view.waits_for});
         return;
     }
     api.gateway.change_member(
         node, add, exchange->caller.name, std::move(why),
-        [api = api.shared_from_this(), exchange](std::string why_not) {
-            if (why_not.empty()) {
+        [api = api.shared_from_this(), exchange, is_for_heir](std::string why_not) {
+            if (why_not.empty() && is_for_heir) {
+                api->forward(exchange); // it waits while this node leads
+            } else if (why_not.empty()) {
                 api->answer(*exchange, render_cluster(api->gateway.cluster(), 202));
             } else {
                 api->refuse(*exchange,

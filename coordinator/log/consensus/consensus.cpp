@@ -224,15 +224,35 @@ Obligations Consensus::timeout(Milliseconds now) {
         engine_->core.current_term = hard_state_.term;
         engine_->core.voted_for = hard_state_.voted_for;
     }
-    raft_event event{};
-    event.type = RAFT_TIMEOUT;
-    const int code = engine_->step(event, now_);
-    if (code != 0) {
+    if (const int code = step_timeout(); code != 0) {
         fail("timeout", code, out);
         return out;
     }
     collect({}, out);
     return out;
+}
+
+int Consensus::step_timeout() {
+    raft& core = engine_->core;
+    raft_event event{};
+    event.type = RAFT_TIMEOUT;
+    if (role_ == Role::candidate) { // Rule 13. One that hears nobody would depose each new leader.
+        core.candidate_state.in_pre_vote = true;
+        core.candidate_state.disrupt_leader = false;
+    }
+    const Milliseconds quorum_seen_at = core.election_timer_start;
+    const Milliseconds patience = options_.election_timeout_ms;
+    if (role_ != Role::leader || now_ - quorum_seen_at >= patience) {
+        return engine_->step(event, now_);
+    }
+    // The core slows down to heartbeats for each follower that has not answered since its last
+    // time-out. Those for a dead follower come in between, so the healthy ones would suffer.
+    core.election_timer_start = now_ + 1 - std::min(now_ + 1, patience);
+    const int code = engine_->step(event, now_);
+    if (core.election_timer_start != now_) {
+        core.election_timer_start = quorum_seen_at;
+    }
+    return code;
 }
 
 std::expected<Obligations, SubmitError> Consensus::submit(Milliseconds now,
@@ -289,6 +309,9 @@ Consensus::change_members(Milliseconds now, std::vector<VotingMember> members) {
     if (!is_one_change(members)) {
         return std::unexpected(MembersError::not_one_change);
     }
+    if (std::ranges::find(members, options_.id, &VotingMember::id) == members.end()) {
+        return std::unexpected(MembersError::removes_leader);
+    }
     auto bytes = std::make_shared<const std::string>(encode_configuration(std::move(members)));
     auto appended = append_own(EntryType::configuration, std::move(bytes));
     if (!appended) {
@@ -340,7 +363,7 @@ void Consensus::resign(Obligations& out) {
     std::ranges::move(receive(now_, {nobody, options_.id, higher}), std::back_inserter(out));
 }
 
-Obligations Consensus::transfer(Milliseconds now, std::optional<Peer> to) {
+Obligations Consensus::transfer(Milliseconds now, Peer to) {
     Obligations out;
     now_ = std::max(now_, now);
     if (failed_ || role_ != Role::leader) {
@@ -348,7 +371,7 @@ Obligations Consensus::transfer(Milliseconds now, std::optional<Peer> to) {
     }
     raft_event event{};
     event.type = RAFT_TRANSFER;
-    event.transfer.server_id = to.value_or(0);
+    event.transfer.server_id = to;
     if (engine_->step(event, now_) == 0) {
         collect({}, out);
     }

@@ -16,9 +16,11 @@
 //   9  an only voter leads in a new term in each life; the core would let it go on in the old one
 //      (members without a vote may have entries of the old one which the disk of the voter has
 //      lost)
-//   10 committed configurations are reported back before later entries are applied
+//   10 committed configurations are reported back before later entries are applied, and one counts
+//      as committed as soon as another follows it
 //   11 nothing is applied while a snapshot is being installed
-//   13 pre-vote is on, the random generator is seeded, nothing is printed
+//   13 each election but an heir's first begins with a pre-vote, the random generator is seeded,
+//      nothing is printed
 //   14 a node votes although its own log does not name it a voter yet; the core would refuse (the
 //      log of the candidate decides whose votes count, and a leader that gave it the vote and
 //      crashed needs it)
@@ -100,6 +102,7 @@ enum class MembersError : std::uint8_t {
     not_ready,          ///< this leader has not committed an entry of its own term yet
     change_in_progress, ///< an earlier change is not committed yet
     not_one_change,     ///< neither one member more, nor one less, nor a vote for one that had none
+    removes_leader,     ///< it must hand over first
 };
 
 struct ConsensusOptions {
@@ -182,17 +185,20 @@ public:
     [[nodiscard]] std::expected<Obligations, SubmitError> submit(Milliseconds now,
                                                                  core::SharedBytes bytes);
     /// Leader: one member more, one less, or a vote for one that had none; in force as soon as it
-    /// is in the log. A leader that removes itself leads until the change is committed. A new
-    /// member starts with an empty log and an id that was never used before. Effect of an error:
-    /// none.
+    /// is in the log. A new member starts with an empty log and an id that was never used before.
+    /// Effect of an error: none.
+    ///
+    /// A leader never removes itself. If only its own log got that entry, the core would neither
+    /// let it stand again nor let it vote for a shorter log, and nobody might ever lead.
     ///
     /// Source: Ongaro 2014, §4.1 (one change at a time: majorities of neighbouring configurations
     /// overlap), and the correction to it of 2015: without an entry of the leader's own term that
     /// is committed, two leaders could each change the same older configuration.
     [[nodiscard]] std::expected<Obligations, MembersError>
     change_members(Milliseconds now, std::vector<VotingMember> members);
-    /// Leader: hands leadership to `to`, or to the most advanced voter. No effect on others.
-    [[nodiscard]] Obligations transfer(Milliseconds now, std::optional<Peer> to);
+    /// Leader: hands leadership to that voter, and takes no entry for up to an election time-out.
+    /// No effect on others.
+    [[nodiscard]] Obligations transfer(Milliseconds now, Peer to);
 
     // State.
 
@@ -282,6 +288,7 @@ private:
     /// The same as term_of(), and also of entries that a snapshot has replaced.
     [[nodiscard]] Term known_term_of(Index index) const;
     int step_as_voter(raft_event& event);
+    int step_timeout();
     [[nodiscard]] bool votes_alone(const std::vector<VotingMember>& members) const;
     [[nodiscard]] std::optional<Obligations> append_own(EntryType type, core::SharedBytes bytes);
     [[nodiscard]] bool is_one_change(const std::vector<VotingMember>& members) const;
@@ -294,6 +301,7 @@ private:
     [[nodiscard]] const char* objection(const AppendEntries& message) const;
     void collect(std::vector<Entry>&& offered, Obligations& out);
     void collect_entries(std::vector<Entry>&& offered, Obligations& out);
+    void open_configuration(Index index);
     void collect_messages(Obligations& out);
     /// The core says it as soon as it has sent the heir all entries. The heir ignores it until it
     /// has them, and the core does not say it again.

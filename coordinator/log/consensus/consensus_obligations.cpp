@@ -54,15 +54,28 @@ void Consensus::collect_entries(std::vector<Entry>&& offered, Obligations& out) 
         entries_.resize(taken.index - base_ - 1);
     }
     CONCORDAT_ASSERT(taken.index == last_index() + 1);
+    entries_.insert(entries_.end(), persist.entries.begin(), persist.entries.end());
     for (const Entry& entry : persist.entries) {
         if (entry.type == EntryType::configuration) {
-            members_stale_ = true;
-            open_configurations_.push_back(entry.index);
+            open_configuration(entry.index);
         }
     }
-    entries_.insert(entries_.end(), persist.entries.begin(), persist.entries.end());
     persist.generation = generation_;
     out.emplace_back(std::move(persist));
+}
+
+/// Rule 10. A leader changes the members only after the previous change has committed. The core
+/// ignores a later report of that one, and a rollback would then go back by two configurations.
+void Consensus::open_configuration(Index index) {
+    if (!open_configurations_.empty()) {
+        raft& core = engine_->core;
+        core.configuration_committed_index = open_configurations_.back();
+        raft_configuration_close(&core.configuration_committed);
+        core.configuration_committed =
+            engine_configuration(*entry_at(open_configurations_.back()).bytes);
+    }
+    open_configurations_.push_back(index);
+    members_stale_ = true;
 }
 
 void Consensus::collect_snapshot(Obligations& out) {

@@ -156,12 +156,19 @@ std::expected<void, std::string> Membership::remove(NodeName node, const Members
     if (member == nullptr) {
         return std::unexpected(fmt::format("node {} does not belong to the cluster", node));
     }
-    if (member->votes && !can_go_on_without(member->id, members, now)) {
+    // An heir may not have heard the others yet. next() checks again before it removes the
+    // predecessor.
+    const bool is_checked = member->id == predecessor_ && now < leads_since_ + member_is_alive_for;
+    if (member->votes && !is_checked && !can_go_on_without(member->id, members, now)) {
         return std::unexpected(
-            fmt::format("without node {} too few members would be left that can be reached", node));
+            fmt::format("without node {} too few members would be left that can be reached: start "
+                        "the missing ones, which concordat cluster status names",
+                        node));
     }
-    unwanted_.insert(node);
-    wanted_.erase(node);
+    if (member->id != self_) {
+        unwanted_.insert(node);
+        wanted_.erase(node);
+    }
     return {};
 }
 
@@ -187,6 +194,26 @@ std::optional<Members> Membership::next(const Members& members,
         return changed;
     }
     return take_in(members, now);
+}
+
+std::optional<Peer> Membership::heir_among(const Members& members,
+                                           const std::vector<std::pair<Peer, Index>>& matches,
+                                           Milliseconds patience, Milliseconds now) const {
+    std::optional<Peer> heir;
+    std::pair<Index, Milliseconds> best;
+    for (const auto& [peer, match] : matches) {
+        const VotingMember* member = find(members, peer);
+        const auto heard = heard_.find(peer);
+        if (member == nullptr || !member->votes || heard == heard_.end() ||
+            now >= heard->second + patience) {
+            continue;
+        }
+        if (const std::pair standing{match, heard->second}; !heir || standing > best) {
+            heir = peer;
+            best = standing;
+        }
+    }
+    return heir;
 }
 
 std::optional<Members> Membership::let_go(const Members& members, Milliseconds now) {

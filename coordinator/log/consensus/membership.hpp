@@ -69,10 +69,13 @@ public:
     /// Any message of a member.
     void heard(Peer member, Milliseconds now) { heard_[member] = now; }
     void heard(Newcomer newcomer, Milliseconds now);
+    /// That leader has named this node its heir.
+    void inherits_from(Peer leader) { predecessor_ = leader; }
     /// It was a newcomer until it was taken in, and is none now.
     void left(Peer member);
 
-    /// Asks for it; next() does it. The error is a sentence, and nothing has happened.
+    /// Asks for it; next() does it. The error is a sentence, and nothing has happened. For the
+    /// leader itself remove() only checks, because its heir has to be asked.
     [[nodiscard]] std::expected<void, std::string> admit(NodeName node, const Members& members,
                                                          Milliseconds now);
     [[nodiscard]] std::expected<void, std::string> remove(NodeName node, const Members& members,
@@ -83,6 +86,11 @@ public:
     [[nodiscard]] std::optional<Members> next(const Members& members,
                                               const std::vector<std::pair<Peer, Index>>& matches,
                                               Index commit_index, Milliseconds now);
+
+    /// The most advanced of these voters that was heard within `patience`.
+    [[nodiscard]] std::optional<Peer> heir_among(const Members& members,
+                                                 const std::vector<std::pair<Peer, Index>>& matches,
+                                                 Milliseconds patience, Milliseconds now) const;
 
     /// Somebody has asked for it, and it has not been done.
     [[nodiscard]] bool is_wanted(NodeName node) const { return wanted_.contains(node); }
@@ -106,6 +114,7 @@ private:
     Peer self_;
     Milliseconds replace_after_;
     Milliseconds leads_since_ = 0;
+    Peer predecessor_ = 0;
     std::map<Peer, Milliseconds> heard_;
     std::map<NodeName, Waiting> waiting_;
     std::set<NodeName> wanted_;

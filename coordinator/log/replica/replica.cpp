@@ -304,17 +304,38 @@ void Replica::transfer_leadership(std::optional<core::NodeId> to) {
     }
 }
 
+/// The best voter that answers, or only `wanted`. One that leaves comes last.
+std::optional<Peer> Replica::choose_heir(std::optional<Peer> wanted) const {
+    std::vector<VotingMember> all;
+    std::vector<VotingMember> staying;
+    for (const VotingMember& member : engine_->members()) {
+        const PeerHealth health = peers_.health(member.id);
+        if (health.connected && wanted.value_or(member.id) == member.id) {
+            all.push_back(member);
+            if (!health.leaves) {
+                staying.push_back(member);
+            }
+        }
+    }
+    const auto best_of = [this](const std::vector<VotingMember>& members) {
+        return membership_->heir_among(members, engine_->peers(),
+                                       options_.engine.election_timeout_ms, time());
+    };
+    const auto heir = best_of(staying);
+    return heir ? heir : best_of(all);
+}
+
 /// The engine tries once. That fails where no other member is up to date at this moment, and where
-/// the word to the heir is lost. No new work is taken meanwhile, so the heir has to be there.
+/// the word to the heir is lost. No new work is taken meanwhile, so the heir has to answer.
 void Replica::hand_over() {
     if (!hand_over_ || engine_->is_transferring()) {
         return;
     }
-    const auto& [heir, term, until] = *hand_over_;
+    const auto& [wanted, term, until] = *hand_over_;
     if (engine_->role() != Role::leader || engine_->hard_state().term != term || time() > until) {
         hand_over_.reset();
-    } else if (!heir || peers_.health(*heir).connected) {
-        fulfil(engine_->transfer(time(), heir));
+    } else if (const auto heir = choose_heir(wanted)) {
+        fulfil(engine_->transfer(time(), *heir));
     }
 }
 

@@ -147,11 +147,13 @@ private:
     void transmit(Message message);
     void log_restarted();
     void watch_disk();
+    [[nodiscard]] std::optional<Peer> choose_heir(std::optional<Peer> wanted) const;
     void hand_over();
 
     void use_listed_address(VotingMember& member) const;
     void tend_members();
     void tend_leavers();
+    [[nodiscard]] std::expected<void, std::string> hand_over_to_be_removed();
     [[nodiscard]] std::optional<std::pair<core::NodeId, MemberChange>>
     unasked_change(const std::vector<VotingMember>& next) const;
     void hear_departure(const Introduction& other);

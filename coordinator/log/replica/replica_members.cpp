@@ -145,17 +145,13 @@ Replica::unasked_change(const std::vector<VotingMember>& next) const {
 
 /// Members that stop for good, this node included. They go on asking, so a refusal is not the end.
 void Replica::tend_leavers() {
-    std::optional<core::NodeId> heir;
     std::string refusal;
     for (const VotingMember& member : engine_->members()) {
         const NodeName node = node_of(member.id);
-        const PeerHealth health = peers_.health(member.id);
-        if (health.leaves && !membership_->is_unwanted(node)) {
+        if (peers_.health(member.id).leaves && !membership_->is_unwanted(node)) {
             if (const auto begun = membership_->remove(node, engine_->members(), time()); !begun) {
                 refusal = begun.error();
             }
-        } else if (!health.leaves && health.connected && member.votes && member.id != self()) {
-            heir = heir.value_or(core::NodeId{node});
         }
     }
     if (refusal != leaver_said_) {
@@ -164,8 +160,10 @@ void Replica::tend_leavers() {
             spdlog::warn("decision log: a node that leaves has to wait: {}", leaver_said_);
         }
     }
-    if (leaves_ && heir && !hand_over_) {
-        transfer_leadership(heir);
+    // An heir that leaves too would hand back, so this leader removes that one first.
+    const auto heir = leaves_ && !hand_over_ ? choose_heir(std::nullopt) : std::nullopt;
+    if (heir && !peers_.health(*heir).leaves) {
+        transfer_leadership(core::NodeId{node_of(*heir)});
     }
 }
 
@@ -239,7 +237,24 @@ std::expected<void, std::string> Replica::add_member(NodeName node) {
     return membership_->admit(node, engine_->members(), time());
 }
 
+std::expected<void, std::string> Replica::hand_over_to_be_removed() {
+    if (engine_->role() != Role::leader || hand_over_) {
+        return {};
+    }
+    const auto allowed = membership_->remove(node_of(self()), engine_->members(), time());
+    if (allowed && !choose_heir(std::nullopt)) {
+        return std::unexpected("the leader must hand over first, and no other voter answers");
+    }
+    if (allowed) {
+        transfer_leadership(std::nullopt);
+    }
+    return allowed;
+}
+
 std::expected<void, std::string> Replica::remove_member(NodeName node) {
+    if (membership_ && node == node_of(self())) {
+        return hand_over_to_be_removed();
+    }
     if (!membership_ || engine_->role() != Role::leader) {
         return std::unexpected("this node does not lead a cluster of several members");
     }

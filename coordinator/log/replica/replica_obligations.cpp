@@ -138,6 +138,9 @@ void Replica::receive(Message message) {
         return;
     }
     membership_->heard(message.from, time());
+    if (std::holds_alternative<TimeoutNow>(message.body)) {
+        membership_->inherits_from(message.from);
+    }
     auto* install = std::get_if<InstallSnapshot>(&message.body);
     if (install != nullptr && is_installing_) {
         // The sender believes that it is on its way, as long as the connection lives.

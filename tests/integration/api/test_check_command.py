@@ -379,6 +379,15 @@ def test_failed_probes_a_pooler_and_a_copied_database_are_advice(start, service)
     assert "cannot reach order" in advice["unreachable-peer"]["cause"]
 
 
+def test_two_names_at_one_address_with_one_database_id_need_secrets(start, service):
+    group = start(**{"check.accept": "no-spare-node,not-in-restore-point,no-secret"})
+    register_participant(group, "order", service.url, database=DATABASE)
+    assert not check_until(group.urls, []).advice
+    service.facts["service"]["has_secret"] = False
+    advice = wait_until(lambda: Check(group.urls).advice, "the check gives advice")
+    assert advice["shared-address"]["subjects"] == ["order", "stock"]
+
+
 def test_a_cluster_without_postgresql_needs_a_recent_backup(tmp_path):
     with Cluster(1, tmp_path, SETTINGS) as group:
         group.start()

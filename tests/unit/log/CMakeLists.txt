@@ -4,6 +4,7 @@ concordat_add_test(
         backup_age_test.cpp
         codec_test.cpp
         consensus_cluster.cpp
+        consensus_histories_test.cpp
         consensus_members_test.cpp
         consensus_simulation_test.cpp
         consensus_trap_test.cpp

@@ -1,6 +1,7 @@
 #include "tests/unit/log/consensus_cluster.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::log::test {
 
@@ -11,6 +12,7 @@ ConsensusCluster::ConsensusCluster(std::size_t size, std::uint64_t seed, Cluster
         members.push_back({i + 1, "node" + std::to_string(i + 1)});
     }
     const PersistedState first = bootstrap_state(members);
+    configurations_.emplace(1, members);
     for (std::size_t i = 0; i < size; ++i) {
         nodes_[i].id = i + 1;
         nodes_[i].disk.hard_state = first.hard_state;
@@ -38,6 +40,7 @@ void ConsensusCluster::start(Peer id) {
     options.max_message_bytes = 2000;
     node.engine = std::make_unique<Consensus>(options);
     PersistedState state{node.disk.hard_state, node.disk.snapshot, node.disk.entries};
+    node.configuration = 0;
     node.applied = state.snapshot ? state.snapshot->index : 0;
     node.hash = state.snapshot ? node.disk.snapshot_hash : 0;
     if (!state.entries.empty() && state.snapshot &&
@@ -55,6 +58,7 @@ void ConsensusCluster::crash(Peer id) {
     ++figures_.crashes;
     node.up = false;
     ++node.life;
+    node.timer = 0; // The next life may want its first time-out at the same moment.
     // Some of the writes in flight reached the disk, in order, without anybody having heard of it.
     std::uint64_t survive = random_() % (node.writes.size() + 1);
     while (survive-- > 0) {
@@ -114,7 +118,57 @@ Peer ConsensusCluster::leader() const {
 
 void ConsensusCluster::transfer() {
     if (const Peer id = leader(); id != 0) {
-        fulfil(node(id), node(id).engine->transfer(now_, std::nullopt));
+        fulfil(node(id), node(id).engine->transfer(now_, 1 + random(size())));
+    }
+}
+
+std::vector<VotingMember> ConsensusCluster::members() const {
+    return leader() == 0 ? std::vector<VotingMember>{} : node(leader()).engine->members();
+}
+
+bool ConsensusCluster::change_members(const std::vector<VotingMember>& members) {
+    Node& leading = node(leader());
+    auto changed = leading.engine->change_members(now_, members);
+    if (!changed) {
+        return false;
+    }
+    ++figures_.changes;
+    configurations_.emplace(leading.engine->last_index(), members);
+    if (std::ranges::max(members, {}, &VotingMember::id).id > size()) {
+        nodes_.emplace_back();
+        nodes_.back().id = size();
+        start(size());
+    }
+    fulfil(leading, std::move(*changed));
+    return true;
+}
+
+bool ConsensusCluster::has_majorities() const {
+    return std::ranges::all_of(configurations_, [this](const auto& configuration) {
+        const auto answers = [this](const VotingMember& one) { return one.votes && is_up(one.id); };
+        return 2 * std::ranges::count_if(configuration.second, answers) >
+               std::ranges::count_if(configuration.second, &VotingMember::votes);
+    });
+}
+
+bool ConsensusCluster::members_have_caught_up() const {
+    return leader() != 0 && std::ranges::all_of(members(), [this](const VotingMember& member) {
+               return !is_up(member.id) ||
+                      node(member.id).applied == node(leader()).engine->last_index();
+           });
+}
+
+void ConsensusCluster::check_members(Node& node, const PersistEntries& written) {
+    const Consensus& engine = *node.engine;
+    const bool truncates = std::exchange(node.generation, written.generation) != written.generation;
+    figures_.rollbacks +=
+        truncates && written.entries.front().index <= node.configuration ? 1U : 0U;
+    node.configuration = engine.configuration_index();
+    const Entry* const entry = engine.find(node.configuration);
+    if (engine.members() !=
+        (entry != nullptr ? decode_configuration(*entry->bytes) : engine.committed_members())) {
+        throw Violation("node " + std::to_string(node.id) +
+                        " uses other members than its log names");
     }
 }
 
@@ -142,7 +196,11 @@ std::string ConsensusCluster::describe() const {
                     std::to_string(node.engine->is_installing_snapshot()) + " rejected " +
                     std::to_string(node.engine->rejected_messages()) + " (" +
                     node.engine->last_rejection() + ") writes " +
-                    std::to_string(node.writes.size());
+                    std::to_string(node.writes.size()) + " members of " +
+                    std::to_string(node.engine->configuration_index()) + ":";
+            for (const VotingMember& member : node.engine->members()) {
+                text += " " + std::to_string(member.id) + (member.votes ? "" : " (learner)");
+            }
         }
         for (const auto& [peer, index] :
              node.up ? node.engine->peers() : std::vector<std::pair<Peer, Index>>{}) {
@@ -161,6 +219,7 @@ void ConsensusCluster::fulfil(Node& node, Obligations&& obligations) {
             next.hard_state = state->state;
             write(node, std::move(next));
         } else if (auto* persist = std::get_if<PersistEntries>(&obligation)) {
+            check_members(node, *persist);
             Write next;
             next.generation = persist->generation;
             next.entries = std::move(persist->entries);
@@ -183,8 +242,10 @@ void ConsensusCluster::fulfil(Node& node, Obligations&& obligations) {
             trace(node.id * 31 + static_cast<std::uint64_t>(role->role));
             if (role->role == Role::leader) {
                 ++figures_.elections;
-                leaders_[role->term].insert(node.id);
-                if (leaders_[role->term].size() > 1 && nodes_.size() > 1) {
+                if (node.hard_states_in_flight == 0) { // else an only voter's term may be lost
+                    leaders_[role->term].insert(node.id);
+                }
+                if (leaders_[role->term].size() > 1) {
                     throw Violation("two leaders in term " + std::to_string(role->term));
                 }
             }
@@ -237,6 +298,10 @@ void ConsensusCluster::apply(Node& node, const std::vector<Entry>& entries) {
             throw Violation("two nodes have different states at " + std::to_string(entry.index));
         }
         figures_.committed += is_new ? 1 : 0;
+        if (is_new && entry.type == EntryType::configuration) {
+            configurations_.erase(configurations_.begin(),
+                                  configurations_.lower_bound(entry.index));
+        }
     }
 }
 

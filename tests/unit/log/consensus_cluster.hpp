@@ -6,6 +6,7 @@
 
 #include "coordinator/log/consensus/consensus.hpp"
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -34,6 +35,8 @@ struct ClusterFigures {
     std::uint64_t snapshots_taken = 0;
     std::uint64_t snapshots_installed = 0;
     std::uint64_t elections = 0;
+    std::uint64_t changes = 0;   ///< of the members
+    std::uint64_t rollbacks = 0; ///< of a node's configuration
 };
 
 /// Thrown when an invariant is broken.
@@ -59,7 +62,15 @@ public:
     /// Submits at whatever node leads; false when none does.
     bool submit(const std::string& text);
     [[nodiscard]] Peer leader() const; ///< 0: none
-    void transfer();
+    void transfer();                   ///< to a random node
+    /// Of the leader; empty without one.
+    [[nodiscard]] std::vector<VotingMember> members() const;
+    /// Asks the leader. A member with the next unused id starts with an empty disk.
+    bool change_members(const std::vector<VotingMember>& members);
+    /// Each configuration that may still count has a majority of voters that are up.
+    [[nodiscard]] bool has_majorities() const;
+    /// The leader's members that are up have applied everything.
+    [[nodiscard]] bool members_have_caught_up() const;
     [[nodiscard]] bool all_applied_the_same() const;
     /// One line per node, for a failure's message.
     [[nodiscard]] std::string describe() const;
@@ -96,6 +107,8 @@ private:
         Index applied = 0;
         std::uint64_t hash = 0;
         Milliseconds timer = 0;
+        Index configuration = 0; ///< at its last write
+        Generation generation = 0;
     };
     struct Event {
         Milliseconds time = 0;
@@ -115,6 +128,7 @@ private:
     void write(Node& node, Write write);
     void finish_write(Node& node);
     static void put_on_disk(Disk& disk, const Write& write);
+    void check_members(Node& node, const PersistEntries& written);
     void maybe_snapshot(Node& node);
     void arm_timer(Node& node);
     void trace(std::uint64_t value) { trace_hash_ = trace_hash_ * 1099511628211U + value; }
@@ -124,11 +138,12 @@ private:
     Milliseconds now_ = 0;
     std::uint64_t sequence_ = 0;
     std::priority_queue<Event> events_;
-    std::vector<Node> nodes_;
+    std::deque<Node> nodes_;
     std::map<std::pair<Peer, Peer>, bool> cuts_;
     std::map<Index, Entry> history_;        ///< what was committed anywhere
     std::map<Index, std::uint64_t> hashes_; ///< of the state after an entry
     std::map<Term, std::set<Peer>> leaders_;
+    std::multimap<Index, std::vector<VotingMember>> configurations_; ///< that may still count
     ClusterFigures figures_;
     std::uint64_t trace_hash_ = 14695981039346656037U;
 };

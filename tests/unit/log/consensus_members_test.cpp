@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <set>
+#include <tuple>
 
 namespace concordat::log::test {
 namespace {
@@ -122,18 +123,67 @@ TEST(ConsensusMembers, are_changed_by_the_leader_alone) {
     EXPECT_EQ(refused.error(), MembersError::not_leader);
 }
 
-TEST(ConsensusMembers, lose_a_leader_that_removes_itself_when_that_is_committed) {
-    // Until then it must lead, for the others may not know of the change.
+TEST(ConsensusMembers, keep_their_leader) {
     ReadyLeader leader;
-    const auto change = leader.change({{2, "b:2"}, {3, "c:3"}});
-    ASSERT_TRUE(change);
-    leader.persist(*change);
-    EXPECT_EQ(leader.engine().role(), Role::leader);
-    const Term term = leader.engine().hard_state().term;
-    leader.receive(2, AppendEntriesResult{term, 0, leader.engine().last_index()});
-    EXPECT_EQ(leader.engine().role(), Role::leader) << "its own vote does not count";
-    leader.receive(3, AppendEntriesResult{term, 0, leader.engine().last_index()});
-    EXPECT_EQ(leader.engine().role(), Role::follower);
+    const auto refused = leader.change({{2, "b:2"}, {3, "c:3"}});
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error(), MembersError::removes_leader);
+    EXPECT_EQ(leader.engine().members(), three_members());
+}
+
+TEST(ConsensusMembers, fall_back_by_only_one_change) {
+    // The message that commits the first change brings the second, which is then overwritten.
+    Rig rig;
+    std::vector<VotingMember> five = four_members();
+    five.push_back({5, "e:5"});
+    const auto entry = [](Index index, const std::vector<VotingMember>& members) {
+        return Entry{index, 2, EntryType::configuration, bytes_of(encode_configuration(members))};
+    };
+    rig.persist(rig.append(2, 1, 1, {entry(2, four_members())}));
+    rig.persist(rig.append(2, 2, 2, {entry(3, five)}, 2));
+    EXPECT_EQ(rig.engine().members(), five);
+    rig.receive(3, AppendEntries{3, 2, 2, 2, {command(3, 3)}});
+    EXPECT_EQ(rig.engine().members(), four_members());
+}
+
+TEST(ConsensusMembers, get_each_entry_at_once_although_another_is_down) {
+    // Node 2 answers each message, and node 3 none.
+    ReadyLeader leader;
+    const auto answer = [&leader](const Obligations& obligations) {
+        std::size_t entries = 0;
+        for (const Send& send : of_kind<Send>(obligations)) {
+            const auto* append = std::get_if<AppendEntries>(&send.message.body);
+            if (append != nullptr && send.message.to == 2) {
+                entries += append->entries.size();
+                const Index last = append->previous_index + append->entries.size();
+                leader.receive(2, AppendEntriesResult{append->term, 0, last});
+            }
+        }
+        return entries;
+    };
+    for (int entry = 0; entry < 100; ++entry) {
+        for (int millisecond = 0; millisecond < 20 + entry % 15; ++millisecond) {
+            leader.advance(1);
+            answer(leader.engine().timeout(leader.time()));
+        }
+        const auto submitted = leader.engine().submit(leader.time(), bytes_of("12345678"));
+        ASSERT_TRUE(submitted);
+        leader.persist(*submitted);
+        ASSERT_EQ(answer(*submitted), 1U) << "entry " << entry << " waits for a heartbeat";
+    }
+}
+
+TEST(ConsensusMembers, keep_a_leader_that_has_stood_still_and_lose_one_that_hears_nobody) {
+    ReadyLeader leader;
+    const Milliseconds patience = ConsensusOptions{}.election_timeout_ms;
+    leader.advance(patience + 10);
+    std::ignore = leader.engine().timeout(leader.time());
+    ASSERT_EQ(leader.engine().role(), Role::leader) << "it heard them just before";
+    for (Milliseconds waited = 0; waited <= 2 * patience; ++waited) {
+        leader.advance(1);
+        std::ignore = leader.engine().timeout(leader.time());
+    }
+    EXPECT_NE(leader.engine().role(), Role::leader);
 }
 
 TEST(ConsensusMembers, fall_back_when_the_change_is_overwritten) {

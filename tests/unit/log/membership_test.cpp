@@ -55,6 +55,27 @@ protected:
     Members members{{1, "a:1"}, {2, "b:1"}, {3, "c:1"}};
 };
 
+TEST_F(Leader, hands_over_to_the_most_advanced_voter_that_answers) {
+    pass(1);
+    EXPECT_EQ(membership.heir_among(members, {{2, 8}, {3, 9}}, 500, now), 3U);
+    pass(100, {2});
+    EXPECT_EQ(membership.heir_among(members, {{2, 9}, {3, 9}}, 500, now), 3U);
+    pass(500, {3});
+    EXPECT_EQ(membership.heir_among(members, {{2, 8}, {3, 9}}, 500, now), 2U);
+    members[1].votes = false;
+    EXPECT_EQ(membership.heir_among(members, {{2, 8}, {3, 9}}, 500, now), std::nullopt);
+}
+
+TEST_F(Leader, removes_its_predecessor_as_soon_as_it_has_heard_the_others) {
+    pass(1, {3});
+    membership.inherits_from(2);
+    ASSERT_TRUE(membership.remove(2, members, now));
+    EXPECT_FALSE(change());
+    pass(1);
+    ASSERT_TRUE(change());
+    EXPECT_EQ(votes(), "1 3 ");
+}
+
 TEST_F(Leader, gives_a_lost_members_place_to_its_successor) {
     // It learns first; the lost one goes; only then does it vote.
     pass(replace_after / 2, {3});
