@@ -7674,7 +7674,8 @@ components:
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
-        slow-service, flow-aborts, late-events or shared-address. Later versions may add values.
+        slow-service, flow-aborts, late-events, shared-address,
+        semi-sync-expires or no-connection-limit. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7752,6 +7753,8 @@ components:
       - flow-aborts
       - late-events
       - shared-address
+      - semi-sync-expires
+      - no-connection-limit
     NodeFacts:
       type: object
       required:
@@ -10459,7 +10462,9 @@ components:
           description: 'The server''s texts, or null for a setting that it lacks. PostgreSQL: fsync, full_page_writes,
             synchronous_standby_names, archive_mode and max_prepared_transactions. MySQL and MariaDB:
             innodb_flush_log_at_trx_commit, sync_binlog, log_bin, innodb_doublewrite, wsrep_on, the global sql_mode, and semi_sync for
-            the status of semi-synchronous replication. Their switches are ON or OFF.'
+            the status of semi-synchronous replication. From their migration 000025 on, they also have wsrep_cluster_size,
+            group_replication_group_name, the session''s max_user_connections, semi_sync_timeout in milliseconds, and
+            semi_sync_waits_alone, which says whether commits wait while no replica is connected. Their switches are ON or OFF.'
           additionalProperties:
             type: [string, 'null']
         missing_tables:

@@ -24,6 +24,7 @@ _NOT_ON_MARIADB = ("scenes/test_killed_group.py", "scenes/test_joining_caller.py
 _SILENCE = next(job for job in JOBS if job.name == "silence")
 _SILENCE_PROGRAMS = _SILENCE.targets.names if _SILENCE.targets else ()
 _RELEASED = [job for job in JOBS if job.name in ("api", "languages")]  # whose released tests run again
+_ON_MYSQL = [job for job in JOBS if job.name in ("mysql", "scenes")]
 
 ON_REQUEST = ("kubernetes",)  # needs a cluster
 
@@ -183,6 +184,12 @@ _PARTS = (
         _tests("integration/mysql/test_mysql_kills.py", TRANSACTIONS=10_000, KILLS=100),
         _tests("scenes/campaign_databases.py"),
         Pytest(("scenes",), without=_NOT_ON_MARIADB, options=(), counts={"ALL_DATABASES": 1, "STORES": "mariadb"}),
+    ),
+    _part(
+        "mysql-failover",
+        _tests("scenes/campaign_mysql_failover.py", "integration/mysql/campaign_galera.py"),
+        targets=tuple(name for job in _ON_MYSQL if job.targets for name in job.targets.names),
+        needs=("mysql-tools", *(need for job in _ON_MYSQL for need in job.needs)),
     ),
     _part("mysql-relay", _tests("integration/mysql/test_mysql_relay_kills.py", RELAY_EVENTS=100_000, RELAY_KILLS=100)),
     _part("upgrades", _tests("integration/upgrades", UPGRADE_FROM="all", UPGRADES=20)),

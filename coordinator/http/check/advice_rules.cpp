@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 
 namespace concordat::http::check {
@@ -79,6 +80,32 @@ void advise_on_connections(const Service& service, Report& report) {
                       "net.ipv4.tcp_retries2 = 5. If you cannot, give the role tcp_user_timeout = "
                       "10000, which also cuts off slow readers. Then restart the service. If all "
                       "this is set already, run concordat schema apply");
+    }
+}
+
+void advise_on_semi_sync(const Service& service, Report& report) {
+    const auto& database = service.facts->database;
+    if (!database || database->setting("semi_sync") != "ON") {
+        return;
+    }
+    constexpr std::uint64_t day_in_ms = 86'400'000;
+    const std::string timeout = database->setting("semi_sync_timeout");
+    std::uint64_t milliseconds = day_in_ms; // unless the database tells it
+    std::from_chars(timeout.data(), timeout.data() + timeout.size(), milliseconds);
+    if (milliseconds < day_in_ms || database->setting("semi_sync_waits_alone") == "OFF") {
+        report.advise(Condition::semi_sync_expires, service.names(),
+                      "without its replica, the server soon stops waiting for it, and a fail-over "
+                      "then loses commits",
+                      "Set rpl_semi_sync_source_timeout to 4294967295, and keep "
+                      "rpl_semi_sync_source_wait_no_replica on. MariaDB says master and slave");
+    }
+    if (database->setting("max_user_connections") == "0") {
+        report.advise(
+            Condition::no_connection_limit, service.names(),
+            "while commits wait for the replica, its sessions can fill the server, so that the "
+            "replica cannot log in again",
+            "Give its user MAX_USER_CONNECTIONS, and restart the service: see "
+            "docs/operating/mysql-failover.md#users");
     }
 }
 
@@ -203,6 +230,7 @@ void give_advice(const Observations& seen, Report& report) {
         if (service.facts) {
             advise_on_probes(seen, service, report);
             advise_on_connections(service, report);
+            advise_on_semi_sync(service, report);
             advise_on_inbox(service, report);
             advise_on_clean_up(service, report);
             advise_on_copies(seen, service, report);

@@ -56,6 +56,11 @@ void read_server_settings(const Json& settings, DatabaseFacts& facts) {
     for (const char* name : facts.is_postgres ? Names(of_postgres) : Names(of_mysql)) {
         facts.settings[name] = fact_text(settings.at(name));
     }
+    // MySQL's procedures before 0.9.0 lack these.
+    for (const char* name : {"semi_sync_timeout", "semi_sync_waits_alone", "wsrep_cluster_size",
+                             "group_replication_group_name", "max_user_connections"}) {
+        facts.settings[name] = fact_text(settings.value(name, Json()));
+    }
 }
 
 DatabaseFacts database_facts_in(const Json& told) {

@@ -119,6 +119,8 @@ enum class Condition : std::uint8_t {
     flow_aborts,
     late_events,
     shared_address,
+    semi_sync_expires,
+    no_connection_limit,
 };
 
 /// From best to worst.
@@ -134,7 +136,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<76> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<78> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -209,7 +211,9 @@ inline constexpr Spellings<76> spellings<http::check::Condition>{"no-facts",
                                                                  "slow-service",
                                                                  "flow-aborts",
                                                                  "late-events",
-                                                                 "shared-address"};
+                                                                 "shared-address",
+                                                                 "semi-sync-expires",
+                                                                 "no-connection-limit"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

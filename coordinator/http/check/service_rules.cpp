@@ -303,11 +303,26 @@ private:
                             fmt::join(database.unsafe_tables, ", ")),
                 "ALTER TABLE NAME ENGINE = InnoDB, or list it as an ignored table of the service");
         }
-        if (database.setting("semi_sync") != "ON" && database.setting("wsrep_on") != "ON") {
+        judge_mysql_replicas(database);
+    }
+
+    void judge_mysql_replicas(const DatabaseFacts& database) {
+        const bool is_semi_sync = database.setting("semi_sync") == "ON";
+        if (database.setting("wsrep_on") == "ON") {
+            if (database.setting("wsrep_cluster_size") == "1") {
+                fails(Guarantee::survives_failover, Condition::standby_away,
+                      "its Galera cluster has only one node", "Start the other nodes");
+            }
+        } else if (!is_semi_sync && !database.setting("group_replication_group_name").empty()) {
+            unknown(
+                Guarantee::survives_failover, Condition::no_standby,
+                {"its server is set up for Group Replication, whose members the check cannot see",
+                 "Watch performance_schema.replication_group_members, and accept no-standby"});
+        } else if (!is_semi_sync) {
             fails(Guarantee::survives_failover, Condition::no_standby,
                   "replication is not semi-synchronous, so a fail-over loses votes and commits",
                   "Start a replica, and switch semi-synchronous replication on at both servers");
-        } else if (database.setting("wsrep_on") != "ON" && database.standbys == 0) {
+        } else if (database.standbys == 0) {
             fails(Guarantee::survives_failover, Condition::standby_away,
                   "no semi-synchronous replica is connected",
                   "Start the replica, with semi-synchronous replication on");

@@ -10,17 +10,23 @@ SQL SECURITY INVOKER BEGIN
     SET setting = (CASE WHEN setting IN ('1', 'TRUE') THEN 'ON' WHEN setting IN ('0', 'FALSE') THEN 'OFF' ELSE setting END);
 END;
 
--- A status of semi-synchronous replication, or NULL without the plug-in. Each server rejects the other's table.
-CREATE PROCEDURE concordat_semi_sync(name varchar(64) CHARSET utf8mb4, OUT its_value text CHARSET utf8mb4)
+-- A status of the server, or NULL without its plug-in. MySQL 8.4 says "source" for "master". Each server rejects the
+-- other's table.
+CREATE PROCEDURE concordat_status(name varchar(64) CHARSET utf8mb4, OUT its_value text CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
     DECLARE EXIT HANDLER FOR 1142, 1146 SET its_value = NULL;
     SET @concordat_sql = CONCAT('SELECT MAX(variable_value) INTO @concordat_setting FROM ',
         IF(VERSION() LIKE '%MariaDB%', 'information', 'performance'), '_schema.global_status WHERE variable_name IN (',
-        QUOTE(CONCAT('Rpl_semi_sync_master_', name)), ', ', QUOTE(CONCAT('Rpl_semi_sync_source_', name)), ')');
+        QUOTE(name), ', ', QUOTE(REPLACE(name, 'master', 'source')), ')');
     PREPARE concordat_statement FROM @concordat_sql;
     EXECUTE concordat_statement;
     DEALLOCATE PREPARE concordat_statement;
     SET its_value = @concordat_setting;
+END;
+
+CREATE PROCEDURE concordat_semi_sync(name varchar(64) CHARSET utf8mb4, OUT its_value text CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    CALL concordat_status(CONCAT('Rpl_semi_sync_master_', name), its_value);
 END;
 
 -- `heard` has the rows of XA RECOVER, or is NULL for a service without XA. The row of a prepared branch is uncommitted.
@@ -97,6 +103,7 @@ CREATE PROCEDURE concordat_facts(
 SQL SECURITY INVOKER this: BEGIN
     DECLARE is_mariadb boolean DEFAULT VERSION() LIKE '%MariaDB%';
     DECLARE has_log, writes_twice, is_galera, semi_sync, standbys text CHARSET utf8mb4;
+    DECLARE timeout, waits_alone, galera_nodes, group_name text CHARSET utf8mb4;
     DECLARE other_formats int;
     DECLARE problem, ids, missing, unsafe, branches, alarms, outbox, inbox, answer mediumtext CHARSET utf8mb4;
     DECLARE CONTINUE HANDLER FOR 1142, 1143, 1146 BEGIN END;
@@ -110,6 +117,14 @@ SQL SECURITY INVOKER this: BEGIN
     CALL concordat_switch('wsrep_on', is_galera);
     CALL concordat_semi_sync('status', semi_sync);
     CALL concordat_semi_sync('clients', standbys);
+    CALL concordat_status('wsrep_cluster_size', galera_nodes);
+    CALL concordat_setting('group_replication_group_name', group_name);
+    CALL concordat_setting('rpl_semi_sync_source_timeout', timeout);
+    CALL concordat_switch('rpl_semi_sync_source_wait_no_replica', waits_alone);
+    IF timeout IS NULL THEN
+        CALL concordat_setting('rpl_semi_sync_master_timeout', timeout);
+        CALL concordat_switch('rpl_semi_sync_master_wait_no_slave', waits_alone);
+    END IF;
     CALL concordat_check_server(ignored_tables, problem);
     CALL concordat_missing_tables(missing);
     IF JSON_CONTAINS_PATH(heard, 'one', '$.rows') THEN -- each row begins with its format id
@@ -139,7 +154,9 @@ SQL SECURITY INVOKER this: BEGIN
         'ids', JSON_EXTRACT(ids, '$'), 'system', NULL, 'timeline', NULL, 'problem', problem,
         'settings', JSON_OBJECT('innodb_flush_log_at_trx_commit', CONCAT(@@innodb_flush_log_at_trx_commit),
             'sync_binlog', CONCAT(@@sync_binlog), 'log_bin', has_log, 'innodb_doublewrite', writes_twice,
-            'wsrep_on', is_galera, 'semi_sync', semi_sync,
+            'wsrep_on', is_galera, 'semi_sync', semi_sync, 'semi_sync_timeout', timeout,
+            'semi_sync_waits_alone', waits_alone, 'wsrep_cluster_size', IF(is_galera = 'ON', galera_nodes, NULL),
+            'group_replication_group_name', group_name, 'max_user_connections', CONCAT(@@max_user_connections),
             'sql_mode', @@GLOBAL.sql_mode), -- a procedure runs with its own mode, and cannot see its caller's
         'missing_tables', JSON_EXTRACT(missing, '$'),
         'unsafe_tables', JSON_EXTRACT(unsafe, '$'), 'standbys', CAST(COALESCE(standbys, '0') AS SIGNED), 'archiver', NULL,

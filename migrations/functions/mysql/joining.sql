@@ -88,6 +88,7 @@ SQL SECURITY INVOKER BEGIN
     END IF;
     CALL concordat_require_claim();
     CALL concordat_begin_claim();
+    CALL concordat_keep_dumps_waiting();
     INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'committed', reason = '',
         work = part, decided_at = UTC_TIMESTAMP(6);
     SET innodb_lock_wait_timeout = waits;

@@ -22,6 +22,14 @@ SQL SECURITY INVOKER BEGIN
     SET innodb_lock_wait_timeout = 1;
 END;
 
+-- A dump locks the tables in the order of their names. It would hold concordat_branch, which an abort writes, while it
+-- waits for a prepared branch's concordat_outcome. So the branch takes that table first.
+CREATE PROCEDURE concordat_keep_dumps_waiting()
+SQL SECURITY INVOKER BEGIN
+    DECLARE unused int;
+    SELECT COUNT(*) INTO unused FROM concordat_branch WHERE FALSE FOR UPDATE;
+END;
+
 -- A commit, a rollback and a deadlock each remove the savepoint.
 CREATE PROCEDURE concordat_require_claim()
 SQL SECURITY INVOKER BEGIN
@@ -61,6 +69,7 @@ SQL SECURITY INVOKER BEGIN
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
     CALL concordat_begin_claim();
     IF operation = 'prepare' THEN
+        CALL concordat_keep_dumps_waiting();
         INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'committed', reason = '',
             epoch = COALESCE(JSON_VALUE(body, '$.epoch'), 0), decided_at = UTC_TIMESTAMP(6),
             context = IF(its_use IS NULL, body, JSON_SET(body, '$.first_use', its_use)),

@@ -118,7 +118,7 @@ public:
 
     PartResult prepare(std::uint16_t branch) override {
         const BranchKey key{xid(), branch};
-        Queries queries;
+        Queries queries{{keeps_dumps_waiting}};
         add_impatiently(
             queries,
             XaBranch(*session_, key).insert("committed", "", fmt::format("work = '{}'", half_)));

@@ -26,6 +26,9 @@ namespace {
 
 constexpr std::size_t most_result_bytes = 64UL << 20;
 constexpr std::string_view separator = "\n;"; // the line feed ends a comment
+constexpr unsigned not_ready_for_queries = 1047;
+constexpr const char* has_no_quorum =
+    "the server is a Galera node without a quorum, so it takes no writes";
 constexpr unsigned long first_version_with_safe_xa = 8'00'30;
 
 std::string why_server_has_no_xa(MYSQL* handle) {
@@ -190,9 +193,12 @@ bool is_lock_conflict(const SqlError& error) {
 
 MysqlError public_error(const SqlError& error) {
     constexpr unsigned shutdown = 1053;
-    constexpr std::array<unsigned, 8> passing{
-        code::too_many_connections, shutdown,        code::read_only,      CR_CONNECTION_ERROR,
-        CR_CONN_HOST_ERROR,         CR_UNKNOWN_HOST, CR_SERVER_GONE_ERROR, CR_SERVER_LOST};
+    constexpr unsigned limit_of_all_users = 1203;
+    constexpr unsigned limit_of_this_user = 1226;
+    constexpr auto passing =
+        std::to_array<unsigned>({code::too_many_connections, limit_of_all_users, limit_of_this_user,
+                                 shutdown, code::read_only, CR_CONNECTION_ERROR, CR_CONN_HOST_ERROR,
+                                 CR_UNKNOWN_HOST, CR_SERVER_GONE_ERROR, CR_SERVER_LOST});
     return {.code = error.code,
             .detail = error.message,
             .may_pass = error.is_lost || is_lock_conflict(error) ||
@@ -295,6 +301,8 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options, Addr
 std::expected<void, SqlError> Session::set_up() {
     why_no_xa_ = why_server_has_no_xa(handle_);
     Queries queries = settings_;
+    queries.push_back({"SHOW GLOBAL VARIABLES LIKE 'wsrep_on'"});
+    queries.push_back({"SHOW GLOBAL STATUS LIKE 'wsrep_ready'"});
     queries.push_back({"SELECT @@max_allowed_packet, @@read_only, DATABASE(), "
                        "LEFT(SHA2(DATABASE(), 256), 32) LIMIT 1"});
     const auto answers = send(queries);
@@ -304,6 +312,13 @@ std::expected<void, SqlError> Session::set_up() {
     const auto& row = answers->back().rows.at(0);
     if (row[1] != "0" && row[1] != "OFF") {
         return std::unexpected(SqlError{code::read_only, takes_no_writes});
+    }
+    const auto shows = [&](std::size_t from_end, std::string_view value) {
+        const auto& rows = (*answers)[answers->size() - from_end].rows;
+        return !rows.empty() && rows[0][1] == value;
+    };
+    if (shows(3, "ON") && shows(2, "OFF")) {
+        return std::unexpected(SqlError{code::read_only, has_no_quorum});
     }
     constexpr std::size_t packet_overhead = 16;
     largest_query_ = number_in(row[0]) - packet_overhead;
@@ -372,6 +387,16 @@ Answers Session::send(std::span<const Query> queries) {
     const auto fail = [&](SqlError error) {
         has_failed_ = true;
         error.at = results.size();
+        const bool is_check =
+            error.at < queries.size() && queries[error.at].sql == fails_if_read_only;
+        // The XA statement has run, so its effect is unknown, as after a lost connection.
+        is_lost_ =
+            is_lost_ || (is_check && error.at > 0 && queries[error.at - 1].sql.starts_with("XA "));
+        if (is_check && error.code == code::out_of_range) {
+            error = {code::read_only, takes_no_writes, error.at};
+        } else if (error.code == not_ready_for_queries) {
+            error = {code::read_only, has_no_quorum, error.at};
+        }
         return std::unexpected(std::move(error));
     };
     if (has_failed_ || is_lost_) {
@@ -413,9 +438,6 @@ Answers Session::ask(const Queries& queries) {
     auto answers = send(queries);
     if (!answers) {
         SqlError& error = answers.error();
-        if (error.code == code::out_of_range && queries[error.at].sql == fails_if_read_only) {
-            error = {code::read_only, takes_no_writes, error.at};
-        }
         error.is_lost = !reset();
         // After a switch-over the next connection may reach the new primary.
         is_lost_ = is_lost_ || error.code == code::read_only;

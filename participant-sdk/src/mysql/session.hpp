@@ -69,7 +69,7 @@ using Answers = std::expected<std::vector<MysqlResult>, SqlError>;
 
 inline constexpr const char* takes_no_writes =
     "the server is read-only: connect to the primary, or switch read_only off";
-/// For statements that a read-only server would run. ask() reports code::read_only if it fails.
+/// For statements that a read-only server would run. Its failure has code::read_only.
 /// With DO instead of SELECT, MariaDB would only warn.
 inline constexpr const char* fails_if_read_only =
     "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";

@@ -84,6 +84,11 @@ inline Query lock_ballots(const BranchKey& key) {
                     sql_set_key(key))};
 }
 
+/// A dump locks the tables in the order of their names. It would hold this one, which an abort
+/// writes, while it waits for the branch's concordat_outcome. So a branch takes this one first.
+inline constexpr const char* keeps_dumps_waiting =
+    "SELECT 1 FROM concordat_branch WHERE FALSE FOR UPDATE";
+
 /// The statements for one branch on one session.
 class XaBranch {
 public:
@@ -99,10 +104,17 @@ public:
         return {fmt::format("XA {} {},{}", verb, id(), format_id)};
     }
     /// `queries`, and the end of the session's XA transaction.
+    ///
+    /// MySQL runs XA PREPARE on a read-only server, whose successor may never get it. The second
+    /// check covers a statement that waited while the server became read-only.
     [[nodiscard]] Queries and_end(Queries queries, Phases phases) const {
         queries.push_back(xa("END"));
-        queries.push_back(phases == Phases::two ? xa("PREPARE")
-                                                : Query{xa("COMMIT").sql + " ONE PHASE"});
+        if (phases == Phases::two) {
+            queries.insert(queries.end(),
+                           {{fails_if_read_only}, xa("PREPARE"), {fails_if_read_only}});
+        } else {
+            queries.push_back({xa("COMMIT").sql + " ONE PHASE"});
+        }
         return queries;
     }
     /// `more` are further assignments, or empty.
@@ -179,7 +191,7 @@ private:
         });
     }
 
-    /// State::fresh: it is not prepared.
+    /// State::fresh: it is not prepared. It fails on a read-only server, as the prepare did.
     ///
     /// XA RECOVER also lists a transaction during its XA COMMIT ONE PHASE: that of a step, of a
     /// tombstone or of a call that only reads. So the listed transaction must be the one that wrote
@@ -195,7 +207,8 @@ private:
                                         select(),
                                         {read_uncommitted},
                                         attempt,
-                                        attempt});
+                                        attempt,
+                                        {fails_if_read_only}});
         if (!seen) {
             return std::unexpected(error_of_xa_recover(seen.error()));
         }

@@ -249,6 +249,9 @@ private:
 
     Worked work_on(const XaBranch& branch, const PrepareOrder& order, Phases phases, Queries claim,
                    store::Hooks& hooks) const {
+        if (phases == Phases::two) {
+            claim.push_back({keeps_dumps_waiting});
+        }
         claim.push_back(branch.insert("committed", "", sql_call(branch, order, phases, false)));
         const auto end = [&](const VoteCast& vote) {
             Queries result;
@@ -288,7 +291,8 @@ private:
                 {branch.insert(is_no ? "aborted" : "read_only", facts.reason, call)}, Phases::one);
         } else {
             facts.state = phases == Phases::two ? State::prepared : State::committed;
-            queries = ending(branch, order, phases, {branch.insert("committed", "", call)});
+            queries = ending(branch, order, phases,
+                             {{keeps_dumps_waiting}, branch.insert("committed", "", call)});
         }
         if (const auto done = branch.session().ask(queries); !done) {
             return std::unexpected(effect_unknown(done.error()));

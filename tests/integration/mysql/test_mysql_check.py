@@ -6,8 +6,8 @@ import pymysql
 import pytest
 from checks import check_until, concordat
 from mysql_branches import Database, new_name
-from mysql_server import PASSWORD, UNSYNCED, MysqlServer
-from stack import Cluster, register_participant
+from mysql_server import PASSWORD, UNSYNCED, USER, MysqlServer
+from stack import Cluster, register_participant, wait_until
 
 SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,not-strict,no-backup"}
 SEMI_SYNC = {
@@ -38,7 +38,13 @@ def test_each_fault_is_named_and_its_remedy_works(kind, tmp_path):
         server.execute(None, f"SET GLOBAL rpl_semi_sync_{source}_timeout = 3600000")
         options = (*UNSYNCED[kind], *plugins, f"--rpl-semi-sync-{follower}-enabled=ON")
         stack.enter_context(MysqlServer(kind, *options, primary=server))
-        check_until(group.urls, [])
+        assert {"semi-sync-expires", "no-connection-limit"} <= set(check_until(group.urls, []).advice)
+        server.execute(None, f"SET GLOBAL rpl_semi_sync_{source}_timeout = 4294967295")
+        server.execute(None, f"ALTER USER {USER} WITH MAX_USER_CONNECTIONS 100")
+        service.kill()  # A session keeps the limit with which it has begun.
+        service.start()
+        advice = ("semi-sync-expires", "no-connection-limit")
+        wait_until(lambda: not any(map(check_until(group.urls, []).advice.get, advice)), "the advice has ended")
 
         for condition, fault, remedy in [
             (

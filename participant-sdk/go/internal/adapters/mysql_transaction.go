@@ -12,6 +12,8 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
+var errReadOnly = errors.New("the server is read-only: connect to the primary")
+
 // MySQLTransaction is a *sql.Tx on MySQL, which a branch may turn into an XA transaction. It holds the connection,
 // so that the pool never gets one that is still inside XA. One goroutine uses it at a time.
 type MySQLTransaction struct {
@@ -146,9 +148,15 @@ func (t *MySQLTransaction) isUsable() (isUsable bool) {
 	return isUsable
 }
 
+// Prepare fails on a read-only server, which would run XA PREPARE although its successor may never get it. The second
+// check covers a statement that has waited meanwhile.
 func (t *MySQLTransaction) Prepare(ctx context.Context) error {
 	t.isPreparing = true
-	return t.endXA(ctx, "XA PREPARE "+t.xaID)
+	err := t.endXA(ctx, shared.FailIfReadOnly, "XA PREPARE "+t.xaID, shared.FailIfReadOnly)
+	if t.IsEndSent && shared.MySQLErrorOf(err).Number == shared.MySQLOutOfRange {
+		return shared.LostConnection{Cause: errReadOnly}
+	}
+	return err
 }
 
 func (t *MySQLTransaction) commit(ctx context.Context) error {
@@ -158,11 +166,15 @@ func (t *MySQLTransaction) commit(ctx context.Context) error {
 	return t.Guard.commit(func() error { return t.noteEnd(t.judge(t.commitTx())) })
 }
 
-func (t *MySQLTransaction) endXA(ctx context.Context, statement string) error {
+func (t *MySQLTransaction) endXA(ctx context.Context, statements ...string) error {
 	if err := t.query(ctx, nil, "XA END "+t.xaID); err != nil {
 		return err
 	}
-	return t.noteEnd(t.query(ctx, nil, statement))
+	var err error
+	for i := 0; i < len(statements) && err == nil; i++ {
+		err = t.query(ctx, nil, statements[i])
+	}
+	return t.noteEnd(err)
 }
 
 func (t *MySQLTransaction) noteEnd(err error) error {

@@ -16,7 +16,6 @@ import (
 
 const (
 	maxProcedureCalls = 8
-	failIfReadOnly    = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))"
 	secondPoolAdvice  = "XA needs a second pool for decisions: open another pool with the same DSN and pass it to " +
 		"WithDecisionPool, or set NoPreparedTransactions if the service has only sagas and reservations"
 )
@@ -108,7 +107,7 @@ func (d *Decisions) commit(ctx context.Context, xaID string) (isCommitted bool) 
 		return false
 	}
 	_ = d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) error {
-		err := adapters.QueryMySQL(conn)(ctx, nil, failIfReadOnly+"; XA COMMIT "+xaID+"; "+failIfReadOnly)
+		err := adapters.QueryMySQL(conn)(ctx, nil, shared.FailIfReadOnly+"; XA COMMIT "+xaID+"; "+shared.FailIfReadOnly)
 		switch isCommitted = err == nil; shared.MySQLErrorOf(err).Number {
 		case shared.MySQLSyntaxError:
 			d.takesOne.Store(true)

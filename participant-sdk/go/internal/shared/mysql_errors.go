@@ -20,8 +20,12 @@ const (
 	MySQLUnknownXID       = 1397
 	MySQLOutsideXA        = 1400
 	MySQLDuplicateXID     = 1440
+	MySQLOutOfRange       = 1690
 	mysqlReadOnlyMode     = 1836
 )
+
+// FailIfReadOnly guards the XA statements, which a read-only server would run. Its error is MySQLOutOfRange.
+const FailIfReadOnly = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))"
 
 // mysqlError has the fields of go-sql-driver's *MySQLError.
 type mysqlError struct {

@@ -5,6 +5,7 @@ const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
+const { FAILS_IF_READ_ONLY } = require("./mysql_transaction.cjs");
 const { MysqlWork, xaId } = require("./mysql_work.cjs");
 const { revisionsOf } = require("./revisions.cjs");
 
@@ -22,7 +23,6 @@ const { revisionsOf } = require("./revisions.cjs");
 
 const MOST_CALLS = 8;
 const WITH_HEARD = ["ready", "facts", "answer", "serve", "in_doubt", "propose", "tally"];
-const FAILS_IF_READ_ONLY = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
 const INSTALL = "run concordat schema apply --database URL, or on a new database the migrations";
 const PROBLEMS = new Map([
   [1046, "the URL names no database: add its name as the path"],

@@ -10,6 +10,8 @@ const { mayWrite } = require("./mysql_statements.cjs");
 // A deadlock, a changed record and a full lock table roll the whole transaction back. A lock time-out may do so.
 const ROLLED_BACK = [1020, 1206, 1213];
 const LOCK_TIMEOUT = 1205;
+const OUT_OF_RANGE = 1690;
+const FAILS_IF_READ_ONLY = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
 const ENDED = "the work has ended its transaction: it must neither commit nor roll back, even in a procedure";
 const WROTE_EARLY = "on MySQL nothing may write in the transaction before the function: move that write into it";
 
@@ -158,20 +160,27 @@ class MysqlTransaction {
     this.#limitsIdleTime = true;
   }
 
-  prepare() {
-    return this.#end(`XA PREPARE ${this.#id}`);
+  /** A read-only server still prepares, and its successor may never learn of that. So a check surrounds it. */
+  async prepare() {
+    try {
+      await this.#end(FAILS_IF_READ_ONLY, `XA PREPARE ${this.#id}`, FAILS_IF_READ_ONLY);
+    } catch (error) {
+      if (!this.hasSentEnding || this.#explain(error)?.errno !== OUT_OF_RANGE) throw error;
+      const readOnly = new Error("the server is read-only: connect to the primary");
+      throw Object.assign(readOnly, { errno: 1290, sqlState: "HY000" });
+    }
   }
 
   commit() {
     return this.#end(this.#id ? `XA COMMIT ${this.#id} ONE PHASE` : "COMMIT");
   }
 
-  /** @param {string} sql */
-  async #end(sql) {
+  /** @param {string[]} statements */
+  async #end(...statements) {
     if (this.#id) await this.query(`XA END ${this.#id}`);
-    await this.run(sql, () => {
+    await this.run(statements.join("; "), async () => {
       this.hasSentEnding = this.#isEnded = true;
-      return this.#sendOrBreak(sql);
+      for (const sql of statements) await this.#sendOrBreak(sql);
     });
   }
 
@@ -198,4 +207,5 @@ class MysqlTransaction {
   }
 }
 
+exports.FAILS_IF_READ_ONLY = FAILS_IF_READ_ONLY;
 exports.MysqlTransaction = MysqlTransaction;

@@ -13,6 +13,7 @@ from concordat_sdk._internal import numbers
 from concordat_sdk._internal.inner.mysql import MysqlServer
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.mysql_commits import FAILS_IF_READ_ONLY
 from concordat_sdk.calls import Call
 from concordat_sdk.database import INSTALL, Attempt, SchemaInfo
 from concordat_sdk.errors import EffectUnknown, Unavailable, error_number, is_connection_lost, message
@@ -24,6 +25,8 @@ DUPLICATE_KEY = 1062
 DUPLICATE_XID = 1440
 _NO_PROCEDURE = 1305
 _OUTSIDE_XA = 1400
+_OUT_OF_RANGE = 1690
+_READ_ONLY = "the server is read-only: connect to the primary"
 NO_HOOKS = "on MySQL a joined GET or HEAD cannot register hooks: use another method"
 
 
@@ -86,7 +89,9 @@ class MysqlAttempt(Attempt):
         return await self._claim("claim", call) is not None
 
     async def prepare(self) -> None:
-        await self._end(f"XA PREPARE {self._xa_id}")
+        """A read-only server still prepares, and its successor may never learn of that. So a check surrounds it."""
+        check = f"SELECT {FAILS_IF_READ_ONLY}"
+        await self._end(check, f"XA PREPARE {self._xa_id}", check)
 
     async def leave(self, call: Call, result: str | None) -> None:
         await self._call("leave", call.xid, call.branch, call.undone_branch, result)
@@ -182,13 +187,14 @@ class MysqlAttempt(Attempt):
         if not self._is_nested:
             await self._end(f"XA COMMIT {self._xa_id} ONE PHASE" if self._xa_id else "COMMIT")
 
-    async def _end(self, statement: str) -> None:
+    async def _end(self, *statements: str) -> None:
         if self._xa_id:
             await self._send(f"XA END {self._xa_id}")
         try:
-            await self._send(statement)
+            for statement in statements:
+                await self._send(statement)
         except Exception as error:
-            raise EffectUnknown(message(error)) from error
+            raise EffectUnknown(_READ_ONLY if error_number(error) == _OUT_OF_RANGE else message(error)) from error
         self._has_ended = self._is_clean = True
 
     async def _clean_up(self, error: BaseException) -> None:

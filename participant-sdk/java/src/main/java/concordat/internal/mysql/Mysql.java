@@ -49,7 +49,7 @@ public final class Mysql implements Dialect {
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
                     + "VALUES (?, ?, ?, ?, ?, ?)";
-    private static final String FAILS_IF_READ_ONLY =
+    static final String FAILS_IF_READ_ONLY =
             "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
     private static final String NEEDS_SECOND_POOL =
             "on MySQL, commits need connections that the application never uses: pass a second pool to "

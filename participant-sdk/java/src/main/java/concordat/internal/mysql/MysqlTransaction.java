@@ -9,6 +9,7 @@ import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
@@ -33,6 +34,8 @@ final class MysqlTransaction implements WorkTransaction {
     private static final int DUPLICATE_KEY = 1062;
     private static final int DUPLICATE_XID = 1440;
     private static final int DOES_NOT_EXIST = 1305;
+    private static final int READ_ONLY = 1290;
+    private static final int OUT_OF_RANGE = 1690;
     private static final int OPEN_PART_REVISION = 20;
 
     /** The errors for an open local transaction, and for a write in a read-only one. */
@@ -65,6 +68,7 @@ final class MysqlTransaction implements WorkTransaction {
     private State state = State.OUTSIDE_XA;
     private String id;
     private boolean hasIdleLimit;
+    private boolean isServerReadOnly;
     private JsonNode opened; // null unless this is a part
 
     MysqlTransaction(
@@ -125,7 +129,7 @@ final class MysqlTransaction implements WorkTransaction {
             return claim == null ? null : Json.parse(claim);
         } catch (SQLException e) {
             if (!skipsRollback || !CURED_BY_ROLLBACK.contains(e.getErrorCode())) {
-                throw e;
+                throw noted(e);
             }
             needsRollback.set(true);
             if (state == State.ACTIVE) {
@@ -155,7 +159,7 @@ final class MysqlTransaction implements WorkTransaction {
             if (e.getErrorCode() == DUPLICATE_XID || e.getErrorCode() == DUPLICATE_KEY) {
                 return false;
             }
-            throw e;
+            throw noted(e);
         }
         if (sql.startsWith("XA START")) {
             state = State.ACTIVE;
@@ -163,21 +167,42 @@ final class MysqlTransaction implements WorkTransaction {
         return true;
     }
 
+    private SQLException noted(SQLException failure) {
+        isServerReadOnly = Failure.of(failure).isServerReadOnly();
+        return failure;
+    }
+
+    /**
+     * MySQL runs XA PREPARE on a read-only server, whose successor may never get it. The second
+     * check covers a statement that has waited meanwhile.
+     */
     @Override
     public void prepare(Connection connection) throws SQLException {
-        end(connection, "XA PREPARE " + id, State.PREPARED);
+        String check = Mysql.FAILS_IF_READ_ONLY;
+        try {
+            end(connection, State.PREPARED, check, "XA PREPARE " + id, check);
+        } catch (SQLException e) {
+            if (e.getErrorCode() != OUT_OF_RANGE) {
+                throw e;
+            }
+            throw new SQLException(
+                    "the server is read-only: connect to the primary", "HY000", READ_ONLY);
+        }
     }
 
     private void commit(Connection connection) throws SQLException {
         if (installation.hasXa()) {
-            end(connection, "XA COMMIT " + id + " ONE PHASE", State.COMMITTED);
+            end(connection, State.COMMITTED, "XA COMMIT " + id + " ONE PHASE");
         }
     }
 
-    private void end(Connection connection, String sql, State result) throws SQLException {
+    private void end(Connection connection, State result, String... statements)
+            throws SQLException {
         Database.execute(connection, "XA END " + id);
         state = State.UNCERTAIN;
-        Database.execute(connection, sql);
+        for (String sql : statements) {
+            Database.execute(connection, sql);
+        }
         state = result;
     }
 
@@ -224,7 +249,7 @@ final class MysqlTransaction implements WorkTransaction {
                         PartFailure.Code.UNAVAILABLE,
                         "joined transactions need newer procedures: run concordat schema apply --database URL");
             }
-            throw e;
+            throw noted(e);
         }
         if (answer == null) {
             return null;
@@ -325,6 +350,9 @@ final class MysqlTransaction implements WorkTransaction {
                 rollBackXa(connection);
             } else {
                 rollBackLocally(connection);
+            }
+            if (isServerReadOnly) {
+                Database.destroy(connection); // only a new one reaches the new primary
             }
             return Remains.ROLLED_BACK;
         } catch (SQLException | RuntimeException e) {
