@@ -109,6 +109,7 @@ public final class Database implements Transactions {
     public static void destroy(Connection connection) {
         try {
             connection.abort(Runnable::run);
+            showClosedToPool(connection);
         } catch (SQLException | RuntimeException unsupported) {
             try {
                 if (isMysql(connection)) {
@@ -117,6 +118,15 @@ public final class Database implements Transactions {
             } catch (SQLException killed) {
                 Log.LOG.log(Level.DEBUG, "a session has ended", killed);
             }
+        }
+    }
+
+    /** HikariCP drops a connection only after an error, and never tests one that is in demand. */
+    private static void showClosedToPool(Connection connection) {
+        try {
+            connection.createStatement().close();
+        } catch (SQLException closed) {
+            Log.LOG.log(Level.DEBUG, "a session has ended", closed);
         }
     }
 
