@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -139,13 +140,18 @@ func TestFaultsOfTheWorkAreNoLostConnection(t *testing.T) {
 
 	held, err := prepare(t, db, func(ctx context.Context, tx *sql.Tx) error { return insert(ctx, tx, order) })
 	must(t, err)
-	_, err = prepare(t, db, func(ctx context.Context, tx *sql.Tx) error {
-		ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond) // ends the wait for the row, and the connection
-		defer cancel()
-		return insert(ctx, tx, order)
+	eventually(t, "the server has ended the session before the refusal", func() bool {
+		_, err = prepare(t, db, func(ctx context.Context, tx *sql.Tx) error {
+			ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond) // ends the wait for the row, and the connection
+			defer cancel()
+			return insert(ctx, tx, order)
+		})
+		return !strings.Contains(fmt.Sprint(err), "the branch is being worked on")
 	})
 	must(t, held.Commit(t.Context()))
-	equal(t, errors.Is(err, concordat.ErrRefused), true)
+	if !errors.Is(err, concordat.ErrRefused) {
+		t.Error(err)
+	}
 }
 
 func TestAStalePlanIsAConflict(t *testing.T) {
