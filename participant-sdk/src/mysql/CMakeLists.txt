@@ -43,3 +43,5 @@ concordat_add_library(
     PRIVATE concordat_mysql_schema concordat::transport concordat::wire concordat_dep::fmt concordat_dep::mariadb
             concordat_tracing concordat_dep::json
     INSTALL mysql)
+# The relay uses only sessions. With a section for each function, the linker leaves the embedded migrations out of it.
+target_compile_options(concordat_mysql PRIVATE -ffunction-sections)
