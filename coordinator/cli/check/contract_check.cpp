@@ -14,6 +14,7 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
+#include <functional>
 #include <iterator>
 #include <stdexcept>
 #include <thread>
@@ -332,7 +333,7 @@ private:
     }
 
     void check_state(Case& one, const Json& step) {
-        const ContractAnswer answer = ask_state(one, step.value("capability", capability));
+        const ContractAnswer answer = wait_for_state(one, step.value("capability", capability));
         const std::string wanted = step.at("state");
         if (wanted == "forbidden") {
             require(answer, wanted,
@@ -432,7 +433,14 @@ private:
         }
     }
 
-    std::string state_of(const Case& one) { return cell(ask_state(one, capability).body, "state"); }
+    std::string state_of(const Case& one) {
+        return cell(wait_for_state(one, capability).body, "state");
+    }
+
+    /// A service may answer "later" while another call, or its recovery, is at work on the branch.
+    ContractAnswer wait_for_state(const Case& one, const std::string& shown) {
+        return repeat_while_later([&] { return ask_state(one, shown); });
+    }
 
     ContractAnswer ask_state(const Case& one, const std::string& shown) {
         ApiRequest request{.target = fmt::format("/v1/branches/{}/0", one.xid)};
@@ -463,11 +471,16 @@ private:
             request.headers.emplace_back(wire::work_header,
                                          wire::digest_of_value(payload_of(one, step)));
         }
+        return repeat_while_later([&] {
+            request.body = is_ballot ? ballot_of(step) : body_of(one, step, operation);
+            return exchange(secret.empty() ? participant_ : unauthenticated_, request);
+        });
+    }
+
+    static ContractAnswer repeat_while_later(const std::function<ContractAnswer()>& call) {
         const auto end = steady_clock::now() + patience;
         while (true) {
-            request.body = is_ballot ? ballot_of(step) : body_of(one, step, operation);
-            const ContractAnswer answer =
-                exchange(secret.empty() ? participant_ : unauthenticated_, request);
+            const ContractAnswer answer = call();
             const bool is_later =
                 answer.status == 425 || answer.status == 429 || answer.status == 503;
             if (!is_later || steady_clock::now() > end) {

@@ -18,8 +18,9 @@ def test_the_page_passes_the_check(database, page, pool, company):
         command = [program("concordat"), "-o", "json", "participant", "check", url, "--no", '{"vote": "no"}']
         command += ["--count", database.count_command(), *options]
         done = subprocess.run(command, capture_output=True, text=True, timeout=400, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return json.loads(done.stdout)
+        found = json.loads(done.stdout or "[]")
+        assert done.returncode == 0, ([one for one in found if one["verdict"] == "wrong"], done.stderr)
+        return found
 
     item = work("$id", result="7")
     runs = [

@@ -1,6 +1,7 @@
 """Each check of `concordat participant check` notices the mistake that it is there for."""
 
 import contextlib
+import itertools
 import json
 import threading
 
@@ -59,6 +60,7 @@ class Careless(Stub):
         self.mistake = mistake
         self.branches = {}  # key -> dict(state, work, epoch)
         self.effects = {}
+        self.questions = itertools.count()
         self.lock = threading.Lock()
         super().__init__(self.respond, raw=True, keep_alive=True)
         self.start()
@@ -84,6 +86,8 @@ class Careless(Stub):
     def state(self, path, capability):
         with self.lock:
             branch = self.branches.get(self.key(path))
+            if branch and self.has("often_busy") and next(self.questions) % 3 == 0:
+                return 503, {"retry_after_ms": 50}
             if branch and capability != "4f2a" and not self.has("capability_not_compared"):
                 return 403, {}
             if not branch and self.has("question_leaves_a_tombstone"):
@@ -228,6 +232,14 @@ def test_who_makes_none_is_right(careless, pool):
         assert "prepared" not in {branch["state"] for branch in idle.branches.values()}
     wrong = {finding["check"] for finding in findings if finding["verdict"] == "wrong"}
     assert done.returncode == 1 and wrong == {"inquiry", "peer"}, done.stdout
+
+
+@pytest.mark.parametrize("careless", ["often_busy"], indirect=True)
+@pytest.mark.parametrize("name", ["apart", "capability", "undecided"])
+def test_a_busy_branch_is_no_mistake(careless, name):
+    """MySQL's procedures answer a question with 503 while another call is at work on the branch."""
+    done, findings = examine(careless, "--only", name)
+    assert [one["verdict"] for one in findings if one["check"] == name] == ["right"], done.stdout
 
 
 @pytest.mark.parametrize("careless", MISTAKES, indirect=True)
