@@ -79,6 +79,9 @@ concordat::VoteCast place_order(concordat::PostgresBranch& branch, Order order) 
 // ------------------------------------------------------------------------------------ as a client
 
 std::optional<Order> find_order(Service& service, const std::string& id) {
+    if (service.query(sql("SELECT FROM customer_order WHERE id = $1", id)).rows.empty()) {
+        return std::nullopt; // nearly every key is new, and this is the cheapest way to see it
+    }
     const auto entries =
         concordat::rows_as<std::string, std::string, std::int64_t, std::int64_t>(service.query(
             sql("WITH RECURSIVE entry AS (SELECT 1 AS line, * FROM customer_order WHERE id = $1 "

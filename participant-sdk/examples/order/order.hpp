@@ -20,7 +20,9 @@ struct Order {
 /// Answers and events call the id "order".
 [[nodiscard]] inline nlohmann::json describe(const Order& order, const char* id = "order") {
     nlohmann::json json = order.cart;
-    json.update({{id, order.id}, {"customer", order.customer}, {"amount", order.amount}});
+    json[id] = order.id;
+    json["customer"] = order.customer;
+    json["amount"] = order.amount;
     return json;
 }
 

@@ -12,6 +12,10 @@ namespace {
 
 using ErrorKind = TransactionError::Kind;
 
+LibpqConnection& session_of(const ConnectionPool::Lease& lease) {
+    return dynamic_cast<LibpqConnection&>(*lease);
+}
+
 std::unexpected<TransactionError> not_committed(ErrorKind kind, std::string detail) {
     return std::unexpected(TransactionError{kind, std::move(detail)});
 }
@@ -59,23 +63,40 @@ LocalDatabase::LocalDatabase(PostgresOptions options, std::size_t connections)
     : options_(std::move(options)),
       pool_(libpq_sessions(options_), connections, options_.acquire_timeout) {}
 
+std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::acquire() {
+    return pool_.acquire(is_inside_work() ? ConnectionPool::Use::nested
+                                          : ConnectionPool::Use::other);
+}
+
 // The server may have closed an idle connection, and a commit must not be sent twice. If one is
 // dead, the pool drops all its idle connections.
 std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
-    const auto use = is_inside_work() ? ConnectionPool::Use::nested : ConnectionPool::Use::other;
-    if (auto lease = pool_.acquire(use);
-        !lease || dynamic_cast<LibpqConnection&>(**lease).is_alive()) {
+    if (auto lease = acquire(); !lease || session_of(*lease).is_alive()) {
         return lease;
     }
-    return pool_.acquire(use);
+    return acquire();
 }
 
+// As connect(), but a read may be sent twice, which saves the round trip that tests its connection.
 StatementResult LocalDatabase::query(const Statement& statement) {
-    const auto lease = connect();
-    if (!lease) {
-        throw NoConnection(lease.error().message);
+    for (bool is_first = true;; is_first = false) {
+        const auto lease = acquire();
+        if (!lease) {
+            throw NoConnection(lease.error().message);
+        }
+        LibpqConnection& session = session_of(*lease);
+        const bool may_repeat = is_first && session.only_reads(statement.sql);
+        if (is_first && !may_repeat && !session.is_alive()) {
+            continue;
+        }
+        try {
+            return run_alone(session, statement);
+        } catch (const pqxx::failure&) {
+            if (!may_repeat || session.is_usable()) {
+                throw;
+            }
+        }
     }
-    return run_alone(**lease, statement);
 }
 
 TransactionResult<void> LocalDatabase::transaction(const PostgresWork& work) {

@@ -26,6 +26,7 @@ public:
     [[nodiscard]] TransactionResult<void> transaction(const PostgresWork& work);
 
 private:
+    [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> acquire();
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> connect();
 
     const PostgresOptions options_;

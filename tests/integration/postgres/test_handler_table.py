@@ -81,14 +81,15 @@ PATHS = ("2pc", "single branch", "saga step", "local")
 class Served:
     """The handlers in a Service, behind a real node."""
 
-    def __init__(self, stack, server, folder):
+    def __init__(self, stack, server, folder, url_of=None):
         self.database = Database(server)
+        database_url = (url_of or server.url)(self.database.name)
         nodes = stack.enter_context(Cluster(1, folder, {"log.fsync": "false"}))
         nodes.start()
         self.node = nodes.nodes[0].url
         [port] = free_ports(1)
         self.url = f"http://127.0.0.1:{port}"
-        flags = ["--listen", f"127.0.0.1:{port}", "--database", self.database.url, "--coordinator", self.node]
+        flags = ["--listen", f"127.0.0.1:{port}", "--database", database_url, "--coordinator", self.node]
         self.process = Program("table", [program("handler_table"), *flags], folder / "table.log")
         stack.callback(self.process.kill)
         self.process.start()

@@ -320,9 +320,7 @@ StatementResult run_alone(Connection& connection, const Statement& statement) {
             libpq(connection).queue(command);
             return libpq(connection).send_queue();
         }
-        connection.begin({{"BEGIN"}});
-        libpq(connection).queue(command);
-        return connection.end({});
+        return libpq(connection).commit_alone(command);
     });
     if (!done) {
         throw_error(done.error(), statement.sql);

@@ -280,6 +280,34 @@ SqlDone LibpqConnection::end(Ending ending) {
     return sent;
 }
 
+// The renewal costs several times as much as a read by key. So a statement that comes a second time
+// is examined, and from then on runs without it if it only reads.
+SqlDone LibpqConnection::commit_alone(const Command& statement) {
+    StatementCache& cache = pipeline_.cache();
+    if (const std::string* check = may_retry_ ? cache.check_of_read(statement.sql) : nullptr) {
+        queue(statement);
+        SqlDone read =
+            send(check->empty() ? Requests() : Requests{{{*check}, Request::Kind::type_check}});
+        if (read) { // otherwise reset() finds out whether the cache is to blame
+            work_ = {};
+        }
+        return read;
+    }
+    begin({{"BEGIN"}});
+    queue(statement);
+    Rows reading;
+    const bool examines = may_retry_ && cache.may_only_read(statement.sql);
+    if (examines) {
+        work_.queue.push_back({into(reading, StatementCache::reading_query(statement.sql)),
+                               Request::Kind::type_check});
+    }
+    SqlDone committed = end({});
+    if (committed && examines) {
+        cache.add_reading(statement.sql, reading);
+    }
+    return committed;
+}
+
 SqlDone LibpqConnection::roll_back() {
     drop_queue();
     if (!work_.opening.empty() || work_.failed_opening) {

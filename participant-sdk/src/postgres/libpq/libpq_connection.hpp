@@ -49,6 +49,12 @@ public:
     [[nodiscard]] bool is_in_transaction() const override;
     [[nodiscard]] bool is_alive() { return pipeline_.is_alive(); }
 
+    /// Runs a statement about rows in a transaction of its own, and leaves the session as new.
+    [[nodiscard]] SqlDone commit_alone(const Command& statement);
+    /// Whether commit_alone() has found that this text only reads.
+    [[nodiscard]] bool only_reads(const std::string& sql) {
+        return pipeline_.cache().check_of_read(sql) != nullptr;
+    }
     /// Queues a statement of the service. With a `refusal`, it fails unless it changes a row.
     void queue(Command statement, std::optional<std::string> refusal = {});
     void drop_queue() noexcept { work_.queue.clear(); }

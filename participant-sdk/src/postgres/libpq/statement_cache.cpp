@@ -53,6 +53,17 @@ constexpr const char* sql_types_of_tables =
     "AND d.objid = p.oid AND d.deptype = 'e') "
     "GROUP BY p.oid, p.proretset, n.nspname, p.proname HAVING bool_and(t.typtype <> 'p')) AS f";
 
+// It finds a reason why the text ($1) may do more than read. Every write takes a stronger lock than
+// a read. Views, foreign tables and policies can call any function. A function that is not volatile
+// can still call a volatile one, unless it is built in or written in C.
+constexpr const char* sql_more_than_reading =
+    "SELECT FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation "
+    "WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation' AND (l.mode <> 'AccessShareLock' "
+    "OR l.relation >= 16384 AND (c.relkind IN ('v', 'f') OR c.relrowsecurity)) "
+    "UNION ALL SELECT FROM pg_proc p JOIN pg_language g ON g.oid = p.prolang "
+    "WHERE (p.provolatile = 'v' OR p.oid >= 16384 AND g.lanname <> 'c') "
+    "AND strpos(lower($1::text), lower(p.proname)) > 0";
+
 } // namespace
 
 const std::string* StatementCache::find(const std::string& sql) const {
@@ -91,8 +102,36 @@ void StatementCache::add_types(const Rows& answer) {
     }
 }
 
+bool StatementCache::may_only_read(const std::string& sql) const {
+    return names_.contains(sql) && !reads_.contains(sql);
+}
+
+Command StatementCache::reading_query(const std::string& sql) {
+    return {fmt::format("SELECT (SELECT string_agg(one, ' AND ') FROM ({}) AS types (one)) "
+                        "WHERE NOT EXISTS ({})",
+                        sql_types_of_tables, sql_more_than_reading),
+            {sql}};
+}
+
+void StatementCache::add_reading(const std::string& sql, const Rows& answer) {
+    if (!names_.contains(sql)) {
+        return;
+    }
+    std::optional<std::string>& check = reads_[sql];
+    if (answer.size() == 1) {
+        const bool has_types = placeholders_in(sql) > 0 && !answer.is_null(0, 0);
+        check = has_types ? fmt::format("SELECT WHERE true OR {}", answer.text(0, 0)) : "";
+    }
+}
+
+const std::string* StatementCache::check_of_read(const std::string& sql) const {
+    const auto found = reads_.find(sql);
+    return found != reads_.end() && found->second ? &*found->second : nullptr;
+}
+
 void StatementCache::clear() {
     names_.clear();
+    reads_.clear();
     condition_.clear();
     needs_deallocation_ = true;
 }

@@ -16,10 +16,14 @@
 //
 // Only a service's statements need that: those of the SDK say the types of their values.
 //
+// The cache also remembers which statements only read tables, and run no code of the service in the
+// server. They leave nothing in the session, and need a check of their own tables alone.
+//
 // Threading: one thread at a time.
 
 #include "participant-sdk/src/postgres/connection.hpp"
 
+#include <optional>
 #include <string>
 #include <unordered_map>
 
@@ -40,6 +44,14 @@ public:
     /// " WHERE true OR …", for a SELECT without FROM; empty while no table is known.
     [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
 
+    /// Whether the text is prepared, and reading_query() has not been answered for it.
+    [[nodiscard]] bool may_only_read(const std::string& sql) const;
+    /// Asks whether the text only reads. It must follow it in a transaction without other work.
+    [[nodiscard]] static Command reading_query(const std::string& sql);
+    void add_reading(const std::string& sql, const Rows& answer);
+    /// Null unless the text only reads. Else the statement that checks its types, or an empty one.
+    [[nodiscard]] const std::string* check_of_read(const std::string& sql) const;
+
     /// Forgets all statements, and takes no new ones until deallocated().
     void clear();
     /// clear(), because a table has changed.
@@ -52,6 +64,8 @@ public:
 
 private:
     std::unordered_map<std::string, std::string> names_; ///< by their texts
+    /// The answers of check_of_read() by their texts, or nothing if the text does more than read.
+    std::unordered_map<std::string, std::optional<std::string>> reads_;
     std::string condition_;
     bool needs_deallocation_ = true; ///< a pooler may pass on a session with statements of others
     bool is_disabled_ = false;
