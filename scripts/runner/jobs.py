@@ -176,7 +176,7 @@ JOBS = (
         "orders",
         Pytest(("integration/orders",), without=_SHOP_TESTS),
         ("pytest", "postgres", "pgbackrest", "spans", "proxies", "networks", "http", "python", "tutorial"),
-        programs(BUILD_PROGRAMS, *_EXAMPLES, "slow_names.so"),
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "sale_client", "slow_names.so"),
         after=("fetch-broker",),
         wants=(needs.namespaces,),
     ),

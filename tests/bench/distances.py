@@ -39,16 +39,28 @@ class Bench:
             site.wait(lambda role=role: call("GET", f"https://{role}-1:8080/readyz").status == 200, "it is ready")
         self.orders(32, ROWS)  # The services open their connections.
 
-    def orders(self, clients, rows):
+    def load(self, clients, *options, rows=ROWS, seconds=None, warm_up=None):
         files = self.site.files
-        figures = figures_of(
+        return figures_of(
             "concordat_load",
-            *("--clients", clients, "--rows", rows, "--seconds", self.seconds, "--warm-up", 0.5 + clients / 100),
-            *("--url", f"https://{self.site.leader()}:8700", "--json", "-"),
-            *("--ca", files / "ca/ca.pem", "--token-file", files / "services/order/token"),
-            *("--branch", f"order={ORDER}", "--branch", f"inventory={GOODS}"),
+            *("--clients", clients, "--rows", rows, "--seconds", seconds or self.seconds),
+            *(
+                "--warm-up",
+                warm_up or 0.5 + clients / 100,
+                "--url",
+                f"https://{self.site.leader()}:8700",
+                "--json",
+                "-",
+            ),
+            *("--ca", files / "ca/ca.pem", "--token-file", files / "services/order/token", *options),
         )
+
+    def wait_until_settled(self):
         self.site.wait(lambda: not self.site.sql("order", "TABLE pg_prepared_xacts"), "no branch is prepared")
+
+    def orders(self, clients, rows):
+        figures = self.load(clients, "--branch", f"order={ORDER}", "--branch", f"inventory={GOODS}", rows=rows)
+        self.wait_until_settled()
         return figures | {"waiting_events": self.site.sql("order", "SELECT count(*) FROM concordat_outbox")[0][0]}
 
     def databases_alone(self):

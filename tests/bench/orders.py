@@ -1,14 +1,17 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--peer-url http://127.0.0.1:9000/orders] [--before BUILD] [--production]
+        [--to-leader] [--by-hand | --reads | --before BUILD | --production] [--peer-url http://127.0.0.1:9000/orders]
 
-One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. The ceiling sends
-the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run in turns; the
-round with the median share counts. --peer-url names another coordinator's service that runs already, with databases of its own: it gets
-each order as a POST, like the order service's own `POST /orders`, and is measured in turns with both. Build concordat_load, orders_ceiling, concordatd and both services first.
---before compares with the node and the services of another build directory instead, in turns.
---production uses the settings of `concordat init`: three nodes, TLS, tokens and `strict`. It also needs the program concordat.
+One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
+`POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its transaction straight to the leader instead.
+The ceiling sends the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run
+in turns; the round with the median share counts. publish.py lists the programs to build.
+--by-hand compares with two services that use prepared transactions without a coordinator.
+--reads compares a read by Service::query() with one by libpq.
+--before compares with the node and the services of another build directory, in turns.
+--production uses the settings of `concordat init`: three nodes, TLS, tokens and `strict`.
+--peer-url names another coordinator's service that runs already, with databases of its own. It gets the same POST, in turns.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from pathlib import Path
 from load_generator_runs import SOURCE, compared, machine, programs_of  # also finds the harness
 from postgres import PostgresCluster
 from shop import Shop
-from stack import Cluster, Program, program, wait_until
+from stack import Cluster, Program, free_ports, program, wait_until
 
 sys.path.append(str(SOURCE / "tests" / "integration" / "orders"))
 
@@ -54,7 +57,9 @@ class Bench:
     services: Sequence[Program]
     seconds: float
     warm_up: float = 2
-    credentials: Sequence[object] = ()  # options of the load generator
+    orders_url: str = ""  # of the order service
+    trust: Sequence[object] = ()  # options of the load generator, as are the next
+    token: Sequence[object] = ()
 
     def fill(self) -> None:
         for database, table, name in ((Shop.ORDERS, "customer_balance", "customer"), (Shop.INVENTORY, "stock", "sku")):
@@ -79,33 +84,66 @@ class Bench:
                           "--warm-up", self.warm_up, "--pid", self.postgres.pid(), "--orders", self.postgres.url(Shop.ORDERS),
                           "--inventory", self.postgres.url(Shop.INVENTORY))
 
-    def orders(self, clients: int, protocol: str) -> dict:
+    def load(self, clients: int, url: str, *options: object) -> dict:
         self.empty()
-        node = self.leader()
-        processes = [self.postgres.pid(), node.pid, *(service.pid for service in self.services)]
+        processes = [self.postgres.pid(), self.leader().pid, *(service.pid for service in self.services)]
         return figures_of("concordat_load", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
-                          "--warm-up", self.warm_up, "--protocol", protocol, "--url", node.url, "--json", "-", *self.credentials,
-                          "--branch", f"{Shop.ORDER_PARTICIPANT}={ORDER}", "--branch", f"{Shop.INVENTORY_PARTICIPANT}={GOODS}",
+                          "--warm-up", self.warm_up, "--url", url, "--json", "-", *options,
                           *(word for process in processes for word in ("--pid", process)))
 
+    def orders(self, clients: int, protocol: str) -> dict:
+        """Submits their transactions straight to the leader."""
+        return self.load(clients, self.leader().url, "--protocol", protocol, *self.trust, *self.token,
+                         "--branch", f"{Shop.ORDER_PARTICIPANT}={ORDER}", "--branch", f"{Shop.INVENTORY_PARTICIPANT}={GOODS}")
+
+    def posts(self, clients: int, protocol: str, url: str = "") -> dict:
+        """Sends them as customers do, by default to the order service."""
+        body = ORDER.replace("{", f'{{"protocol":"{protocol}",', 1)
+        return self.load(clients, url or f"{self.orders_url}/orders", "--request", body, "--idempotency-key", *self.trust)
+
+    @contextmanager
+    def services_by_hand(self) -> Iterator[str]:
+        """Starts the two services of orders_by_hand on the shop's databases, and gives the URL for orders."""
+        ports = dict(zip((Shop.INVENTORY, Shop.ORDERS), free_ports(2), strict=True))
+        with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+            for database, port in ports.items():
+                command = [program("orders_by_hand"), "--port", port, "--database", self.postgres.url(database)]
+                command += ["--inventory", f"http://127.0.0.1:{ports[Shop.INVENTORY]}"] * (database == Shop.ORDERS)
+                service = Program(database, command, Path(folder) / f"{database}.log")
+                stack.callback(service.kill)
+                service.start()
+                service.wait_for_url(f"http://127.0.0.1:{port}/")
+            yield f"http://127.0.0.1:{ports[Shop.ORDERS]}/orders"
+
+    def beside_services_by_hand(self, clients: int, rounds: int) -> list[tuple[dict, dict]]:
+        """Returns the figures of Concordat and of the services by hand, a pair for each round."""
+        with self.services_by_hand() as url:
+            return [(self.posts(clients, "2pc"), self.posts(clients, "2pc", url)) for _ in range(rounds)]
+
+    def reads(self, rounds: int) -> list[tuple[float, float]]:
+        """Returns the rates of query() and of libpq, a pair for each round."""
+        return list(map(tuple, figures_of("reads_bench", self.postgres.url(Shop.INVENTORY), ROWS, self.seconds, rounds)))
+
     def peer(self, clients: int, url: str) -> str:
-        figures = figures_of("concordat_load", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
-                             "--url", url, "--json", "-", "--request", ORDER)
+        figures = self.posts(clients, "2pc", url)
         return f"{clients:>7} {'peer':>8} {figures['per_second']:>8.0f} {'':>12} {figures['latency_ms']['p50']:>7.1f} {'':>6} {figures['latency_ms']['p99']:>7.1f}"
 
-    def median_round(self, clients: int, protocol: str, rounds: int) -> tuple[dict, dict]:
+    def median_round(self, send: Send, clients: int, protocol: str, rounds: int) -> tuple[dict, dict]:
         """Returns the figures of the databases alone and of the orders, from the round with the median share."""
-        pairs = [(self.alone(clients), self.orders(clients, protocol)) for _ in range(rounds)]
+        pairs = [(self.alone(clients), send(self, clients, protocol)) for _ in range(rounds)]
         return sorted(pairs, key=lambda pair: pair[1]["per_second"] / pair[0]["per_second"])[rounds // 2]
 
-    def row(self, clients: int, protocol: str, rounds: int) -> str:
-        alone, orders = self.median_round(clients, protocol, rounds)
+    def row(self, send: Send, clients: int, protocol: str, rounds: int) -> str:
+        alone, orders = self.median_round(send, clients, protocol, rounds)
         cost = orders["cpu_ms_per_transaction"]
         return (f"{clients:>7} {protocol:>8} {orders['per_second']:>8.0f} {alone['per_second']:>6.0f} "
                 f"{orders['per_second'] / alone['per_second']:>5.0%} "
                 f"{orders['latency_ms']['p50']:>7.1f} {alone['latency_ms']['p50']:>6.1f} {orders['latency_ms']['p99']:>7.1f} "
                 + " ".join(f"{value:>{len(name)}.2f}" for name, value in zip(PROCESSES, cost, strict=True))
                 + f" {alone['cpu_ms_per_transaction'][0]:>6.2f} {cost[0] / alone['cpu_ms_per_transaction'][0]:>5.1f}")
+
+
+Send = Callable[[Bench, int, str], dict]  # Bench.posts or Bench.orders
 
 
 @contextmanager
@@ -117,7 +155,7 @@ def started(seconds: float, build: Path | None = None) -> Iterator[Bench]:
         with cluster, closing(shop):
             cluster.start()
             shop.start()
-            bench = Bench(postgres, cluster.wait_for_leader, shop.services, seconds)
+            bench = Bench(postgres, cluster.wait_for_leader, shop.services, seconds, orders_url=shop.orders_url)
             bench.fill()
             yield bench
 
@@ -127,8 +165,8 @@ def started_for_production(seconds: float) -> Iterator[Bench]:
     with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres, ExitStack() as stack:
         site = Site(stack, Path(folder), postgres=postgres)
         client = site.files / "services" / "order"
-        credentials = ("--ca", client / "ca.crt", "--token-file", client / "token")
-        bench = Bench(postgres, site.leader, [site.order, site.inventory], seconds, credentials=credentials)
+        bench = Bench(postgres, site.leader, [site.order, site.inventory], seconds, orders_url=site.order.url,
+                      trust=("--ca", client / "ca.crt"), token=("--token-file", client / "token"))
         bench.fill()
         yield bench
 
@@ -140,24 +178,36 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=8, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--peer-url", help="another coordinator's service, for comparison")
+    parser.add_argument("--to-leader", action="store_true", help="submit the transactions straight to the leader")
     set_up = parser.add_mutually_exclusive_group()
+    set_up.add_argument("--by-hand", action="store_true", help="compare with two services without a coordinator")
+    set_up.add_argument("--reads", action="store_true", help="compare query() with libpq")
     set_up.add_argument("--production", action="store_true", help="three nodes, TLS, tokens and strict services")
     set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
     chosen = parser.parse_args()
     loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]
     print(f"machine: {machine()}", flush=True)
     start = started_for_production if chosen.production else started
+    send = Bench.orders if chosen.to_leader else Bench.posts
     with start(chosen.seconds) as bench:
+        if chosen.reads:
+            print(f"query(): {compared(bench.reads(chosen.rounds), 'libpq')}")
+            return
+        if chosen.by_hand:
+            for clients in chosen.clients:
+                pairs = [(one["per_second"], other["per_second"]) for one, other in bench.beside_services_by_hand(clients, chosen.rounds)]
+                print(f"{clients} clients: {compared(pairs, 'by hand')}", flush=True)
+            return
         if chosen.before:
             with started(chosen.seconds, chosen.before) as before:
                 for load in loads:
-                    pairs = [(bench.orders(*load)["per_second"], before.orders(*load)["per_second"]) for _ in range(chosen.rounds)]
+                    pairs = [(send(bench, *load)["per_second"], send(before, *load)["per_second"]) for _ in range(chosen.rounds)]
                     print(f"{load[0]} clients, {load[1]}: {compared(pairs)}", flush=True)
             return
         print("                  orders a second       p50 in ms       p99  processor time of an order in ms\n"
               f"clients protocol  placed  alone share  placed  alone   in ms {' '.join(PROCESSES)}  alone times", flush=True)
         for clients, protocol in loads:
-            print(bench.row(clients, protocol, chosen.rounds), flush=True)
+            print(bench.row(send, clients, protocol, chosen.rounds), flush=True)
             if chosen.peer_url:
                 print(bench.peer(clients, chosen.peer_url), flush=True)
 

@@ -1,8 +1,8 @@
-"""Measures every figure of docs/performance.md and of the README's "Speed", and writes them into the pages.
+"""Measures the figures of docs/performance.md, of the page on hot rows and of the README, and writes them there.
 
     build/venv/bin/python tests/bench/publish.py [--only orders sagas] [--seconds 1] [--rounds 3] [--events 500000]
 
-It takes about a quarter of an hour. Build the programs first: see README.md.
+It takes about twenty minutes. Build the programs first: see README.md.
 """
 
 import argparse
@@ -14,6 +14,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
+from itertools import product
 from pathlib import Path
 from statistics import median
 
@@ -22,10 +23,10 @@ sys.path += [str(HERE / "languages"), str(HERE.parent / "house")]
 
 import cuts
 import distances
-import hot_rows
 import load_generator_runs as coordinator
 import orders
 import run as languages
+import sale
 import tpcc_runs
 from kafka import VERSION as KAFKA_VERSION
 from language import Language
@@ -38,11 +39,20 @@ PROGRAMS = (
     *("concordatd", "concordat", "concordat-relay", "order-service", "inventory-service", "kafka_probe"),
     *("concordat_load", "concordat_http_ceiling", "orders_ceiling", "relay_ceiling"),
     *("tpcc_service", "tpcc_terminals", "shipping-consumer", "delay_line", "slow_syncs.so"),
+    *("orders_by_hand", "reads_bench", "reserving_inventory"),
 )
 README, TRANSLATION = "README.md", "docs/zh/README.md"
-PAGES = (README, TRANSLATION, "docs/performance.md", "docs/guides/locks.md")
+PAGES = (README, TRANSLATION, "docs/performance.md", "docs/guides/hot-rows.md")
 MEASURED = re.compile(r"(<!-- measured: (\w+) -->).*?(<!-- end -->)", re.DOTALL)
 PROTOCOLS = {"2pc": "two-phase", "3pc": "three-phase"}
+RECEIVERS = {"`POST /orders`": orders.Bench.posts, "the leader": orders.Bench.orders}
+SHAPES = {
+    "2pc": "2PC",
+    "lock": "2PC with a lock",
+    "reservation": "a reservation",
+    "pivot": "a pivot",
+    "pivot with slots": f"a pivot with {sale.SLOTS} slots",
+}
 CLIENTS = 32  # of services with a database
 WARM_UP_SECONDS = 0.5
 PAIRS = 5  # of the two leading measurements
@@ -162,13 +172,12 @@ def measure_distances(chosen: argparse.Namespace, folder: Path) -> Texts:
 
 def order_rows(bench: orders.Bench, clients: int, rounds: int) -> list[Row]:
     bench.warm_up = WARM_UP_SECONDS
-    bench.orders(clients, "2pc")  # The services open their connections, and prepare their statements.
+    bench.posts(clients, "2pc")  # The services open their connections, and prepare their statements.
     rows = []
-    for protocol, title in PROTOCOLS.items():
-        alone, load = bench.median_round(clients, protocol, rounds)
-        rows.append(
-            {"protocol": title, "clients": clients, "orders/s": rate(load), **compared(load, alone, "baseline")}
-        )
+    for (receiver, send), (protocol, title) in product(RECEIVERS.items(), PROTOCOLS.items()):
+        alone, load = bench.median_round(send, clients, protocol, rounds)
+        names = {"sent to": receiver, "protocol": title, "clients": clients}
+        rows.append({**names, "orders/s": rate(load), **compared(load, alone, "baseline")})
     return rows
 
 
@@ -184,6 +193,22 @@ def measure_orders(chosen: argparse.Namespace, _: Path) -> Texts:
         bench.seconds = chosen.seconds
         rows += order_rows(bench, 1, chosen.rounds)
     return {"orders": table(rows)}
+
+
+def measure_by_hand(chosen: argparse.Namespace, _: Path) -> Texts:
+    with orders.started(2 * chosen.seconds) as bench:
+        bench.warm_up = WARM_UP_SECONDS
+        pairs = bench.beside_services_by_hand(CLIENTS, 1 + PAIRS)[1:]  # In the first, they open their connections.
+    load, base = sorted(pairs, key=lambda pair: pair[0]["per_second"] / pair[1]["per_second"])[PAIRS // 2]
+    row = {"clients": CLIENTS, "orders/s": rate(load), **compared(load, base, "services by hand")}
+    return {"by_hand": table([row])}
+
+
+def measure_reads(chosen: argparse.Namespace, _: Path) -> Texts:
+    with orders.started(chosen.seconds) as bench:
+        reads, base = sorted(bench.reads(PAIRS), key=lambda pair: pair[0] / pair[1])[PAIRS // 2]
+    row: Row = {"reads/s": f"{reads:,.0f}", "baseline": f"{base:,.0f}", "relative rate": f"{reads / base:.0%}"}
+    return {"reads": table([row])}
 
 
 def measure_throughput(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -234,16 +259,21 @@ def measure_libraries(chosen: argparse.Namespace, folder: Path) -> Texts:
     return {"libraries": table([row(name) for name in loads if name != "cpp"])}
 
 
-def measure_sale(chosen: argparse.Namespace, _: Path) -> Texts:
-    with hot_rows.started("cpp", 2 * chosen.seconds) as shop:
-        rates = shop.compare_sales(chosen.rounds)
-    headings = (
-        "lock taken by the sale's orders",
-        f"sale, orders/s of {hot_rows.MANY} clients",
-        f"other goods, orders/s of {hot_rows.FEW} clients",
-    )
-    rows = (["none", *rates[:2]], ["the article", *rates[2:]])
-    return {"sale": table([dict(zip(headings, cells, strict=True)) for cells in rows])}
+def measure_sale(chosen: argparse.Namespace, folder: Path) -> Texts:
+    runs = sale.measure(folder, 3 * chosen.seconds, chosen.rounds)
+    rows: list[Row] = [
+        {
+            "shape of the sale's orders": title,
+            "sale, orders/s": f"{runs[shape]['sale']:.0f}",
+            "of a bare `UPDATE`": f"{runs[shape]['share']:.0%}",
+            "other goods, orders/s": f"{runs[shape]['others']:.0f}",
+        }
+        for shape, title in SHAPES.items()
+    ]
+    bare = runs["bare"]
+    limits = f"A bare `UPDATE` of one row commits {bare['sale']:.0f} times a second.\n"
+    limits += f"Without a sale, the other goods reach {bare['others']:.0f} orders a second."
+    return {"sale": f"{table(rows)}\n\n{limits}"}
 
 
 def measure_cuts(chosen: argparse.Namespace, _: Path) -> Texts:
@@ -291,6 +321,8 @@ PARTS: dict[str, Callable[[argparse.Namespace, Path], Texts]] = {
     "tpcc": measure_tpcc,
     "production": measure_production,
     "orders": measure_orders,
+    "by_hand": measure_by_hand,
+    "reads": measure_reads,
     "throughput": measure_throughput,
     "sagas": measure_sagas,
     "libraries": measure_libraries,

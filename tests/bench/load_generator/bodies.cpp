@@ -30,6 +30,9 @@ std::string body_of(const Options& options) {
     if (!options.own_request.empty()) {
         return options.own_request;
     }
+    if (!options.own_transaction.empty()) {
+        return options.own_transaction;
+    }
     const bool is_saga = options.protocol == "saga";
     std::string body = R"({"protocol":")" + options.protocol + R"(",")" +
                        (is_saga ? "steps" : "branches") + R"(":[)";

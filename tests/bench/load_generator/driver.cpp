@@ -153,6 +153,9 @@ void Driver::start_transaction(std::shared_ptr<Attempt> attempt) {
         request.method = "PUT";
         request.target += random_xid();
     }
+    if (options_.sends_key) {
+        request.headers.set("Idempotency-Key", random_xid());
+    }
     if (!options_.token.empty()) {
         request.headers.set("Authorization", "Bearer " + options_.token);
     }

@@ -95,10 +95,16 @@ void add_flags(CLI::App& app, Options& options) {
     app.add_option("--request", options.own_request,
                    "body of a POST to --url, with its path, at a service that begins the "
                    "transactions itself; any 2xx is a commit; {row} as above");
+    app.add_flag("--idempotency-key", options.sends_key,
+                 "with --request: each has a new Idempotency-Key")
+        ->needs("--request");
+    app.add_option("--transaction", options.own_transaction,
+                   "the whole body of each transaction, whose participants run already; {row} as "
+                   "above")
+        ->excludes("--branch", "--request");
     app.add_option("--lock", options.lock, "a lock that each transaction holds; {row} as above");
     app.add_option("--token-file", options.token_file,
-                   "with --branch: the file with the client's token")
-        ->needs("--branch");
+                   "with --branch or --transaction: the file with the client's token");
     app.add_option("--rows", options.rows, "how many numbers {row} takes, in turn");
     app.add_option("--threads", options.threads, "io threads of this program");
     app.add_flag("!--no-batch", options.batch, "participants take single operations only");
@@ -162,7 +168,7 @@ int run(Options options) {
     threads.start();
     NoopParticipants participants(threads, options.batch, *tls);
     transport::Client client(threads, client_options(options, *tls));
-    if (options.own_branches.empty() && options.own_request.empty()) {
+    if (options.hosts_participants()) {
         if (const auto ready = start(participants, client, *origins, options.plain); !ready) {
             std::cerr << "concordat_load: " << ready.error() << '\n';
             return 3;

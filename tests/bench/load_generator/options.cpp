@@ -43,6 +43,9 @@ std::expected<std::vector<transport::Origin>, std::string> validate(const Option
             return std::unexpected("--branch must be NAME=PAYLOAD, and is " + branch);
         }
     }
+    if (!options.token_file.empty() && options.hosts_participants()) {
+        return std::unexpected("--token-file needs --branch or --transaction");
+    }
     if (options.payload_bytes > 100'000) {
         return std::unexpected("--payload-bytes must be at most 100000");
     }

@@ -33,6 +33,9 @@ struct Options {
     // Instead: the body of a POST to a service that begins the transactions itself, at the path of
     // the URLs. Any 2xx answer is a commit.
     std::string own_request;
+    bool sends_key = false; // each of those requests has an Idempotency-Key of its own
+    // Instead of the branches: the whole body of each transaction, with "{row}" as above.
+    std::string own_transaction;
     std::string lock;          // the lock that each transaction holds, with "{row}" as above
     std::string token_file;    // for nodes that have an access file
     std::string token;         // its content
@@ -44,6 +47,10 @@ struct Options {
     std::chrono::milliseconds request_timeout{30000};
     std::string json_path;      // "-" = standard output instead of the table; "" = none
     std::string label = "load"; // copied into the report
+
+    [[nodiscard]] bool hosts_participants() const {
+        return own_branches.empty() && own_request.empty() && own_transaction.empty();
+    }
 };
 
 // Origins of options.urls, or a sentence that says which value is wrong.

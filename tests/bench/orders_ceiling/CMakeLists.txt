@@ -4,3 +4,9 @@ concordat_add_executable(
     OUTPUT orders_ceiling
     SOURCES orders_ceiling.cpp
     PRIVATE concordat_load_parts concordat_command_line concordat_dep::fmt concordat_dep::pq)
+
+# Its second baseline: two services without a coordinator.
+concordat_add_executable(
+    orders_by_hand
+    SOURCES orders_by_hand.cpp
+    PRIVATE concordat::participant concordat::transport concordat_command_line concordat_dep::json concordat_dep::pq)

@@ -8,6 +8,7 @@
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "tests/bench/load_generator/histogram.hpp"
 #include "tests/bench/load_generator/observation.hpp"
+#include "tests/bench/orders_ceiling/statements.hpp"
 
 #include <fmt/format.h>
 #include <libpq-fe.h>
@@ -40,17 +41,6 @@ struct Options {
     double seconds = 10;
     double warm_up_seconds = 2;
 };
-
-// As the examples have them (participant-sdk/examples), and what outbox::publish() writes.
-constexpr const char* pay = "UPDATE customer_balance SET balance = balance - $2::bigint "
-                            "WHERE customer = $1 AND balance >= $2::bigint";
-constexpr const char* place = "INSERT INTO customer_order (id, customer, sku, quantity, amount) "
-                              "VALUES ($1, $2, $3, $4::bigint, $5::bigint)";
-constexpr const char* announce = "INSERT INTO concordat_outbox (topic, key, type, payload) VALUES "
-                                 "('order', convert_to($1, 'UTF8'), 'order.placed', "
-                                 "convert_to($2, 'UTF8'))";
-constexpr const char* take = "UPDATE stock SET quantity = quantity - $2::bigint "
-                             "WHERE sku = $1 AND quantity >= $2::bigint";
 
 class Session {
 public:
