@@ -110,7 +110,8 @@ public:
     /// For routes and tasks: runs one statement on the service's PostgreSQL database, and commits
     /// it at once. It is never part of a distributed transaction, so a handler must use its branch
     /// instead. It runs at read committed. Throws pqxx::sql_error, or pqxx::broken_connection if
-    /// no connection is available or the outcome is unknown.
+    /// no connection is available or the outcome is unknown. A statement that only reads tables is
+    /// sent once more if its connection breaks.
     StatementResult query(const Statement& statement);
     /// For routes and tasks: runs `work` in one transaction of that database, and commits it after
     /// a yes, without a coordinator. `work` may run twice, as a handler may. Its hooks run before

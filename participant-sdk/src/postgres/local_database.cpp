@@ -77,7 +77,7 @@ std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
     return acquire();
 }
 
-// As connect(), but a read may be sent twice, which saves the round trip that tests its connection.
+// A read may be sent twice, so it needs no round trip that tests its connection, as connect() has.
 StatementResult LocalDatabase::query(const Statement& statement) {
     for (bool is_first = true;; is_first = false) {
         const auto lease = acquire();

@@ -13,6 +13,8 @@ TIMES = 4  # The second run examines a statement, and later ones rely on the res
 BY_KEY = "SELECT quantity FROM stock WHERE sku = $1"
 TABLES = """
 CREATE FUNCTION "Leave"() RETURNS text STABLE LANGUAGE sql AS $$ SELECT set_config('app.left', 'yes', false) $$;
+CREATE FUNCTION Übrig() RETURNS text STABLE LANGUAGE sql AS $$ SELECT "Leave"() $$;
+CREATE FUNCTION leave() RETURNS text STABLE LANGUAGE sql AS $$ SELECT "Leave"() $$;
 CREATE VIEW leaving_view AS SELECT "Leave"();
 CREATE FUNCTION on_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM "Leave"(); RETURN NEW; END $$;
 CREATE TABLE triggered (name text);
@@ -39,6 +41,8 @@ def served(heard, tmp_path_factory):
         folder = tmp_path_factory.mktemp("reads")
         served = Served(stack, heard.cluster, folder, lambda name: heard.url(name).replace("//concordat@", "//reader@"))
         served.database.execute(TABLES)
+        # Sessions that begin from now on know the capitals of all alphabets, as they do in most databases.
+        served.database.execute("UPDATE pg_database SET datctype = 'C.UTF-8' WHERE datname = current_database()")
         assert served.query("SELECT current_user") == ["reader"]
         yield served
 
@@ -47,7 +51,9 @@ def repeat(served, *words):
     return [served.query(*words) for _ in range(TIMES)][-1]
 
 
-@pytest.mark.parametrize(("words", "statements"), [((BY_KEY, "desk"), 2), (("SELECT min(quantity) FROM stock",), 1)])
+@pytest.mark.parametrize(
+    ("words", "statements"), [((BY_KEY, "desk"), 2), (("SELECT min(quantity) AS random_id FROM stock",), 1)]
+)
 def test_a_known_read_travels_with_at_most_its_check_of_types(served, heard, words, statements):
     repeat(served, *words)
     heard.trips.clear()
@@ -60,6 +66,8 @@ def test_a_known_read_travels_with_at_most_its_check_of_types(served, heard, wor
     [
         "SELECT set_config('app.left', 'yes', false)",
         'SELECT "Leave"()',
+        "SELECT Übrig()",
+        "SELECT public.LEAVE/**/()",
         "TABLE leaving_view",
         "TABLE guarded",
         "WITH written AS (INSERT INTO triggered VALUES ('a') RETURNING name) TABLE written",
@@ -71,6 +79,12 @@ def test_a_query_leaves_nothing_in_the_session(served, statement):
         assert len(served.query(statement)) == 1
         assert served.database.execute("SELECT count(*) FROM pg_locks WHERE objid = 7") == [(0,)]
         assert served.query("SELECT current_setting('app.left', true) = 'yes'") != ["t"]
+
+
+def test_a_write_that_a_rule_replaces_leaves_nothing_in_the_session(served):
+    for _ in range(TIMES):
+        served.query("UPDATE pg_settings SET setting = $1 WHERE name = 'work_mem'", "777")
+        assert served.query("SELECT current_setting('work_mem')") != ["777kB"]
 
 
 @pytest.mark.parametrize(
@@ -100,8 +114,11 @@ def test_a_write_is_not_sent_again_if_its_connection_breaks(served):
     assert served.database.execute("SELECT last_value FROM tries") == [(TIMES + 1,)]
 
 
-def test_a_read_passes_the_migration_of_another_table(served):
+def test_a_read_passes_the_migration_of_another_table(served, heard):
+    """If it waited, it would still succeed, in a second attempt after the lock timeout."""
     assert repeat(served, "SELECT count(*) FROM note WHERE text = $1", "a") == ["0"]
     repeat(served, BY_KEY, "desk")
     with migration_of("note", served.database):
+        heard.trips.clear()
         assert served.query(BY_KEY, "desk") == ["0"]
+        assert sum(BY_KEY in trip for trip in heard.trips) == 1

@@ -44,7 +44,7 @@ public:
     /// " WHERE true OR …", for a SELECT without FROM; empty while no table is known.
     [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
 
-    /// Whether the text is prepared, and reading_query() has not been answered for it.
+    /// Whether the text is a prepared query, and reading_query() has not been answered for it.
     [[nodiscard]] bool may_only_read(const std::string& sql) const;
     /// Asks whether the text only reads. It must follow it in a transaction without other work.
     [[nodiscard]] static Command reading_query(const std::string& sql);

@@ -143,6 +143,10 @@ bool is_about_rows(std::string_view sql) {
     return is_read(word) || is_write(word) || is_any(word, {"with"});
 }
 
+bool begins_as_write(std::string_view sql) {
+    return is_write(first_word(sql));
+}
+
 bool may_change_meaning(std::string_view sql) {
     const std::string_view word = first_word(sql);
     if (is_about_rows(sql) ? has_any(sql, {"set_config"}) : is_any(word, {"set"})) {
