@@ -11,7 +11,7 @@ in turns; the round with the median share counts. publish.py lists the programs 
 --reads compares a read by Service::query() with one by libpq.
 --before compares with the node and the services of another build directory, in turns.
 --production uses the settings of `concordat init`: three nodes, TLS, tokens and `strict`.
---peer-url names another coordinator's service that runs already, with databases of its own. It gets the same POST, in turns.
+--peer-url names another coordinator's service that runs already, with databases of its own. It gets each order as a POST, in turns.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ class Bench:
     seconds: float
     warm_up: float = 2
     orders_url: str = ""  # of the order service
-    trust: Sequence[object] = ()  # options of the load generator, as are the next
-    token: Sequence[object] = ()
+    trust: Sequence[object] = ()  # the load generator's options for the CA
+    token: Sequence[object] = ()  # and those for the token
 
     def fill(self) -> None:
         for database, table, name in ((Shop.ORDERS, "customer_balance", "customer"), (Shop.INVENTORY, "stock", "sku")):
@@ -125,7 +125,8 @@ class Bench:
         return list(map(tuple, figures_of("reads_bench", self.postgres.url(Shop.INVENTORY), ROWS, self.seconds, rounds)))
 
     def peer(self, clients: int, url: str) -> str:
-        figures = self.posts(clients, "2pc", url)
+        figures = figures_of("concordat_load", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
+                             "--url", url, "--json", "-", "--request", ORDER)
         return f"{clients:>7} {'peer':>8} {figures['per_second']:>8.0f} {'':>12} {figures['latency_ms']['p50']:>7.1f} {'':>6} {figures['latency_ms']['p99']:>7.1f}"
 
     def median_round(self, send: Send, clients: int, protocol: str, rounds: int) -> tuple[dict, dict]:

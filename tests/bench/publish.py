@@ -59,19 +59,26 @@ PAIRS = 5  # of the two leading measurements
 
 SUMMARY = """\
 Three nodes, two C++ services and PostgreSQL share {cores} cores of {processor} ([measurements](docs/performance.md)).
-Each percentage compares with the same SQL and prepared transactions by hand, without services, a coordinator or a log.
+Each percentage is of the throughput that the same SQL reaches with prepared transactions by hand,
+without services, a coordinator or a log.
 
-- A workload derived from TPC-C reaches {tpcc_share}. That is no TPC-C result.
-- The example shop reaches {zone_share} with TLS, a standby, round trips of 1.5 ms and disk syncs of 3 ms.
-- With those delays, the coordinator commits a single order in {zone_latency} ms."""
+- A simplified mix of TPC-C's New-Order and Payment reaches {tpcc_rate} requests a second, or {tpcc_share}.
+  It is not comparable with published TPC-C results.
+- The example shop reaches {zone_rate} orders a second, or {zone_share}, with TLS, a standby, round trips of 1.5 ms
+  and disk syncs of 3 ms. A single order then takes {zone_latency} ms.
+- With those delays, one popular article sells {sale_2pc} times a second with 2PC,
+  and {sale_pivot} times [as the pivot of a saga](docs/guides/hot-rows.md)."""
 
 CHINESE = """\
 三个节点、两个 C++ 服务和 PostgreSQL 共用 {processor} 的 {cores} 个核（[测量结果](../performance.md)）。
-各百分比的基准是手工使用预备事务执行相同的 SQL，不经过服务、协调器和日志。
+各百分比的基准是手工使用预备事务执行相同 SQL 的吞吐量，不经过服务、协调器和日志。
 
-- 源自 TPC-C 的负载达到基准的 {tpcc_share}。这不是 TPC-C 测试结果。
-- 使用 TLS 和备库、机器间往返 1.5 ms、磁盘同步 3 ms 时，示例商店达到基准的 {zone_share}。
-- 在上述延迟下，协调器提交单笔订单耗时 {zone_latency} ms。"""
+- 简化的 TPC-C 混合负载（New-Order 和 Payment）每秒处理 {tpcc_rate} 个请求，为基准的 {tpcc_share}。
+  该数字不可与公开的 TPC-C 结果相比较。
+- 使用 TLS 和备库、机器间往返 1.5 ms、磁盘同步 3 ms 时，示例商店每秒处理 {zone_rate} 笔订单，为基准的 {zone_share}。
+  此时单笔订单耗时 {zone_latency} ms。
+- 在上述延迟下，一件热门商品使用 2PC 每秒可售出 {sale_2pc} 次，
+  [作为 saga 的枢轴步骤](../guides/hot-rows.md)每秒可售出 {sale_pivot} 次。"""
 
 Figures = languages.Figures
 Row = dict[str, object]  # the cell under each heading
@@ -138,7 +145,7 @@ def measure_tpcc(chosen: argparse.Namespace, _: Path) -> Texts:
                 names = {"load": "New-Order" if only_orders else "mix", "New-Order uses": titles[way]}
                 rows.append({**names, "requests/s": rate(load), "relative rate": f"{share:.0%}", **latencies(load)})
         assert shop.violations() == []
-    return {"tpcc": table(rows), "tpcc_share": str(rows[0]["relative rate"])}
+    return {"tpcc": table(rows), "tpcc_rate": str(rows[0]["requests/s"]), "tpcc_share": str(rows[0]["relative rate"])}
 
 
 def measure_distances(chosen: argparse.Namespace, folder: Path) -> Texts:
@@ -165,6 +172,7 @@ def measure_distances(chosen: argparse.Namespace, folder: Path) -> Texts:
     return {
         "waits": table(waits),
         "delays": table(loads),
+        "zone_rate": str(loads[0]["orders/s"]),
         "zone_share": str(loads[0]["relative rate"]),
         "zone_latency": str(waits[0]["one client's order, ms"]),
     }
@@ -273,7 +281,8 @@ def measure_sale(chosen: argparse.Namespace, folder: Path) -> Texts:
     bare = runs["bare"]
     limits = f"A bare `UPDATE` of one row commits {bare['sale']:.0f} times a second.\n"
     limits += f"Without a sale, the other goods reach {bare['others']:.0f} orders a second."
-    return {"sale": f"{table(rows)}\n\n{limits}"}
+    rates = {f"sale_{shape}": f"{runs[shape]['sale']:.0f}" for shape in ("2pc", "pivot")}
+    return {"sale": f"{table(rows)}\n\n{limits}", **rates}
 
 
 def measure_cuts(chosen: argparse.Namespace, _: Path) -> Texts:

@@ -66,9 +66,11 @@ class Sale(Bench):
         """Returns the rate of the sale, and that of the orders for other goods at the same time."""
         inventory, transaction = SHAPES[shape]
         self.use_inventory(inventory)
+        # Beside plain 2PC, an order for other goods takes over a second, and a window without a commit is an error.
+        window = {"seconds": self.seconds * (2 if shape == "2pc" else 1), "warm_up": 1.5}
         with ThreadPoolExecutor() as threads:
-            sale = threads.submit(self.load, BUYERS, "--transaction", json.dumps(transaction), warm_up=1.5)
-            others = threads.submit(self.load, OTHERS, "--transaction", OTHER_GOODS, warm_up=1.5)
+            sale = threads.submit(self.load, BUYERS, "--transaction", json.dumps(transaction), **window)
+            others = threads.submit(self.load, OTHERS, "--transaction", OTHER_GOODS, **window)
         self.wait_until_settled()
         return sale.result()["per_second"], others.result()["per_second"]
 

@@ -130,7 +130,7 @@ int main(int argc, char** argv) {
     CLI::App app{"The order service or the inventory, with prepared transactions by hand"};
     app.add_option("--port", port, "on loopback")->required();
     app.add_option("--database", database, "URL of its database")->required();
-    app.add_option("--inventory", inventory, "URL of the inventory; without it, this is that one");
+    app.add_option("--inventory", inventory, "URL of the inventory; the inventory itself has none");
     if (const auto parsed = command_line::parse(app, argc, argv); !parsed) {
         return parsed.error() == 0 ? 0 : 2;
     }

@@ -93,5 +93,5 @@ def test_a_deadlock_with_two_phase_commit_ends_at_the_lock_timeout(shop, new_sal
     check_answers(shop, [first, second], [with_pivot.result(), in_two_phases.result()])
     assert with_pivot.result() == "committed"
     leader = shop.cluster.wait_for_leader().url
-    first_runs = [call("GET", f"{leader}/v1/transactions/{order.order_id}") for order in (first, second)]
-    assert any(run.member("conflict") for run in first_runs), first_runs
+    victim = call("GET", f"{leader}/v1/transactions/{second.order_id}")
+    assert victim.member("conflict"), victim
