@@ -84,9 +84,10 @@ std::optional<Order> find_order(Service& service, const std::string& id) {
     }
     const auto entries =
         concordat::rows_as<std::string, std::string, std::int64_t, std::int64_t>(service.query(
-            sql("WITH RECURSIVE entry AS (SELECT 1 AS line, * FROM customer_order WHERE id = $1 "
-                "UNION ALL SELECT line + 1, o.* FROM entry, LATERAL (SELECT * FROM customer_order "
-                "WHERE id = $1 || ':' || line + 1 AND customer = entry.customer "
+            sql("WITH RECURSIVE entry AS (SELECT 1 AS line, customer, sku, quantity, amount "
+                "FROM customer_order WHERE id = $1 UNION ALL SELECT line + 1, o.* FROM entry, "
+                "LATERAL (SELECT customer, sku, quantity, amount FROM customer_order "
+                "WHERE id = $1 || ':' || entry.line + 1 AND customer = entry.customer "
                 "AND amount = 0 LIMIT 1) o) "
                 "SELECT customer, sku, quantity, amount FROM entry ORDER BY line",
                 id)));

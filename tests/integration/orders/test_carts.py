@@ -26,6 +26,16 @@ def test_a_cart_is_ordered_once_and_read_back(shop):
     assert shop.stock() == before | {"lamp": before["lamp"] - 2, "chair": before["chair"] - 1}
 
 
+def test_a_repeated_order_is_found_after_its_table_has_gained_a_column(shop):
+    assert post(shop, "column", cart(lamp=1, chair=1)).status == 201
+    shop.wait_until_settled()
+    shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order ADD line integer")
+    try:
+        assert post(shop, "column", cart(lamp=1, chair=1)).status == 201
+    finally:
+        shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order DROP line")
+
+
 def test_one_missing_article_aborts_the_whole_cart(shop):
     before = shop.stock(), shop.orders_placed()
     assert post(shop, "too-many", cart(chair=1, desk=99)).member("reason") == "inventory: out of stock"
