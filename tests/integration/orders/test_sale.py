@@ -58,6 +58,17 @@ def test_the_page_shows_this_client():
     assert "".join(block.split()) in "".join(source.split())
 
 
+def test_the_request_of_the_page_sells_the_article(shop, new_sale):
+    [order] = new_sale(stock=1, count=1)
+    [block] = manual.blocks("docs/guides/hot-rows.md", "http")
+    text = block.replace("order-17", order.order_id).replace('"ada"', f'"{order.customer}"')
+    line, body = text.replace('"lamp"', f'"{order.sku}"').split("\n", 1)
+    method, path = line.split()
+    answer = call(method, shop.cluster.wait_for_leader().url + path, json.loads(body))
+    assert answer.member("outcome") == "committed", answer
+    check_answers(shop, [order], ["committed"])
+
+
 def test_the_article_sells_out_exactly(shop, new_sale, pool):
     orders = new_sale(stock=10, count=24)
     answers = list(pool.map(lambda order: buy(shop, order), orders))
