@@ -7675,7 +7675,7 @@ components:
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
         slow-service, flow-aborts, late-events, shared-address,
-        semi-sync-expires or no-connection-limit. Later versions may add values.
+        semi-sync-expires, no-connection-limit or no-free-connections. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7755,6 +7755,7 @@ components:
       - shared-address
       - semi-sync-expires
       - no-connection-limit
+      - no-free-connections
     NodeFacts:
       type: object
       required:
@@ -10495,6 +10496,10 @@ components:
           description: How long the server can keep the service's session after its machine has vanished. It is null if both are on
             one machine. It assumes that the kernel's tcp_retries2 allows no more time than the keepalives. Only PostgreSQL has it,
             from migration 000034 on.
+        free_connections:
+          type: [integer, 'null']
+          description: How many more connections the server accepts from ordinary logins. It exists from migration 000035 on
+            (MySQL 000025).
         archiver:
           type: [object, 'null']
           description: PostgreSQL's archiver.

@@ -118,6 +118,8 @@ export function losses(participants) {
 
 /** @type {Record<string, import("./texts.js").Key>} */
 const FLOW_BRIEFS = { "many-aborts": "briefAborts", "no-facts": "briefDown", "certificate-expires": "briefCertificate" };
+/** @type {Record<string, import("./texts.js").Key>} */
+const ADVICE_BRIEFS = { "flow-aborts": "briefAborts", "late-events": "briefEvents", "no-free-connections": "briefConnections" };
 
 /**
  * The findings of the check that keep transactions or events from flowing. Those about standbys and backups would turn every trial red.
@@ -135,11 +137,12 @@ export function stoppages({ guarantees = [], advice = [] } = {}, participants = 
     }
   }
   for (const { condition, subjects } of advice) {
-    if (condition === "flow-aborts" || condition === "late-events") {
-      add(condition === "late-events" ? "briefEvents" : "briefAborts", subjects);
+    if (ADVICE_BRIEFS[condition]) {
+      add(ADVICE_BRIEFS[condition], subjects);
     }
   }
-  const isSlow = (/** @type {any} */ { name, health }) => health?.latency_ms
+  // The check is up to 20 seconds older than the latency, so the service may have recovered.
+  const isSlow = (/** @type {any} */ { name, health }) => health?.latency_ms >= 1000
     && advice.some((/** @type {any} */ { condition, subjects }) => condition === "slow-service" && subjects.includes(name));
   const slowest = participants.filter(isSlow).sort((a, b) => b.health.latency_ms - a.health.latency_ms).slice(0, 1);
   const part = (/** @type {Tone} */ tone, /** @type {string} */ brief) => ({ tone, brief, href: "#/check" });

@@ -122,6 +122,7 @@ export const chinese = {
   briefAborts: "事务在 {names} 处中止",
   briefDown: "{names} 或其数据库没有应答",
   briefCertificate: "{names} 的证书即将到期",
+  briefConnections: "{names} 的数据库没有空闲连接",
   briefEvents: "{names} 的事件异常",
   briefSlow: "{name} 应答需要 {span}",
   briefTrouble: "{names} 异常",

@@ -121,6 +121,7 @@ export const english = {
   briefAborts: "Transactions abort at {names}",
   briefDown: "No answer from {names}, or from its database",
   briefCertificate: "A certificate expires soon at {names}",
+  briefConnections: "No free database connections for {names}",
   briefEvents: "Problems with events at {names}",
   briefSlow: "{name} takes {span} to answer",
   briefTrouble: "Problems with {names}",

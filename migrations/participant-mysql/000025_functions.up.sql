@@ -85,7 +85,7 @@ CREATE PROCEDURE IF NOT EXISTS concordat_facts_25(
 SQL SECURITY INVOKER this: BEGIN
     DECLARE is_mariadb boolean DEFAULT VERSION() LIKE '%MariaDB%';
     DECLARE has_log, writes_twice, is_galera, semi_sync, standbys text CHARSET utf8mb4;
-    DECLARE timeout, waits_alone, galera_nodes, group_name text CHARSET utf8mb4;
+    DECLARE timeout, waits_alone, galera_nodes, group_name, sessions text CHARSET utf8mb4;
     DECLARE other_formats int;
     DECLARE problem, ids, missing, unsafe, branches, alarms, outbox, inbox, answer mediumtext CHARSET utf8mb4;
     DECLARE CONTINUE HANDLER FOR 1142, 1143, 1146 BEGIN END;
@@ -100,6 +100,7 @@ SQL SECURITY INVOKER this: BEGIN
     CALL concordat_semi_sync_25('status', semi_sync);
     CALL concordat_semi_sync_25('clients', standbys);
     CALL concordat_status_25('wsrep_cluster_size', galera_nodes);
+    CALL concordat_status_25('Threads_connected', sessions);
     CALL concordat_setting_1('group_replication_group_name', group_name);
     CALL concordat_setting_1('rpl_semi_sync_source_timeout', timeout);
     CALL concordat_switch_21('rpl_semi_sync_source_wait_no_replica', waits_alone);
@@ -141,6 +142,7 @@ SQL SECURITY INVOKER this: BEGIN
             'group_replication_group_name', group_name, 'max_user_connections', CONCAT(@@max_user_connections),
             'sql_mode', @@GLOBAL.sql_mode), -- a procedure runs with its own mode, and cannot see its caller's
         'missing_tables', JSON_EXTRACT(missing, '$'),
+        'free_connections', GREATEST(0, CAST(@@max_connections AS SIGNED) - CAST(sessions AS SIGNED)),
         'unsafe_tables', JSON_EXTRACT(unsafe, '$'), 'standbys', CAST(COALESCE(standbys, '0') AS SIGNED), 'archiver', NULL,
         'prepared', JSON_OBJECT('count', NULL, 'old', JSON_EXTRACT(branches, '$'), 'other_formats', other_formats),
         'alarms', JSON_EXTRACT(alarms, '$'), 'outbox', JSON_EXTRACT(outbox, '$'), 'inbox', JSON_EXTRACT(inbox, '$'));

@@ -4886,6 +4886,68 @@ LANGUAGE sql AS $$
      WHERE inet_client_addr() <> inet_server_addr() AND NOT inet_client_addr() << '127.0.0.0/8'
 $$;
 
+CREATE OR REPLACE FUNCTION concordat_free_connections() RETURNS integer
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN greatest(0, current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
+                       - coalesce(current_setting('reserved_connections', true)::integer, 0)
+                       - (SELECT sum(numbackends) FROM pg_stat_database));
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN NULL;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
+DECLARE
+    ids     jsonb;
+    alarms  jsonb;
+    problem jsonb;
+    inbox   jsonb;
+BEGIN
+    BEGIN
+        inbox := concordat_inbox_health(NULL);
+    EXCEPTION WHEN insufficient_privilege OR undefined_table THEN NULL;
+    END;
+    BEGIN
+        problem := concordat_ready(0)::jsonb -> 'problem';
+    EXCEPTION WHEN undefined_table THEN
+        problem := to_jsonb(SQLERRM);
+    END;
+    IF has_table_privilege(to_regclass('concordat_identity'), 'SELECT') THEN
+        ids := to_jsonb(ARRAY(SELECT id FROM concordat_identity ORDER BY id LIMIT 1000));
+    END IF;
+    IF has_table_privilege(to_regclass('concordat_alarm'), 'SELECT') THEN
+        SELECT jsonb_build_object('count', count(*), 'kinds', coalesce(jsonb_agg(DISTINCT kind), '[]')) INTO alarms
+          FROM (SELECT kind FROM concordat_alarm LIMIT 1000) listed;
+    END IF;
+    RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
+        'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
+        'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
+        'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox, 'has_age_indexes', concordat_has_age_indexes(),
+        'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
+        'free_connections', concordat_free_connections(),
+        'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
+            'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
+        'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
+                                WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 10),
+        'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
+END $$;
+
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT DISTINCT format('GRANT EXECUTE ON FUNCTION %s TO %s', added.oid::regprocedure,
+                               CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+          FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
+               aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
+         WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_claim_statements concordat_clean_up concordat_dead_rows concordat_facts concordat_forget_uses concordat_free_connections concordat_has_age_indexes concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_fail concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_health concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_locate concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_next_retry concordat_inbox_park concordat_inbox_park_record concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_review_failure concordat_inbox_seen_by_day concordat_inbox_trim concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_oldest_event concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_silent_client_seconds concordat_standby_names concordat_standbys concordat_stored_use concordat_synchronous_subscribers concordat_use_of concordat_with_use', ' '))
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END;
+
 CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 35';
 
 END IF;

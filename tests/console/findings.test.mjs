@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { causesOf, verdict } from "./console/causes.js";
+import { causesOf, stoppages, verdict } from "./console/causes.js";
 import { chinese } from "./console/chinese.js";
 import { csv } from "./console/csv.js";
 import { english } from "./console/english.js";
@@ -103,4 +103,15 @@ test("no cell of an export is a formula where a spreadsheet splits at semicolons
 test("both languages have the same texts with the same placeholders", () => {
   const placeholders = (table) => Object.entries(table).map(([key, text]) => [key, [...new Set(String(text).match(/\{\w+\}/g))].sort()]);
   assert.deepEqual(placeholders(chinese), placeholders(english));
+});
+
+test("old advice does not call a service slow that has recovered", () => {
+  const check = { advice: [{ condition: "slow-service", subjects: ["inventory"] }] };
+  const briefs = (latency) => stoppages(check, [{ name: "inventory", health: { latency_ms: latency } }]).map(({ brief }) => brief);
+  assert.deepEqual([briefs(3000), briefs(6)], [["inventory takes 3 s to answer"], []]);
+});
+
+test("the banner names a database without free connections", () => {
+  const check = { advice: [{ condition: "no-free-connections", subjects: ["inventory"] }, { condition: "not-pinned", subjects: ["order"] }] };
+  assert.deepEqual(stoppages(check).map(({ brief }) => brief), ["No free database connections for inventory"]);
 });

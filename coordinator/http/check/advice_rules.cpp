@@ -69,6 +69,13 @@ void advise_on_connections(const Service& service, Report& report) {
                       "Give the library a direct database connection for decisions, and restart "
                       "the service. Its log names the option");
     }
+    if (service.facts->is_database_full) {
+        report.advise(Condition::no_free_connections, service.names(),
+                      "its database has no free connections, so the service cannot open more, and "
+                      "a replica cannot start",
+                      "As an administrator, find the program that has them in pg_stat_activity or "
+                      "SHOW PROCESSLIST. Stop it, or raise the limit on connections");
+    }
     const auto& database = service.facts->database;
     if (database && database->keeps_silent_client > std::chrono::minutes(1)) {
         report.advise(Condition::keeps_silent_clients, service.names(),

@@ -142,6 +142,15 @@ void read_connections(const Json& told, ServiceFacts& facts) {
     }
 }
 
+/// A service without any connection has only its driver's error, which names hosts and users.
+/// A server that speaks another language is not recognised, and its error is shown as it is.
+bool reports_full_server(const std::string& problem) {
+    static constexpr std::array phrases{"too many clients", "connection slots are reserved",
+                                        "too many connections", "Too many connections",
+                                        "max_user_connections"};
+    return std::ranges::any_of(phrases, [&](const char* one) { return problem.contains(one); });
+}
+
 ServiceFacts service_facts_in(const Json& told) {
     const Json& service = told.at("service");
     ServiceFacts facts{.is_strict = service.at("strict").get<bool>(),
@@ -157,6 +166,7 @@ ServiceFacts service_facts_in(const Json& told) {
     if (told.contains("database")) {
         const Json& database = told.at("database");
         facts.missing_tables = fact_texts(database.at("missing_tables"));
+        facts.is_database_full = database.value("free_connections", Json()) == 0;
         if (!is_partial(database)) {
             facts.database = database_facts_in(database);
         } else if (!facts.missing_tables.empty()) {
@@ -167,6 +177,10 @@ ServiceFacts service_facts_in(const Json& told) {
                                         "Grant the privileges with concordat schema apply "
                                         "--database URL --grant service=ROLE"});
         }
+    } else if (reports_full_server(fact_text(told.value("problem", Json())))) {
+        facts.is_database_full = true;
+        facts.database = std::unexpected(Silence{"the service gets no connection to its database",
+                                                 "Follow the remedy of no-free-connections", true});
     } else if (told.contains("problem")) {
         facts.database = std::unexpected(
             Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
@@ -199,7 +213,9 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
     }
     if (!answer) {
         return std::unexpected(Silence{"it does not answer: " + answer.error().detail,
-                                       "Start it, and let the leader reach its URL", true});
+                                       "Start it, and let the leader reach its URL. If it runs, "
+                                       "read its log: it may be waiting for its database",
+                                       true});
     }
     const std::string status = "it answers with status " + std::to_string(answer->status);
     if (answer->status == 401 || (answer->status >= 500 && answer->status != 501)) {

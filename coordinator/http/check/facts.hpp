@@ -115,6 +115,7 @@ struct ServiceFacts {
     // Libraries of 0.7.0 lack the following facts.
     std::chrono::seconds clean_up_behind{};
     std::string clean_up_error{};
+    bool is_database_full = false; ///< its server accepts no further connection
 };
 
 /// Why facts are missing if their tables are.

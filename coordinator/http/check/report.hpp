@@ -121,6 +121,7 @@ enum class Condition : std::uint8_t {
     shared_address,
     semi_sync_expires,
     no_connection_limit,
+    no_free_connections,
 };
 
 /// From best to worst.
@@ -136,7 +137,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<78> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<79> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -213,7 +214,8 @@ inline constexpr Spellings<78> spellings<http::check::Condition>{"no-facts",
                                                                  "late-events",
                                                                  "shared-address",
                                                                  "semi-sync-expires",
-                                                                 "no-connection-limit"};
+                                                                 "no-connection-limit",
+                                                                 "no-free-connections"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -46,6 +46,17 @@ LANGUAGE sql AS $$
      WHERE inet_client_addr() <> inet_server_addr() AND NOT inet_client_addr() << '127.0.0.0/8'
 $$;
 
+-- How many more sessions the server accepts from ordinary logins. Autovacuum counts too, although it has its own slots.
+CREATE OR REPLACE FUNCTION concordat_free_connections() RETURNS integer
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN greatest(0, current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
+                       - coalesce(current_setting('reserved_connections', true)::integer, 0)
+                       - (SELECT sum(numbackends) FROM pg_stat_database));
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN NULL;
+END $$;
+
 -- Hosted servers withhold or lack some of these functions, each with an error of its own.
 CREATE OR REPLACE FUNCTION concordat_server_facts(
     OUT system text, OUT timeline integer, OUT standbys integer, OUT archiver jsonb)
@@ -194,6 +205,7 @@ BEGIN
         'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
         'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox, 'has_age_indexes', concordat_has_age_indexes(),
         'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
+        'free_connections', concordat_free_connections(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class

@@ -228,6 +228,24 @@ def test_a_server_that_keeps_the_locks_of_a_vanished_replica_gets_advice(start, 
     wait_until(lambda: "keeps-silent-clients" not in check_until(urls, []).advice, "the advice ends")
 
 
+@pytest.mark.parametrize(
+    "error",
+    [
+        'connection to server at "db-1" (10.0.0.7), port 5432 failed: FATAL:  sorry, too many clients already',
+        "the facts cannot be read: FATAL: remaining connection slots are reserved for roles with the SUPERUSER",
+        'the facts cannot be read: too many connections for role "db-1_user"',
+        "error 1040: Too many connections",
+        "error 1226: User 'db-1_user' has exceeded the 'max_user_connections' resource (current value: 9)",
+    ],
+)
+def test_a_service_without_a_connection_to_a_full_database_names_no_host_or_user(start, service, error):
+    del service.facts["database"]
+    service.facts["problem"] = error
+    check = check_until(start().urls, ["no-facts"])
+    assert "no free connections" in check.advice["no-free-connections"]["cause"]
+    assert "db-1" not in check.text
+
+
 def test_a_clean_up_that_is_slow_or_fails_gets_advice(start, service):
     urls = start().urls
     service.facts["database"]["has_age_indexes"] = False

@@ -4,7 +4,7 @@ import contextlib
 
 import pymysql
 import pytest
-from checks import check_until, concordat
+from checks import Check, check_until, concordat
 from mysql_branches import Database, new_name
 from mysql_server import PASSWORD, UNSYNCED, USER, MysqlServer
 from stack import Cluster, register_participant, wait_until
@@ -45,6 +45,16 @@ def test_each_fault_is_named_and_its_remedy_works(kind, tmp_path):
         service.start()
         advice = ("semi-sync-expires", "no-connection-limit")
         wait_until(lambda: not any(map(check_until(group.urls, []).advice.get, advice)), "the advice has ended")
+
+        [(sessions,)] = database.execute("SELECT @@max_connections")
+        with contextlib.ExitStack() as others:
+            server.execute(None, "SET GLOBAL max_connections = 20")
+            with contextlib.suppress(pymysql.OperationalError):
+                while True:
+                    others.enter_context(server.connect(None))
+            wait_until(lambda: "no-free-connections" in Check(group.urls).advice, "the check names the full server")
+        wait_until(lambda: "no-free-connections" not in Check(group.urls).advice, "the advice has ended")
+        server.execute(None, f"SET GLOBAL max_connections = {sessions}")
 
         for condition, fault, remedy in [
             (

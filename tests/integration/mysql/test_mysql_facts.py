@@ -45,6 +45,7 @@ def test_settings_and_tables(database, user):
         database.execute("SET GLOBAL innodb_flush_log_at_trx_commit = 1")
     off_or_absent = "OFF" if database.server.kind == "mariadb" else None
     assert "set innodb_flush_log_at_trx_commit to 1" in facts.pop("problem")
+    assert facts.pop("free_connections") > 0
     assert facts == {
         "server": database.server.kind,
         "version": database.execute("SELECT VERSION()")[0][0].partition("-")[0],

@@ -8,6 +8,7 @@ import re
 import shlex
 import subprocess
 
+import psycopg
 import pytest
 from archived_postgres import ArchivedPostgres
 from branch_process import exchange
@@ -285,6 +286,22 @@ def test_a_fault_is_named_and_its_remedy_works(installation, fault):
     with pytest.raises(StopIteration):
         course.send([findings[condition] for condition in conditions])
     check_until(servers, [])
+
+
+def test_a_database_without_free_connections_is_named(installation):
+    """The services keep the connections that they have, so only the server's count shows the cause."""
+    on = installation
+
+    def named():
+        return Check(on.group.urls).advice.get("no-free-connections", {}).get("subjects", [])
+
+    assert not named()
+    with contextlib.ExitStack() as sessions:
+        with contextlib.suppress(psycopg.OperationalError):
+            while True:
+                sessions.enter_context(psycopg.connect(on.postgres.url("postgres"), autocommit=True))
+        wait_until(lambda: sorted(named()) == ["inventory", "order"], "the check names both services")
+    wait_until(lambda: not named(), "the advice ends")
 
 
 def test_events_that_do_not_arrive_are_named_and_the_remedies_work(installation, broker, tmp_path):

@@ -56,6 +56,7 @@ def check_settings_and_tables(shop):
     [(system, version)] = shop.execute("SELECT system_identifier::text, version() FROM pg_control_system()")
     facts = shop.facts()
     assert facts.pop("archiver")["is_failing"] is False
+    assert facts.pop("free_connections") > 0
     assert facts == {
         "server": "postgresql",
         "version": version.split()[1],
