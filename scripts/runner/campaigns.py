@@ -142,6 +142,12 @@ _PARTS = (
         targets=("bin/concordatd", "bin/concordat", "bin/order-service", "bin/inventory-service"),
         needs=("pytest", "postgres", "go"),
     ),
+    _part(
+        "day",
+        _tests("fault/day/campaign_day.py", MINUTES=60),
+        targets=_SILENCE_PROGRAMS,
+        needs=(*_SILENCE.needs, "kafka", "browser", "history", "clang"),
+    ),
     _part("incidents", _tests("console/campaign_incidents.py")),
     _part("age", _tests("bench/campaign_age.py")),
     _part(

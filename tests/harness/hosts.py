@@ -126,23 +126,35 @@ class Hosts:
             file.seek(0)
             file.write("".join(lines) + f"{self.machines[name].address:15} {alias}\n")  # It never gets shorter.
 
+    def stop(self, name):
+        """Asks all programs of a machine to stop, and waits until they have."""
+        for started in self._programs[name]:
+            started.watch.expect_exit()
+        self._signal(name, signal.SIGTERM)
+        wait_until(lambda: not self.processes(name), f"the programs of {name} stop", explain=self.log_tails)
+
     def switch_off(self, name):
         """Kills all programs of a machine. Its files stay, and it can run others."""
         for started in self._programs[name]:
             started.kill()
-        first = self._first_process(name)
+        wait_until(lambda: not self._signal(name, signal.SIGKILL), f"{name} is off")
+
+    def processes(self, name):
+        """Returns the ids of the processes that run on a machine."""
+        first, found = self._first_process(name), []
         network = os.readlink(f"/proc/{first}/ns/net")
+        for pid in {int(entry) for entry in os.listdir("/proc") if entry.isdecimal()} - {first}:
+            with contextlib.suppress(OSError):  # The process has ended, or belongs to another user.
+                if os.readlink(f"/proc/{pid}/ns/net") == network and is_alive(pid):
+                    found.append(pid)
+        return found
 
-        def kill_the_rest():
-            found = 0
-            for pid in {int(entry) for entry in os.listdir("/proc") if entry.isdecimal()} - {first}:
-                with contextlib.suppress(OSError):  # The process has ended, or belongs to another user.
-                    if os.readlink(f"/proc/{pid}/ns/net") == network and is_alive(pid):
-                        os.kill(pid, signal.SIGKILL)
-                        found += 1
-            return found
-
-        wait_until(lambda: not kill_the_rest(), f"{name} is off")
+    def _signal(self, name, number):
+        found = self.processes(name)
+        for pid in found:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        return found
 
     def _first_process(self, name):
         return int((self.folder / name / "pid").read_text())

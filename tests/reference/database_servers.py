@@ -64,6 +64,11 @@ class Pair(_Servers):
     def configure(self):
         self.hosts.run("admin", manual.block(PRODUCTION, "synchronous_standby_names"))
 
+    def start(self, server):
+        """Starts the standby again, after it was switched off."""
+        self.hosts.run(server, f"rm -f {_DATA}/postmaster.pid; {_START}")
+        self.wait(lambda: server in self.standbys(), f"{server} follows the primary")
+
     def promote(self):
         """Promotes the standby. It commits alone until rejoin() gives it a standby of its own."""
         [self.primary] = set(self.MACHINES) - {self.primary}

@@ -8,6 +8,7 @@ import struct
 from contextlib import ExitStack
 
 import manual
+import released
 from customers import CUSTOMERS, PLENTY, place_by_route
 from database_servers import PRODUCTION, Pair
 from hosts import Hosts
@@ -24,6 +25,7 @@ TOPIC = "outbox.event.order"
 AS_OPERATOR = "set -a; . /etc/concordat/operator/operator.env; set +a; "
 PATIENCE = 180
 
+_PROGRAMS = ("concordat", "concordatd", "concordat-relay", "order-service", "inventory-service")
 _DRIVERS = {"python": "psycopg", "java": "pgjdbc", "typescript": "pg", "go": "pgx"}
 # The libraries' order services know neither balances nor events. The trigger gives them the event of the C++ service.
 _ORDERS_OF_LIBRARIES = """
@@ -35,6 +37,15 @@ BEGIN
     RETURN NEW;
 END $$;
 CREATE TRIGGER announce AFTER INSERT ON orders FOR EACH ROW EXECUTE FUNCTION announce()
+"""
+# Step 4 of the production page, for a service that the page does not have.
+_FURTHER_DATABASE = """
+export PGHOST=db-1 PGUSER=postgres
+psql -c "CREATE ROLE NAME_service LOGIN PASSWORD '$(cat /etc/concordat/services/NAME/password)'"
+psql -c 'CREATE DATABASE NAME'
+for limit in idle=5 interval=2 count=3; do psql -c "ALTER ROLE NAME_service SET tcp_keepalives_$limit"; done
+concordat schema apply --database dbname=NAME --grant service=NAME_service
+psql NAME -c 'GRANT CREATE ON SCHEMA public TO NAME_service'
 """
 # The libraries' examples listen on loopback without TLS, as a service does behind the sidecar of a mesh.
 _SIDECAR = """
@@ -67,11 +78,17 @@ def url_of_the_manual(language):
     return re.search(row, (manual.SOURCE / SILENCE).read_text(), re.MULTILINE)[1]
 
 
-def fetch_packages(*languages):
+def library_of(language, release=None):
+    return Language(language, "released-library", release) if release else Language(language)
+
+
+def fetch_packages(*languages, release=None):
     """Call it before the test enters its own network, from which no registry can be reached."""
     class_archive(broker_jars())
     for language in set(languages) - {"cpp", None}:
-        Language(language).install()
+        library_of(language, release).install()
+    if release:
+        released.build(release, *_PROGRAMS)
 
 
 class ReferenceInstallation(ExitStack):
@@ -80,12 +97,15 @@ class ReferenceInstallation(ExitStack):
     Without a consumer there is no relay and no Kafka either. Use it only in a test with @in_own_network.
     """
 
-    def __init__(self, folder, order="cpp", inventory="cpp", shipping=None, servers=Pair, replicas=2):
+    def __init__(
+        self, folder, order="cpp", inventory="cpp", shipping=None, servers=Pair, replicas=2, further=(), release=None
+    ):
         super().__init__()
-        self.languages = {"order": order, "inventory": inventory, "shipping": shipping}
-        roles = ("order", "inventory", *(("shipping", "relay") if shipping else ()))
+        self.languages = {"order": order, "inventory": inventory, "shipping": shipping} | dict.fromkeys(further, "cpp")
+        self.databases, self.release = DATABASES | {name: name for name in further}, release
+        roles = (*self.databases, *(("shipping", "relay") if shipping else ()))
         self.replicas = {role: [f"{role}-{number + 1}" for number in range(replicas)] for role in roles}
-        self.balancers = {role: f"{role}-lb" for role in DATABASES} if replicas > 1 else {}
+        self.balancers = {role: f"{role}-lb" for role in self.databases} if replicas > 1 else {}
         names = [
             "client",
             "admin",
@@ -97,6 +117,8 @@ class ReferenceInstallation(ExitStack):
             *self.balancers.values(),
         ]
         self.hosts = Hosts(folder, [*names, *itertools.chain(*self.replicas.values())])
+        for name in _PROGRAMS if release else ():  # This folder comes first in each machine's PATH.
+            (folder / "bin" / name).symlink_to(released.program(release, name))
         self.links = Links(self.hosts.machines, folder)
         self.hosts.machines["client"].enter()
         self._syncing = [*NODES, *servers.MACHINES]
@@ -117,6 +139,8 @@ class ReferenceInstallation(ExitStack):
         self.hosts.run("admin", AS_OPERATOR + manual.block(PRODUCTION, "send() {"))
         self.servers.configure()
         self.hosts.run("admin", "export PGHOST=db-1 PGUSER=postgres\n" + manual.block(PRODUCTION, "CREATE ROLE"))
+        for name in self.databases.keys() - DATABASES.keys():
+            self.hosts.run("admin", _FURTHER_DATABASE.replace("NAME", name))
         if self.languages["order"] != "cpp":
             self.sql("order", _ORDERS_OF_LIBRARIES)
         if self.languages["shipping"]:
@@ -125,21 +149,21 @@ class ReferenceInstallation(ExitStack):
                 self.broker = self.enter_context(KafkaBroker(start=False))
                 start_kafka(self.broker)
         for role, balancer in self.balancers.items():
-            self._send(balancer, f"services/{role}/ca.crt")
+            self.send(balancer, f"services/{role}/ca.crt")
             self.hosts.start_haproxy(balancer, manual.block(SILENCE, "httpchk").replace("order", role))
         for role, machines in self.replicas.items():
             for machine in machines:
                 self.start(machine)
-                if role in DATABASES and machine == machines[0]:  # Two replicas would race to create their tables.
-                    self._wait_until_ready(machine)
-        for role in DATABASES:
+                if role in self.databases and machine == machines[0]:  # Two would race to create their tables.
+                    self.wait_until_ready(machine)
+        for role in self.databases:
             for machine in (*self.replicas[role], self.address(role)):
-                self._wait_until_ready(machine)
+                self.wait_until_ready(machine)
         self._fill()
 
     def _write_settings(self):
         options = [f"--node {node}" for node in NODES]
-        for role, database in DATABASES.items():
+        for role, database in self.databases.items():
             machines = dict.fromkeys((self.address(role), *self.replicas[role]))
             options.append(f"--service {role}={','.join(machines)}")
             options.append(f"--database {role}=postgresql://{self.servers.urls}/{database}")
@@ -159,10 +183,16 @@ class ReferenceInstallation(ExitStack):
         if self.languages["order"] == "cpp":
             self.sql("order", f"INSERT INTO customer_balance {rows}", (list(CUSTOMERS), PLENTY))
 
-    def _send(self, machine, path):
+    def install_todays_programs(self):
+        """Programs that start from now on are today's, instead of the release's."""
+        self.release = None
+        for name in _PROGRAMS:
+            (self.hosts.folder / "bin" / name).unlink()
+
+    def send(self, machine, path):
         self.hosts.run("admin", f"tar -cP /etc/concordat/{path} | ssh {machine} tar -xP")
 
-    def _wait_until_ready(self, machine):
+    def wait_until_ready(self, machine):
         self.wait(lambda: call("GET", f"https://{machine}:8080/readyz", timeout=5).status == 200, f"{machine} is ready")
 
     def start(self, machine):
@@ -171,22 +201,23 @@ class ReferenceInstallation(ExitStack):
         if role == "node":
             self.hosts.run(machine, "systemctl enable --now concordatd")
         elif role == "relay":
-            self._send(machine, "relays/order")
+            self.send(machine, "relays/order")
             self.hosts.start(machine, "exec concordat-relay --config /etc/concordat/relays/order/relay.yaml")
         elif role == "shipping":
             self._start_example(machine, "consumer", "inventory", {"KAFKA_BROKERS": "kafka-1:9092"})
-        elif role not in DATABASES:
+        elif role not in self.databases:
             self.servers.start(machine)
         elif self.languages[role] == "cpp":
-            self._send(machine, f"services/{role}")
-            script = f"set -a; . /etc/concordat/services/{role}/service.env; exec {role}-service"
+            self.send(machine, f"services/{role}")
+            example = "order" if role == "order" else "inventory"
+            script = f"set -a; . /etc/concordat/services/{role}/service.env; exec {example}-service"
             self.hosts.start(machine, script, {"PGAPPNAME": machine})
         else:
             self._start_service_of_library(machine, role)
 
     def _start_service_of_library(self, machine, role):
         folder = f"/etc/concordat/services/{role}"
-        self._send(machine, f"services/{role}")
+        self.send(machine, f"services/{role}")
         self.hosts.run(machine, f"cat {folder}/tls.crt {folder}/tls.key > /var/lib/sidecar.pem")
         self.hosts.start_haproxy(machine, _SIDECAR)
         settings = {
@@ -214,7 +245,7 @@ class ReferenceInstallation(ExitStack):
         if language == "cpp":
             self.hosts.start(machine, "exec shipping-consumer", settings)
         else:
-            library = Language(language)
+            library = library_of(language, self.release)
             self.hosts.start(machine, 'exec "$@"', library.environment(**settings), library.command(example))
 
     # ---------------------------------------------------------------------------------------------------- faults
@@ -251,7 +282,7 @@ class ReferenceInstallation(ExitStack):
         return wait_until(condition, what, PATIENCE, self.hosts.log_tails)
 
     def sql(self, role, statement, values=None):
-        return self.servers.execute(DATABASES[role], statement, values)
+        return self.servers.execute(self.databases[role], statement, values)
 
     def concordat(self, arguments):
         """Runs the command as the operator, and returns its output."""
@@ -303,7 +334,7 @@ class ReferenceInstallation(ExitStack):
         assert dict(self.sql("inventory", "SELECT * FROM stock WHERE sku = ANY (%s)", (list(left),))) == left
         if self.languages["order"] == "cpp":
             assert dict(self.sql("order", "TABLE customer_balance")) == left
-        assert not any(self.sql(role, "TABLE concordat_alarm") for role in DATABASES)
+        assert not any(self.sql(role, "TABLE concordat_alarm") for role in self.databases)
         if self.languages["shipping"]:
             self.wait(lambda: orders <= set(self.shipments()), "each order is shipped")
             assert self.shipments() == sorted(orders)

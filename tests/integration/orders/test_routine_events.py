@@ -451,6 +451,7 @@ def shard_members(site, _):
 
 def test_the_manual_has_the_same_table():
     page = (manual.SOURCE / "docs/operating/routine-events.md").read_text().partition("\n## Other events")[0]
+    page = page.partition("\n## Crashes and restarts")[2]
     assert re.findall(r"^\| ([A-Z].*?) \|", page, re.MULTILINE) == [row for row, _, _ in EVENTS.values()]
 
 

@@ -1,0 +1,160 @@
+"""Three teams that send their requests at steady rates, whatever the answers, and note what they were told."""
+
+import itertools
+import ssl
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+from kept_connections import KeptConnections
+from reference_installation import NODES
+
+ROWS = 2000  # of each stream, so that its requests meet on no row during an outage
+LONGEST_PAUSE = 4  # seconds before a client repeats a request without an outcome
+
+
+@dataclass(frozen=True)
+class Stream:
+    """Each committed request takes one item from a row of its own at each of the `services`."""
+
+    team: str
+    name: str
+    services: tuple[str, ...]
+    send: Callable[["Teams", "Request"], str | None] | None = None  # returns the outcome, if it is known
+    rate: float = 0  # requests a second
+    rows: int = ROWS
+
+
+@dataclass
+class Request:
+    stream: Stream
+    number: int
+    sent: float
+    answered: float | None = None
+    outcome: str | None = None
+
+    @property
+    def id(self):
+        return f"{self.stream.name}-{self.number}"
+
+    @property
+    def row(self):
+        return f"{self.stream.name}-{self.number % self.stream.rows}"
+
+
+def order(protocol):
+    def send(teams, request):
+        body = {"customer": request.row, "sku": request.row, "quantity": 1, "amount": 1, "protocol": protocol}
+        answer = teams.shop.call("POST", "/orders", body, {"Idempotency-Key": request.id})
+        return {201: "committed", 409: "aborted"}.get(answer.status)
+
+    return send
+
+
+def open_account(teams, request):
+    answer = teams.shop.call("PUT", f"/balances/{request.id}", {"balance": 0})
+    return "committed" if answer.status == 200 else None
+
+
+def branches_of(request):
+    return [{"participant": name, "payload": {"sku": request.row, "quantity": 1}} for name in request.stream.services]
+
+
+def transaction(**options):
+    return lambda teams, request, **how: teams.submit(request, {"branches": branches_of(request), **options}, **how)
+
+
+def saga(teams, request):
+    first, last = branches_of(request)
+    steps = [first | {"name": "first", "compensation": {}}, last | {"name": "last", "pivot": True}]
+    return teams.submit(request, {"protocol": "saga", "steps": steps})
+
+
+# The inventory is the service that all teams share.
+ORDERS = (
+    Stream("shop", "orders-2pc", ("inventory", "order"), order("2pc"), 2),
+    Stream("shop", "orders-3pc", ("inventory", "order"), order("3pc"), 1),
+)
+ACCOUNTS = Stream("shop", "accounts", ("order",), open_account, 1)  # local transactions
+STEADY = (
+    *ORDERS,
+    ACCOUNTS,
+    Stream("logistics", "transfers-2pc", ("inventory", "warehouse"), transaction(), 1),
+    Stream("logistics", "transfers-3pc", ("inventory", "warehouse"), transaction(protocol="3pc"), 1),
+    Stream("logistics", "warehouse-sagas", ("warehouse", "warehouse"), saga, 1),
+    Stream("purchasing", "single-branches", ("inventory",), transaction(), 1),
+    Stream("purchasing", "inventory-sagas", ("inventory", "inventory"), saga, 1),
+)
+# Events start these. A trigger makes their statements slow.
+JOB = Stream("purchasing", "job", ("inventory",), transaction())
+BATCH = Stream("purchasing", "batch", ("inventory", "warehouse"), transaction(timeout="1h"))
+SALE = Stream("logistics", "sale", ("inventory", "warehouse"), transaction(locks=[{"name": "sku:sale"}]), rows=1)
+STREAMS = (*STEADY, JOB, BATCH, SALE)
+# The event of an order counts as a request that is sent with the order's answer, and answered by its shipment.
+EVENTS = Stream("shop", "events", ("order",))
+TEAMS = tuple(dict.fromkeys(stream.team for stream in STEADY))
+
+
+class Teams:
+    """A request is repeated with its id until its outcome is known. Used as a context manager, it stops at the end."""
+
+    def __init__(self, site):
+        tls = ssl.create_default_context(cafile=site.files / "ca/ca.pem")
+        self.site, self.shop = site, KeptConnections(site.address("order"), 8080, tls)
+        self.factor = 1  # of all steady rates
+        self.requests = []
+        self._numbers = {stream: itertools.count() for stream in STREAMS}
+        self._nodes = itertools.cycle([KeptConnections(node, 8700, tls) for node in NODES])
+        self._stops_sending, self._gives_up = threading.Event(), threading.Event()
+        self._threads = ThreadPoolExecutor(4000)
+        self._work = []
+        for stream in STEADY:
+            self.start(self._keep_sending, stream)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._stops_sending.set()
+        self._gives_up.set()
+        self._threads.shutdown()
+
+    def _keep_sending(self, stream):
+        due = time.time()
+        while not self._stops_sending.wait(max(0, due - time.time())):
+            self.start(self.finish, self.new_request(stream))
+            due += 1 / (stream.rate * self.factor)
+
+    def start(self, function, *arguments):
+        self._work.append(work := self._threads.submit(function, *arguments))
+        return work
+
+    def new_request(self, stream):
+        self.requests.append(request := Request(stream, next(self._numbers[stream]), time.time()))
+        return request
+
+    def finish(self, request):
+        pause = 0.1
+        while not (outcome := request.stream.send(self, request)):
+            if self._gives_up.wait(pause):
+                return
+            pause = min(2 * pause, LONGEST_PAUSE)
+        request.outcome, request.answered = outcome, time.time()
+
+    def submit(self, request, body, waits=True):
+        headers = {"Authorization": f"Bearer {self.site.token_of(request.stream.team)}"}
+        headers |= {} if waits else {"Prefer": "respond-async"}
+        return next(self._nodes).call("PUT", f"/v1/transactions/{request.id}", body, headers).member("outcome")
+
+    def raise_errors(self):
+        """A client that has failed sends nothing, so its team would seem to have noticed nothing."""
+        for work in (one for one in self._work if one.done()):
+            work.result()
+
+    def stop(self):
+        """Returns when each request has its outcome."""
+        self._stops_sending.set()
+        self.site.wait(lambda: all(work.done() for work in self._work), "each request has an outcome")
+        self.raise_errors()
