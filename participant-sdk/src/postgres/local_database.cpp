@@ -77,7 +77,7 @@ std::expected<ConnectionPool::Lease, SqlError> LocalDatabase::connect() {
     return acquire();
 }
 
-// A read may be sent twice, so it needs no round trip that tests its connection, as connect() has.
+// Unlike connect(), this does not test the connection of a read, because that may be sent twice.
 StatementResult LocalDatabase::query(const Statement& statement) {
     for (bool is_first = true;; is_first = false) {
         const auto lease = acquire();

@@ -11,10 +11,12 @@ from test_handler_table import Served
 
 TIMES = 4  # The second run examines a statement, and later ones rely on the result.
 BY_KEY = "SELECT quantity FROM stock WHERE sku = $1"
-TABLES = """
+LONG_NAME = "leave_" * 11  # The server keeps 63 bytes of it.
+TABLES = f"""
 CREATE FUNCTION "Leave"() RETURNS text STABLE LANGUAGE sql AS $$ SELECT set_config('app.left', 'yes', false) $$;
 CREATE FUNCTION Übrig() RETURNS text STABLE LANGUAGE sql AS $$ SELECT "Leave"() $$;
 CREATE FUNCTION leave() RETURNS text STABLE LANGUAGE sql AS $$ SELECT "Leave"() $$;
+CREATE FUNCTION {LONG_NAME}() RETURNS text STABLE LANGUAGE sql AS $$ SELECT "Leave"() $$;
 CREATE VIEW leaving_view AS SELECT "Leave"();
 CREATE FUNCTION on_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM "Leave"(); RETURN NEW; END $$;
 CREATE TABLE triggered (name text);
@@ -68,6 +70,7 @@ def test_a_known_read_travels_with_at_most_its_check_of_types(served, heard, wor
         'SELECT "Leave"()',
         "SELECT Übrig()",
         "SELECT public.LEAVE/**/()",
+        f"SELECT {LONG_NAME}()",
         "TABLE leaving_view",
         "TABLE guarded",
         "WITH written AS (INSERT INTO triggered VALUES ('a') RETURNING name) TABLE written",
@@ -81,9 +84,10 @@ def test_a_query_leaves_nothing_in_the_session(served, statement):
         assert served.query("SELECT current_setting('app.left', true) = 'yes'") != ["t"]
 
 
-def test_a_write_that_a_rule_replaces_leaves_nothing_in_the_session(served):
+@pytest.mark.parametrize("start", ["", "WITH unused AS (SELECT) "])
+def test_a_write_that_a_rule_replaces_leaves_nothing_in_the_session(served, start):
     for _ in range(TIMES):
-        served.query("UPDATE pg_settings SET setting = $1 WHERE name = 'work_mem'", "777")
+        served.query(f"{start}UPDATE pg_settings SET setting = $1 WHERE name = 'work_mem'", "777")
         assert served.query("SELECT current_setting('work_mem')") != ["777kB"]
 
 

@@ -48,7 +48,7 @@ constexpr const char* sql_types_of_tables =
     "CROSS JOIN LATERAL unnest(p.proargtypes) WITH ORDINALITY AS a (type, at) "
     "JOIN pg_type t ON t.oid = a.type JOIN pg_namespace tn ON tn.oid = t.typnamespace "
     "WHERE p.oid >= 16384 AND p.prokind = 'f' AND p.provariadic = 0 "
-    "AND strpos(lower($1::text COLLATE \"C\"), lower(p.proname)) > 0 "
+    "AND strpos(lower($1::text COLLATE \"C\") || lower($1::text), lower(p.proname)) > 0 "
     "AND has_schema_privilege(n.oid, 'USAGE') "
     "AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass "
     "AND d.objid = p.oid AND d.deptype = 'e') "
@@ -57,17 +57,17 @@ constexpr const char* sql_types_of_tables =
 // This query has a row for each reason why the text ($1) may do more than read. Every write takes a
 // stronger lock than a read. Views, foreign tables and policies can call any function. A function
 // that is not volatile can still call a volatile one, unless it is built in or written in C.
-// A plain name counts as a whole word, and any other wherever it occurs. Names have the collation
-// "C", so the text needs it too.
+// A plain name counts as a whole word, cut to the length of names, and any other wherever it
+// occurs. Whether the server folds capitals outside ASCII depends on its encoding, so both count.
 constexpr const char* sql_more_than_reading =
     "SELECT FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation "
     "WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation' AND (l.mode <> 'AccessShareLock' "
     "OR l.relation >= 16384 AND (c.relkind IN ('v', 'f') OR c.relrowsecurity)) "
     "UNION ALL SELECT FROM pg_proc p JOIN pg_language g ON g.oid = p.prolang "
     "WHERE (p.provolatile = 'v' OR p.oid >= 16384 AND g.lanname <> 'c') "
-    "AND strpos(lower($1::text COLLATE \"C\"), lower(p.proname)) > 0 "
-    "AND (p.proname !~ '^[a-z0-9_]+$' OR p.proname::text = "
-    "ANY (regexp_split_to_array(lower($1::text COLLATE \"C\"), '[^a-z0-9_]+')))";
+    "AND strpos(lower($1::text COLLATE \"C\") || lower($1::text), lower(p.proname)) > 0 "
+    "AND (p.proname !~ '^[a-z0-9_]+$' OR p.proname = "
+    "ANY (regexp_split_to_array(lower($1::text COLLATE \"C\"), '[^a-z0-9_]+')::name[]))";
 
 } // namespace
 
@@ -109,7 +109,7 @@ void StatementCache::add_types(const Rows& answer) {
 
 bool StatementCache::may_only_read(const std::string& sql) const {
     // A rule can turn a write into something that takes only the locks of a read.
-    return !begins_as_write(sql) && names_.contains(sql) && !reads_.contains(sql);
+    return !has_word_of_write(sql) && names_.contains(sql) && !reads_.contains(sql);
 }
 
 Command StatementCache::reading_query(const std::string& sql) {

@@ -143,8 +143,13 @@ bool is_about_rows(std::string_view sql) {
     return is_read(word) || is_write(word) || is_any(word, {"with"});
 }
 
-bool begins_as_write(std::string_view sql) {
-    return is_write(first_word(sql));
+bool has_word_of_write(std::string_view sql) {
+    Tokens tokens(sql);
+    std::string_view token = tokens.next();
+    while (!token.empty() && !is_write(token)) {
+        token = tokens.next();
+    }
+    return !token.empty();
 }
 
 bool may_change_meaning(std::string_view sql) {

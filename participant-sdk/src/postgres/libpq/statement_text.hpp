@@ -14,8 +14,8 @@ namespace concordat::postgres {
 /// Whether it is a query, an INSERT, an UPDATE, a DELETE or a MERGE.
 [[nodiscard]] bool is_about_rows(std::string_view sql);
 
-/// Whether it begins with INSERT, UPDATE, DELETE or MERGE.
-[[nodiscard]] bool begins_as_write(std::string_view sql);
+/// Whether INSERT, UPDATE, DELETE or MERGE occurs outside its literals and comments.
+[[nodiscard]] bool has_word_of_write(std::string_view sql);
 
 /// Whether later names may mean other tables, or later literals other values. The server finds the
 /// tables of a prepared statement again when search_path or role have changed, but keeps the types
