@@ -29,7 +29,8 @@ CREATE OR REPLACE FUNCTION concordat_free_connections() RETURNS integer
 LANGUAGE plpgsql AS $$
 BEGIN
     RETURN greatest(0, current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
-                       - coalesce(current_setting('reserved_connections', true)::integer, 0)
+                       - CASE WHEN NOT pg_has_role(to_regrole('pg_use_reserved_connections'), 'USAGE')
+                              THEN current_setting('reserved_connections', true)::integer ELSE 0 END
                        - (SELECT sum(numbackends) FROM pg_stat_database));
 EXCEPTION WHEN insufficient_privilege THEN
     RETURN NULL;

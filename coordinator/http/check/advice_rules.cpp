@@ -71,8 +71,8 @@ void advise_on_connections(const Service& service, Report& report) {
     }
     if (service.facts->is_database_full) {
         report.advise(Condition::no_free_connections, service.names(),
-                      "its database has no free connections, so the service cannot open more, and "
-                      "a replica cannot start",
+                      "its database has no free connections, or its login has reached its own "
+                      "limit. The service cannot open more, and a replica cannot start",
                       "As an administrator, find the program that has them in pg_stat_activity or "
                       "SHOW PROCESSLIST. Stop it, or raise the limit on connections");
     }

@@ -46,12 +46,14 @@ LANGUAGE sql AS $$
      WHERE inet_client_addr() <> inet_server_addr() AND NOT inet_client_addr() << '127.0.0.0/8'
 $$;
 
--- How many more sessions the server accepts from ordinary logins. Autovacuum counts too, although it has its own slots.
+-- How many more sessions the server accepts from this login, or from an ordinary one if this is a superuser.
+-- Background workers count too, although they have their own slots, so the number can be a little too low.
 CREATE OR REPLACE FUNCTION concordat_free_connections() RETURNS integer
 LANGUAGE plpgsql AS $$
 BEGIN
     RETURN greatest(0, current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
-                       - coalesce(current_setting('reserved_connections', true)::integer, 0)
+                       - CASE WHEN NOT pg_has_role(to_regrole('pg_use_reserved_connections'), 'USAGE')
+                              THEN current_setting('reserved_connections', true)::integer ELSE 0 END
                        - (SELECT sum(numbackends) FROM pg_stat_database));
 EXCEPTION WHEN insufficient_privilege THEN
     RETURN NULL;
