@@ -6,6 +6,7 @@ the owners of files are not tested here. Use this only in a test with @in_own_ne
 
 import contextlib
 import os
+import resource
 import shutil
 import signal
 import subprocess
@@ -116,7 +117,8 @@ class Hosts:
         started.start()
 
     def start_haproxy(self, name, settings):
-        (self.folder / name / "etc/haproxy.cfg").write_text(f"global\n    nbthread 1\n    maxconn 400\n{settings}")
+        most = min(4000, resource.getrlimit(resource.RLIMIT_NOFILE)[1] * 2 // 5)  # Each connection needs two files.
+        (self.folder / name / "etc/haproxy.cfg").write_text(f"global\n    nbthread 1\n    maxconn {most}\n{settings}")
         self.start(name, "exec /usr/sbin/haproxy -db -f /etc/haproxy.cfg")
 
     def alias(self, alias, name):
@@ -127,9 +129,9 @@ class Hosts:
             file.write("".join(lines) + f"{self.machines[name].address:15} {alias}\n")  # It never gets shorter.
 
     def stop(self, name):
-        """Asks all programs of a machine to stop, and waits until they have."""
-        for started in self._programs[name]:
-            started.watch.expect_exit()
+        """Asks all programs of a machine to stop, the newest first, and waits until they have."""
+        for started in reversed(self._programs[name]):
+            started.terminate()
         self._signal(name, signal.SIGTERM)
         wait_until(lambda: not self.processes(name), f"the programs of {name} stop", explain=self.log_tails)
 

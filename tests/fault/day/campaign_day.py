@@ -14,7 +14,7 @@ from declarations import LIMIT, Occurrence, complaint
 from language import LANGUAGES
 from machines import in_own_network
 from process_watch import poll
-from reference_installation import fetch_packages
+from reference_installation import NODES, fetch_packages
 from routine_events import ACTION, LASTING
 from run_seed import SEED
 from shared_installation import MOST_CONNECTIONS, SharedInstallation
@@ -25,7 +25,9 @@ MINUTES = float(os.environ.get("CONCORDAT_MINUTES", "60"))
 ROUNDS = os.environ.get("CONCORDAT_EVENTS", "")
 RELEASE = os.environ.get("CONCORDAT_RELEASE", "")
 PICTURE = SOURCE / f"build/results/day-{SEED}.svg"
-WARM_UP, SHORT = 20, 20  # seconds before the first event, and those for which the effects of an action are watched
+WARM_UP = 20  # seconds before the first event
+SHORT = 20  # seconds between the two halves of an action, such as a promotion and the return of the old primary
+GREEN = "All is well"
 GREEN_AGAIN = 150  # seconds. The banner reports aborts for two minutes, and repeats its check every 20 seconds.
 
 
@@ -35,21 +37,22 @@ def let_run_until(moment):
 
 def excesses(level, used, requests):
     """Yields what has not returned to its level. Pools keep what they have opened, and nodes remember transactions."""
-    most = {
-        "prepared branches": lambda _: 0,
-        "connections": lambda _: MOST_CONNECTIONS,
-        "files": lambda before: before + 100,
-        "MiB": lambda before: 1.5 * before + 50 + requests / 500,
-    }
     for (what, where), count in used.items():
-        if count > most[what](before := level.get((what, where), 0)):
+        before = level.get((what, where), 0)
+        most = {
+            "old prepared branches": 0,
+            "connections": MOST_CONNECTIONS if where.endswith("_service") else before + 2,
+            "files": before + 100,
+            "MiB": 1.5 * before + 50 + (requests / 500 if where in NODES else 0),
+        }
+        if count > most[what]:
             yield f"{where} has {count} {what}, and had {before} before the events"
 
 
 class Day:
     def __init__(self, site, teams):
         self.site, self.teams = site, teams
-        self.occurrences, self.findings = [], []
+        self.occurrences, self.findings, self.level = [], [], {}
         self.began = self.judged_until = time.time()
 
     def say(self, words):
@@ -85,24 +88,29 @@ class Day:
                 let_run_until(lasting[-1].began + LASTING)
         let_run_until(max(max(one.recovered, one.ended + 5) for one in current) + 2 * LIMIT)
         with self.site.banner() as read:
-            if not poll(lambda: "All is well" in read(), GREEN_AGAIN, 1):
+            if not poll(lambda: GREEN in read(), GREEN_AGAIN, 1):
                 self.find(label, f"the banner still says: {read()}")
+        self.judge_until_right(label, lambda: excesses(self.level, self.site.usage(), len(self.teams.requests)))
         self.judge_requests(label)
 
     def judge_banner(self, label, lasting):
         """The banner names two services at most, so an event that stops all clients hides the other one."""
         named = [one for one in lasting if one.declaration.who == "all clients"] or lasting
-        if words := [one.declaration.word_for(one.target) for one in named if one.declaration.banner]:
+        words = [one.declaration.word_for(one.target) for one in named if one.declaration.banner]
+        if not words and all(one.declaration.who == "nobody" for one in lasting):
+            words = [GREEN]
+        if words:
             with self.site.banner() as read:
                 if not poll(lambda: all(word in read() for word in words), 10, 1):
-                    self.find(label, f"the banner does not name {' and '.join(words)}: {read()}")
+                    self.find(label, f"the banner lacks {words}: {read()}")
                 self.say(f"the banner says: {read()}")
 
     def judge_requests(self, label):
-        """Judges those that were sent since the last call, and have had their time."""
+        """Judges the new requests that are older than LIMIT."""
         self.teams.raise_errors()
         now, found = time.time(), defaultdict(list)
-        requests = [one for one in self.steady_requests() if self.judged_until < one.sent <= now - LIMIT]
+        requests = self.teams.requests + self.site.events_of(self.teams.requests)
+        requests = [one for one in requests if self.judged_until < one.sent <= now - LIMIT]
         self.judged_until = now - LIMIT
         for request in requests:
             if wrong := complaint(request, self.occurrences, now):
@@ -113,16 +121,13 @@ class Day:
             when = f"sent {first:.0f} to {last:.0f} s after the last event began; the longest took {longest:.1f} s"
             self.find(label, f"{len(some)} of the {stream.name} of {stream.team} {wrong} ({when})")
 
-    def judge_end(self, level):
-        self.teams.stop()
-
-        def problems():
-            requests = self.teams.requests
-            return [*self.site.disagreements(requests), *excesses(level, self.site.usage(), len(requests))]
-
-        poll(lambda: not problems(), 120, 1)  # Idle connections of HTTP close after a minute.
-        for problem in problems():
-            self.find("at the end", problem)
+    def judge_until_right(self, label, problems):
+        """Idle connections of HTTP close after a minute, and the last commits and events are still on their way."""
+        deadline = time.time() + 120
+        while (found := list(problems())) and time.time() < deadline:
+            time.sleep(2)
+        for problem in found:
+            self.find(label, problem)
 
 
 @in_own_network
@@ -131,19 +136,20 @@ def live_through(folder, language, release, rounds):
         day = Day(site, teams)
         try:
             let_run_until(day.began + WARM_UP)
-            day.judged_until, level = time.time(), site.usage()
+            day.judged_until, day.level = time.time(), site.usage()
             for chosen in itertools.takewhile(lambda _: ROUNDS or time.time() < day.began + 60 * MINUTES, rounds):
                 day.play(chosen)
-            day.judge_end(level)
+            teams.stop()
+            day.judge_until_right("at the end", lambda: site.disagreements(teams.requests))
         finally:
             PICTURE.parent.mkdir(parents=True, exist_ok=True)
             PICTURE.write_text(picture(day.steady_requests(), day.occurrences), encoding="utf-8")
             day.say(f"{len(teams.requests)} requests, {len(day.occurrences)} events; the picture is {PICTURE}")
-    repeat = f"CONCORDAT_SEED={SEED} CONCORDAT_EVENTS='ROUND' scripts/campaign day"
+    repeat = f"CONCORDAT_SEED={SEED} CONCORDAT_RELEASE={RELEASE} CONCORDAT_EVENTS='ROUND' scripts/campaign day"
     assert not day.findings, "\n".join([*day.findings, f"This plays a round alone: {repeat}"])
 
 
-def test_only_those_notice_an_event_whom_the_manual_names(tmp_path):
+def test_an_event_affects_only_the_clients_that_the_manual_names(tmp_path):
     rng = random.Random(SEED)
     language, upgrades = rng.choice(LANGUAGES), rng.random() < 1 / 3 and not RELEASE
     rounds = parse_rounds(ROUNDS) or itertools.chain(parse_rounds("upgrade" * upgrades), draw_rounds(rng))

@@ -1,11 +1,11 @@
-"""Whom the manual lets an event affect, and the requests that it has affected beyond that."""
+"""Reads the manual's table, and finds the requests that an event has affected beyond its row."""
 
 import re
 from dataclasses import dataclass
 from functools import cache
 
 import manual
-from teams import EVENTS
+from teams import EVENTS, LOADS
 
 PAGE = "docs/operating/routine-events.md"
 LIMIT = 5  # seconds. A request that takes longer, or aborts, has noticed an event.
@@ -37,7 +37,7 @@ def declarations():
     rows = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("|")][2:]
     found = {}
     for event, who, how_long, banner in ([cell.strip() for cell in row] for row in rows):
-        who = who.removesuffix(" but the sale's clients")  # The campaign judges only the steady requests.
+        who = who.removesuffix(" but the sale's clients")  # The sale is one of the LOADS.
         time = re.fullmatch(r"|for (\d+) s from its start|until (\d+) s after the event", how_long)
         assert time and who in _WHO and bool(how_long) == (who != "nobody"), f"{PAGE}: the row of {event}"
         name = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", event)
@@ -68,6 +68,9 @@ class Occurrence:
 def complaint(request, occurrences, now):
     """Returns what is wrong with this request so far, or None. An event excuses only requests that it may affect."""
     excuses = [one for one in occurrences if one.may_affect(request)]
+    if request.stream in LOADS:  # These wait for each other by design, but their own event is no reason to abort.
+        is_excused = any(one.declaration.who != "the team that sends it" for one in excuses)
+        return "aborted" if request.outcome == "aborted" and not is_excused else None
     if request.outcome == "aborted" and not excuses:
         return "aborted"
     if (request.answered or now) > max([request.sent, *(one.recovered for one in excuses)]) + LIMIT:

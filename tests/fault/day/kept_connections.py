@@ -10,6 +10,7 @@ import json
 from stack import Answer
 
 TIMEOUT = 60
+MOST_IDLE = 50
 
 
 class KeptConnections:
@@ -35,5 +36,8 @@ class KeptConnections:
         except (OSError, http.client.HTTPException) as error:
             connection.close()
             return Answer(0, {}, str(error))
-        self._idle.append(connection)
+        if len(self._idle) < MOST_IDLE:
+            self._idle.append(connection)
+        else:
+            connection.close()
         return answer

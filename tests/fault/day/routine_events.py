@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import re
+import ssl
 import subprocess
 import threading
 from collections.abc import Callable
@@ -52,19 +53,24 @@ def event(row, kind, targets=("",), takes="", needs=""):
 
 
 def restart(site, machines):
-    """One after another, each when the last is ready."""
+    """Restarts each machine after the previous one is ready."""
     for machine in machines:
         site.hosts.stop(machine)
         site.start(machine)
         role = machine.rpartition("-")[0]
         if role != "shipping":
-            wait_until_ready(site, machine, {"node": 8700, "relay": 9464}.get(role, 8080))
+            wait_until_ready(site, machine)
         if role in SERVICES:
             wait_for_balancer(site, role, machine)
 
 
-def wait_until_ready(site, machine, port):
-    site.wait(lambda: call("GET", f"https://{machine}:{port}/readyz", timeout=5).status == 200, f"{machine} is ready")
+def port_of(machine):
+    return {"node": 8700, "relay": 9464}.get(machine.rpartition("-")[0], 8080)
+
+
+def wait_until_ready(site, machine):
+    url = f"https://{machine}:{port_of(machine)}/readyz"
+    site.wait(lambda: call("GET", url, timeout=5).status == 200, f"{machine} is ready")
 
 
 def wait_for_balancer(site, role, machine):
@@ -106,7 +112,6 @@ def dead_service(site, _teams, service):
     yield
     for machine in site.replicas[service]:
         site.start(machine)
-    site.wait_until_ready(site.address(service))
 
 
 @event("A service is slow", STATE, ("inventory", "warehouse"), needs="database")
@@ -190,13 +195,23 @@ def long_report(site, _teams, _target):
 
 
 @event("Another program takes all free connections, and no replica restarts", STATE, takes="database", needs="capacity")
-def full_connections(site, _teams, _target):
+def full_connections(site, teams, _target):
     site.sql("order", "DROP ROLE IF EXISTS greedy; CREATE ROLE greedy LOGIN PASSWORD 'secret'")
-    with contextlib.ExitStack() as sessions:
-        with contextlib.suppress(psycopg.OperationalError):
-            while True:
-                sessions.enter_context(psycopg.connect(f"postgresql://greedy:secret@{site.servers.primary}/postgres"))
+    url, ends = f"postgresql://greedy:secret@{site.servers.primary}/postgres", threading.Event()
+
+    def take_all():
+        with contextlib.ExitStack() as sessions:
+            while not ends.wait(0.5):  # It also takes those that others close later.
+                with contextlib.suppress(psycopg.OperationalError):
+                    while not ends.is_set():
+                        sessions.enter_context(psycopg.connect(url))
+
+    greedy = teams.start(take_all)
+    try:
         yield
+    finally:
+        ends.set()
+    greedy.result()
 
 
 @event("The only synchronous standby is lost", STATE, takes="database")
@@ -236,12 +251,17 @@ def replaced_node(site, _teams, _target):
     site.start(node)
     add = f"member add {node.removeprefix('node-')} --yes --reason 'new disk'"
     site.wait(lambda: site.concordat(f"{add} > /dev/null && echo added || true"), f"{node} is added")
-    wait_until_ready(site, node, 8700)
+    wait_until_ready(site, node)
     yield
 
 
 @event("The certificates are renewed", ACTION, takes="files inventory", needs="database")
 def new_certificates(site, _teams, _target):
+    def certificates():
+        machines = (*NODES, *(one for role in (*SERVICES, "relay") for one in site.replicas[role]))
+        return {ssl.get_server_certificate((machine, port_of(machine))) for machine in machines}
+
+    old = certificates()
     site.hosts.run("admin", manual.block(PRODUCTION, "--renew").splitlines()[0])
     for node in NODES:
         site.send(node, f"nodes/{node}/tls.crt")
@@ -249,6 +269,7 @@ def new_certificates(site, _teams, _target):
         for machine in site.replicas[role]:
             site.send(machine, f"{folder}/tls.crt")
     restart(site, site.replicas["inventory"])  # Only C++ services load the new file by themselves.
+    site.wait(lambda: not old & certificates(), "each program presents its new certificate")
     yield
 
 
@@ -268,7 +289,7 @@ def new_token(site, _teams, team):
     yield
 
 
-@event("Concordat is upgraded", ACTION, takes="everything")
+@event("Concordat is upgraded", ACTION)
 def upgrade(site, _teams, _target):
     site.install_todays_programs()
     leader = site.leader()
@@ -284,7 +305,7 @@ def upgrade(site, _teams, _target):
 # ---------------------------------------------------------------------------------------------------------- events
 
 
-@event("The only broker is down", STATE, takes="kafka")
+@event("The only broker is down", STATE, takes="kafka", needs="order inventory")
 def lost_broker(site, _teams, _target):
     site.broker.kill()
     yield

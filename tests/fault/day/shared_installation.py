@@ -12,7 +12,7 @@ from reference_installation import NODES, ReferenceInstallation
 from teams import ACCOUNTS, EVENTS, ORDERS, ROWS, STREAMS, Request
 
 SERVICES = ("inventory", "order", "warehouse")
-INVENTORY_CALLS = 16  # The guide on participants advises so few for a library with slow handlers.
+INVENTORY_CALLS = 16  # The guide on participants advises this limit for a library with slow handlers.
 MOST_CONNECTIONS = 2 * (2 * 8 + 2 + 16)  # of a role with two replicas, by the formula of docs/performance.md
 _TABLES = {"order": ("customer_balance", "customer", "balance")}
 _STOCK = ("stock", "sku", "quantity")
@@ -125,7 +125,8 @@ class SharedInstallation(ReferenceInstallation):
 
     def usage(self):
         """Returns the memory in MiB and the open files of each machine, and the sessions of each database role."""
-        used = {("prepared branches", "the database"): len(self.sql("order", "TABLE pg_prepared_xacts"))}
+        old_branches = self.sql("order", "SELECT FROM pg_prepared_xacts WHERE prepared < now() - interval '5 s'")
+        used = {("old prepared branches", "the database"): len(old_branches)}
         for machine in (*NODES, *(one for machines in self.replicas.values() for one in machines)):
             folders = [Path(f"/proc/{pid}") for pid in self.hosts.processes(machine)]
             sizes = (re.search(r"RssAnon:\s*(\d+)", (one / "status").read_text()) for one in folders)

@@ -91,7 +91,8 @@ STEADY = (
 JOB = Stream("purchasing", "job", ("inventory",), transaction())
 BATCH = Stream("purchasing", "batch", ("inventory", "warehouse"), transaction(timeout="1h"))
 SALE = Stream("logistics", "sale", ("inventory", "warehouse"), transaction(locks=[{"name": "sku:sale"}]), rows=1)
-STREAMS = (*STEADY, JOB, BATCH, SALE)
+LOADS = (JOB, BATCH, SALE)
+STREAMS = (*STEADY, *LOADS)
 # The event of an order counts as a request that is sent with the order's answer, and answered by its shipment.
 EVENTS = Stream("shop", "events", ("order",))
 TEAMS = tuple(dict.fromkeys(stream.team for stream in STEADY))

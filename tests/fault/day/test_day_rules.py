@@ -10,9 +10,9 @@ from day_plan import draw_rounds, fit_together, parse_rounds, text_of
 from declarations import Occurrence, complaint, declarations
 from routine_events import EVENTS
 from teams import EVENTS as ORDER_EVENTS
-from teams import STEADY, Request
+from teams import LOADS, STEADY, Request
 
-STREAMS = {stream.name: stream for stream in (*STEADY, ORDER_EVENTS)}
+STREAMS = {stream.name: stream for stream in (*STEADY, *LOADS, ORDER_EVENTS)}
 BEGAN, ENDED, NOW = 100, 170, 400
 
 
@@ -38,6 +38,9 @@ def test_each_row_of_the_manual_is_one_event():
         ("dead-service:warehouse", "transfers-2pc", 120, 191, "committed", "did not recover in time"),
         ("dead-service:warehouse", "transfers-2pc", 186, 187, "aborted", "aborted"),
         ("job", "single-branches", 120, 150, "aborted", None),
+        ("job", "job", 120, 150, "committed", None),
+        ("job", "job", 120, 150, "aborted", "aborted"),
+        ("dead-service:inventory", "job", 120, 150, "aborted", None),
         ("job", "orders-3pc", 120, 150, "aborted", "aborted"),
         ("relay-without-kafka", "events", 110, 149, "committed", None),
         ("relay-without-kafka", "events", 110, 171, "committed", "did not recover in time"),
