@@ -152,8 +152,9 @@ def batch(site, teams, _team):
     site.wait(lambda: all(client.done() for client in clients), "the batch ends")
 
 
-@event("The load triples", LOAD, takes="capacity")
+@event("The load triples", LOAD, takes="capacity", needs="order inventory warehouse database")
 def threefold_load(_site, teams, _target):
+    """It shares no round with an outage, because over 1,000 clients would then wait, whose retries fill two cores."""
     teams.factor = 3
     yield
     teams.factor = 1

@@ -125,7 +125,7 @@ class SharedInstallation(ReferenceInstallation):
 
     def usage(self):
         """Returns the memory in MiB and the open files of each machine, and the sessions of each database role."""
-        old_branches = self.sql("order", "SELECT FROM pg_prepared_xacts WHERE prepared < now() - interval '5 s'")
+        old_branches = self.sql("order", "SELECT gid FROM pg_prepared_xacts WHERE prepared < now() - interval '5 s'")
         used = {("old prepared branches", "the database"): len(old_branches)}
         for machine in (*NODES, *(one for machines in self.replicas.values() for one in machines)):
             folders = [Path(f"/proc/{pid}") for pid in self.hosts.processes(machine)]
