@@ -20,6 +20,7 @@ from run_seed import SEED
 from shared_installation import MOST_CONNECTIONS, SharedInstallation
 from stack import SOURCE
 from teams import Teams
+from watched_console import WatchedConsole
 
 MINUTES = float(os.environ.get("CONCORDAT_MINUTES", "60"))
 ROUNDS = os.environ.get("CONCORDAT_EVENTS", "")
@@ -51,7 +52,7 @@ def excesses(level, used, requests):
 
 class Day:
     def __init__(self, site, teams):
-        self.site, self.teams = site, teams
+        self.site, self.teams, self.console = site, teams, WatchedConsole(site)
         self.occurrences, self.findings, self.level = [], [], {}
         self.began = self.judged_until = time.time()
 
@@ -87,7 +88,7 @@ class Day:
                 self.judge_banner(label, lasting)
                 let_run_until(lasting[-1].began + LASTING)
         let_run_until(max(max(one.recovered, one.ended + 5) for one in current) + 2 * LIMIT)
-        with self.site.banner() as read:
+        with self.console.banner() as read:
             if not poll(lambda: GREEN in read(), GREEN_AGAIN, 1):
                 self.find(label, f"the banner still says: {read()}")
         self.judge_until_right(label, lambda: excesses(self.level, self.site.usage(), len(self.teams.requests)))
@@ -100,7 +101,7 @@ class Day:
         if not words and all(one.declaration.who == "nobody" for one in lasting):
             words = [GREEN]
         if words:
-            with self.site.banner() as read:
+            with self.console.banner() as read:
                 if not poll(lambda: all(word in read() for word in words), 10, 1):
                     self.find(label, f"the banner lacks {words}: {read()}")
                 self.say(f"the banner says: {read()}")

@@ -1,13 +1,10 @@
 """The reference installation with a third service, and with tokens and rows for three teams."""
 
-import contextlib
 import re
-import shutil
 from collections import Counter
 from pathlib import Path
 
 from customers import PLENTY
-from playwright.sync_api import sync_playwright
 from reference_installation import NODES, ReferenceInstallation
 from teams import ACCOUNTS, EVENTS, ORDERS, ROWS, STREAMS, Request
 
@@ -54,8 +51,6 @@ class SharedInstallation(ReferenceInstallation):
         ):
             self.on_each_update(service, name, statement)
             self.sql(service, f"CREATE TRIGGER {name} BEFORE UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION {name}()")
-        playwright = self.enter_context(sync_playwright())
-        self._browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox"])
 
     def on_each_update(self, service, trigger, statement):
         """Changes what a trigger on the stock does, without a lock on that table."""
@@ -75,23 +70,6 @@ class SharedInstallation(ReferenceInstallation):
 
     def token_of(self, team):
         return (self.files / f"{team}.token").read_text().strip()
-
-    @contextlib.contextmanager
-    def banner(self):
-        """Opens the console in a browser, and gives a function that reads its banner."""
-        with self._browser.new_context(ignore_https_errors=True, locale="en-US") as context:
-            page = context.new_page()
-            page.goto(f"https://{self.leader()}:8700/console/")
-            page.get_by_label("Token").fill((self.files / "operator/token").read_text().strip())
-            page.keyboard.press("Enter")
-            # Until the first check has ended, the banner knows nothing of databases and events.
-            page.wait_for_event("response", lambda answer: "/v1/check" in answer.url and answer.ok)
-
-            def read():
-                page.wait_for_timeout(500)  # The browser's events are handled only during such calls.
-                return " ".join(page.locator(".verdict").inner_text().split())
-
-            yield read
 
     def events_of(self, requests):
         """Returns a request of the stream EVENTS for each committed order."""
