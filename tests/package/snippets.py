@@ -24,8 +24,8 @@ GIVEN = """namespace inbox = concordat::inbox; using concordat::PostgresBranch;
     HttpReply http_post(std::string, decltype(concordat::HttpRequest::headers), std::string);
     concordat::VoteCast take_goods(PostgresBranch&, const nlohmann::json&);"""
 
-# These pages quote the example shop, which the build compiles. The house tests compare them with it.
-QUOTING = ("guides/order-and-inventory.md", "guides/outbox.md", "zh/README.md")
+# These pages quote programs that the build compiles. The house tests, or test_sale.py, compare them with those.
+QUOTING = ("guides/order-and-inventory.md", "guides/outbox.md", "guides/hot-rows.md", "zh/README.md")
 
 # The first line of a function or a test. A fragment without one consists of statements.
 DEFINITION = re.compile(r"^(?:TEST|[\w:]+(?:<.*>)? \w+)\([^;=\n]*[,{]$", re.MULTILINE)
