@@ -9,7 +9,7 @@ namespace {
 
 using concordat::sql;
 
-concordat::VoteCast reserve(concordat::PostgresBranch& branch, const example::Goods& goods) {
+concordat::VoteCast reserve(const concordat::PostgresBranch& branch, const example::Goods& goods) {
     branch.require(
         sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2",
             goods.sku, goods.quantity),
@@ -17,7 +17,7 @@ concordat::VoteCast reserve(concordat::PostgresBranch& branch, const example::Go
     return concordat::vote_yes();
 }
 
-void release(concordat::PostgresBranch& branch) {
+void release(const concordat::PostgresBranch& branch) {
     const auto goods = concordat::parse_as<example::Goods>(branch.payload());
     branch.add(
         sql("UPDATE stock SET quantity = quantity + $2 WHERE sku = $1", goods.sku, goods.quantity));
