@@ -10498,8 +10498,8 @@ components:
             from migration 000034 on.
         free_connections:
           type: [integer, 'null']
-          description: How many more connections the server accepts from ordinary logins. It exists from migration 000035 on
-            (MySQL 000025).
+          description: How many more connections the server has room for, without regard to a limit of the service's own login.
+            It exists from migration 000035 on (MySQL 000025).
         archiver:
           type: [object, 'null']
           description: PostgreSQL's archiver.

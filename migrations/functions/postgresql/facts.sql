@@ -46,7 +46,7 @@ LANGUAGE sql AS $$
      WHERE inet_client_addr() <> inet_server_addr() AND NOT inet_client_addr() << '127.0.0.0/8'
 $$;
 
--- How many more sessions the server accepts from this login, or from an ordinary one if this is a superuser.
+-- How many more sessions the server has room for, without those reserved for superusers or for a role that this login lacks.
 -- Background workers count too, although they have their own slots, so the number can be a little too low.
 CREATE OR REPLACE FUNCTION concordat_free_connections() RETURNS integer
 LANGUAGE plpgsql AS $$
