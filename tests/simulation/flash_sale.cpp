@@ -137,7 +137,8 @@ void World::hold_an_ordered_sale() {
 }
 
 void World::share_services() {
-    prepares_in_order_ = true;
+    // In order, a batch waits for room. Otherwise it waits in the participants' queues of calls.
+    prepares_in_order_ = timeline_.chance(500);
     open_the_sale();
     const auto place = [this](int count, const char* other, std::int64_t amount,
                               core::Duration timeout, core::Protocol protocol) {
@@ -158,7 +159,7 @@ void World::share_services() {
     const auto await_commits = [&](std::size_t count, std::size_t most_prepared) {
         for (const Milliseconds end = timeline_.now() + 60'000; ledger_.committed() < count;) {
             timeline_.run_until(timeline_.now() + 5);
-            if (alpha.server().prepared_gids().size() > most_prepared) {
+            if (prepares_in_order_ && alpha.server().prepared_gids().size() > most_prepared) {
                 throw Violation("prepared branches exceed their bound" + describe());
             }
             if (timeline_.now() > end) {
@@ -178,7 +179,7 @@ void World::share_services() {
     // Orders commit beside a batch. It has no end, because their clients may first try followers.
     committed = ledger_.committed();
     const auto received = participants_.at("gamma")->balance();
-    place(2 * clients, "beta", 2, std::chrono::hours{1}, any_protocol());
+    place(2 * clients, "beta", slow_amount, std::chrono::hours{1}, any_protocol());
     await_commits(committed + 5, bound);
     place(2, "gamma", 3, std::chrono::seconds{30}, any_protocol());
     const Milliseconds latest = timeline_.now() + 10'000;
@@ -188,7 +189,7 @@ void World::share_services() {
         }
         committed += clients / 2;
         await_commits(committed, bound + 2);
-        place(clients / 2, "beta", 2, std::chrono::hours{1}, any_protocol());
+        place(clients / 2, "beta", slow_amount, std::chrono::hours{1}, any_protocol());
     }
 
     // Here the holder of the row need not be among the oldest. All must end, and agree.

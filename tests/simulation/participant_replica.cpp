@@ -373,6 +373,9 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
     Timeline& timeline = host_.timeline();
     const std::int64_t amount = amount_to_book(key, payload);
     if (host_.has_sale()) {
+        if (amount == slow_amount) {
+            host_.fibers().sleep(50);
+        }
         const std::uint64_t account = amount == hot_amount ? 0 : 1 + timeline.pick(1'000'000'000);
         const auto booked =
             session.run("UPDATE account SET amount = amount + " + std::to_string(amount) +

@@ -46,6 +46,8 @@ enum class BranchStyle : std::uint8_t {
 
 /// During a sale this amount is booked on one account, and each other amount on a new one.
 inline constexpr std::int64_t hot_amount = 1;
+/// During a sale, booking this amount is slow work, so that calls queue for the service.
+inline constexpr std::int64_t slow_amount = 4;
 
 /// What a process reaches of its participant.
 class ReplicaHost {

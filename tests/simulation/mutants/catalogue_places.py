@@ -6,10 +6,10 @@ from mutant import Mutant, expression, statement
 
 CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
 DRIVER = "coordinator/core/transactions/two_phase/driver.cpp"
+SCHEDULER = "coordinator/core/transactions/calls/call_scheduler.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
 
 STANDSTILL = ("a holder makes no progress",)
-BACKLOG_FIRST = "branch.begins && !transaction.is_backlog ? CallKind::ordinary : CallKind::urgent"
 
 HOT_ROWS: list[Mutant] = [
     Mutant(
@@ -63,9 +63,9 @@ HOT_ROWS: list[Mutant] = [
     Mutant(
         "batch_takes_every_turn",
         "I5",
-        "the calls of a large flow go before those of all other flows",
+        "a flow keeps its turn at a participant for as long as it has calls",
         "sale",
         ("a flow starves",),
-        (expression(CALLS, "branch.begins ? CallKind::ordinary : CallKind::urgent", BACKLOG_FIRST),),
+        (statement(SCHEDULER, "lane.turns.push_back(share);", ""),),
     ),
 ]
