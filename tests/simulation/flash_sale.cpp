@@ -176,13 +176,14 @@ void World::share_services() {
     await_commits(committed + clients, bound);
     come_to_rest();
 
-    // Orders commit beside a batch. It has no end, because their clients may first try followers.
+    // Orders pass a batch, whose backlog alone would take longer than they may.
     committed = ledger_.committed();
     const auto received = participants_.at("gamma")->balance();
-    place(2 * clients, "beta", slow_amount, std::chrono::hours{1}, any_protocol());
-    await_commits(committed + 5, bound);
+    place(4 * clients, "beta", slow_amount, std::chrono::hours{1}, any_protocol());
+    committed += 20;
+    await_commits(committed, bound);
     place(2, "gamma", 3, std::chrono::seconds{30}, any_protocol());
-    const Milliseconds latest = timeline_.now() + 10'000;
+    const Milliseconds latest = timeline_.now() + 8'000;
     while (participants_.at("gamma")->balance() == received) {
         if (timeline_.now() > latest) {
             throw Violation("a flow starves" + describe());
