@@ -28,6 +28,9 @@ transport::ClientOptions client_options(const ApiOptions& options, Waits waits) 
     out.connect_timeout = std::chrono::milliseconds{1000};
     out.response_body_limit_bytes = options.max_forwarded_answer_bytes;
     out.tls = options.tls;
+    out.is_same_elsewhere = [](const transport::Response& answer) {
+        return answer.body.contains(R"("code":"overloaded")"); // a quote in a text is escaped
+    };
     return out;
 }
 

@@ -70,6 +70,10 @@ struct ClientOptions {
     // Asked for every resolved address ("10.0.0.7", "fd00::7"); empty allows all. On an io thread.
     std::function<bool(const std::string& ip)> allow_address;
     std::shared_ptr<TlsContext> tls; // for https; null: TlsContext::of_system()
+    // After a status of 500 or more the connection is replaced, because a new one may reach another
+    // server. If this says that none would do better, it is kept: thousands of refused requests
+    // would otherwise overload the server with handshakes. Asked on an io thread; may be empty.
+    std::function<bool(const Response&)> is_same_elsewhere{};
 };
 
 struct OutboundRequest {

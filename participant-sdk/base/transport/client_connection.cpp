@@ -352,8 +352,10 @@ void ClientConnection::on_broken(const error_code& cause) {
 
 bool ClientConnection::is_too_old() const {
     const auto age = Clock::now() - opened_at_;
+    const auto& is_same_elsewhere = shared_->options.is_same_elsewhere;
     return age >= greatest_age_in_idle_timeouts * shared_->options.idle_timeout ||
-           (response_.status >= 500 && age >= greatest_age_after_server_error);
+           (response_.status >= 500 && age >= greatest_age_after_server_error &&
+            !(is_same_elsewhere && is_same_elsewhere(response_)));
 }
 
 void ClientConnection::finish() {

@@ -42,6 +42,17 @@ TEST(Client, fails_over_to_a_node_that_answers) {
     EXPECT_EQ(leaderless.requests().size(), 1U) << "the node that answered is asked first";
 }
 
+// Purpose: a handshake for each refusal keeps a node overloaded, once many orders wait for it.
+TEST(Client, keeps_its_connection_to_an_overloaded_node) {
+    const auto connections_after = [](const char* refusal) {
+        Node node({{503, refusal, std::chrono::steady_clock::now() + 2s}, {200, committed}});
+        EXPECT_TRUE(Client(options_for({node.url()}, 1min)).submit(submission()));
+        return node.connections();
+    };
+    EXPECT_EQ(connections_after(R"({"code":"overloaded","effect":"none","retryable":true})"), 1U);
+    EXPECT_GT(connections_after(no_leader), 1U) << "a balancer may choose another node";
+}
+
 // Purpose: one restart of the nearest node must not send all later requests to a distant one.
 TEST(Client, returns_to_the_first_node_when_that_is_healthy) {
     Node near({{503, no_leader}, {503, no_leader}, {200, committed}});

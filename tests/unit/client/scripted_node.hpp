@@ -49,6 +49,9 @@ public:
         return requests_;
     }
 
+    [[nodiscard]] std::uint64_t connections() const {
+        return server_.statistics().connections_accepted;
+    }
     [[nodiscard]] std::string last_traceparent() {
         const std::lock_guard lock(mutex_);
         return traceparent_;
