@@ -119,7 +119,7 @@ export const english = {
   briefSpace: "Node {id} is low on disk space",
   briefUnknown: "The state of the cluster is not known",
   briefAborts: "Transactions abort at {names}",
-  briefDown: "No answer from {names}, or from its database",
+  briefDown: "No answer from {names}, or from the database",
   briefCertificate: "A certificate expires soon at {names}",
   briefConnections: "No free database connections for {names}",
   briefEvents: "Problems with events at {names}",

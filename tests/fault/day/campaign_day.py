@@ -42,6 +42,7 @@ def excesses(level, used, requests):
         before = level.get((what, where), 0)
         most = {
             "old prepared branches": 0,
+            "relays without a share": 0,
             "connections": MOST_CONNECTIONS if where.endswith("_service") else before + 2,
             "files": before + 100,
             "MiB": 1.5 * before + 50 + (requests / 500 if where in NODES else 0),

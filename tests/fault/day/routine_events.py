@@ -13,6 +13,7 @@ import manual
 import psycopg
 from database_servers import PRODUCTION
 from declarations import declarations
+from process_watch import poll
 from reference_installation import NODES
 from shared_installation import KEEP_HISTORY, SERVICES
 from stack import call
@@ -58,7 +59,9 @@ def restart(site, machines):
         site.hosts.stop(machine)
         site.start(machine)
         role = machine.rpartition("-")[0]
-        if role != "shipping":
+        if role == "shipping":
+            wait_for_consumer(site, machine)
+        else:
             wait_until_ready(site, machine)
         if role in SERVICES:
             wait_for_balancer(site, role, machine)
@@ -71,6 +74,13 @@ def port_of(machine):
 def wait_until_ready(site, machine):
     url = f"https://{machine}:{port_of(machine)}/readyz"
     site.wait(lambda: call("GET", url, timeout=5).status == 200, f"{machine} is ready")
+
+
+def wait_for_consumer(site, machine):
+    """A consumer has no route for its readiness, but uses the inbox once Kafka has given it a partition."""
+    sessions = "SELECT FROM pg_stat_activity WHERE host(client_addr) = %s AND query ~* 'concordat_inbox|^commit'"
+    address = site.hosts.machines[machine].address
+    site.wait(lambda: site.sql("inventory", sessions, (address,)), f"{machine} consumes")
 
 
 def wait_for_balancer(site, role, machine):
@@ -93,7 +103,7 @@ def clients_of(teams, stream, count):
         yield
     finally:
         ends.set()
-    teams.site.wait(lambda: all(client.done() for client in clients), f"the clients of {stream.name} end")
+    assert poll(lambda: all(client.done() for client in clients), 30), f"the clients of {stream.name} do not end"
 
 
 # -------------------------------------------------------------------------------------------------------- services
@@ -154,7 +164,7 @@ def batch(site, teams, _team):
 
 @event("The load triples", LOAD, takes="capacity", needs="order inventory warehouse database")
 def threefold_load(_site, teams, _target):
-    """It shares no round with an outage, because over 1,000 clients would then wait, whose retries fill two cores."""
+    """It shares no round with an outage, whose backlog of over 1,000 requests would fill two cores for all teams."""
     teams.factor = 3
     yield
     teams.factor = 1
@@ -169,16 +179,17 @@ def hot_row(_site, teams, _team):
 # ------------------------------------------------------------------------------------------------------- databases
 
 
-@event("A migration locks a table that the handlers no longer use", STATE, needs="database")
+@event("A migration locks a table that the handlers no longer use", STATE, takes="tables", needs="database warehouse")
 def migration(site, _teams, _target):
-    site.on_each_update("warehouse", "history", "NULL")
+    """Until now, the warehouse's prepared statement has used that table through a rule."""
+    site.sql("warehouse", "DROP RULE history ON stock")
     with site.servers.connect("warehouse") as session:
         session.execute("ALTER TABLE history ADD note text; COMMIT; BEGIN; ALTER TABLE history DROP note")
         yield
-    site.on_each_update("warehouse", "history", KEEP_HISTORY)
+    site.sql("warehouse", KEEP_HISTORY)
 
 
-@event("`pg_dump` runs", STATE, needs="database")
+@event("`pg_dump` runs", STATE, takes="tables", needs="database")
 def dump(site, _teams, _target):
     """Nothing reads the dumps until the end, so each keeps its snapshot and its locks."""
     urls = [f"postgresql://postgres:secret@{site.servers.primary}/{name}" for name in site.databases.values()]
@@ -256,7 +267,7 @@ def replaced_node(site, _teams, _target):
     yield
 
 
-@event("The certificates are renewed", ACTION, takes="files inventory", needs="database")
+@event("The certificates are renewed", ACTION, takes="files inventory", needs="database order warehouse links")
 def new_certificates(site, _teams, _target):
     def certificates():
         machines = (*NODES, *(one for role in (*SERVICES, "relay") for one in site.replicas[role]))

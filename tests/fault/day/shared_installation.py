@@ -10,7 +10,7 @@ from teams import ACCOUNTS, EVENTS, ORDERS, ROWS, STREAMS, Request
 
 SERVICES = ("inventory", "order", "warehouse")
 INVENTORY_CALLS = 16  # The guide on participants advises this limit for a library with slow handlers.
-MOST_CONNECTIONS = 2 * (2 * 8 + 2 + 16)  # of a role with two replicas, by the formula of docs/performance.md
+MOST_CONNECTIONS = 2 * (2 * 8 + 2 + 16)  # of a role with two replicas, by docs/operating/postgresql.md
 _TABLES = {"order": ("customer_balance", "customer", "balance")}
 _STOCK = ("stock", "sku", "quantity")
 _MUST_STAY_EMPTY = ("concordat_alarm", "concordat_inbox_parked", "concordat_outbox_parked", "concordat_outbox_dead")
@@ -18,7 +18,7 @@ _TRIGGER_FUNCTION = """
 CREATE OR REPLACE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN {statement}; RETURN NEW; END $$"""
 _SLOW_ROWS = "PERFORM pg_sleep(CASE WHEN NEW.sku ~ '^(job|batch)-' THEN 1 WHEN NEW.sku = 'sale-0' THEN 0.1 ELSE 0 END)"
-KEEP_HISTORY = "INSERT INTO history VALUES (NEW.sku)"
+KEEP_HISTORY = "CREATE RULE history AS ON UPDATE TO stock DO ALSO INSERT INTO history VALUES (NEW.sku)"
 
 
 class SharedInstallation(ReferenceInstallation):
@@ -38,7 +38,7 @@ class SharedInstallation(ReferenceInstallation):
         url = f"https://{self.address('inventory')}:8080"
         self.concordat(f"participant set inventory --url {url} --max-concurrent-calls {INVENTORY_CALLS}")
         self.sql("inventory", "ALTER TABLE shipment ADD at timestamptz DEFAULT clock_timestamp()")
-        self.sql("warehouse", "CREATE TABLE history (sku text)")
+        self.sql("warehouse", f"CREATE TABLE history (sku text); GRANT ALL ON history TO PUBLIC; {KEEP_HISTORY}")
         for service in SERVICES:
             rows = "SELECT name || '-' || n, %s FROM unnest(%s::text[]) name, generate_series(0, %s) n"
             names = [stream.name for stream in STREAMS if stream is not ACCOUNTS]
@@ -47,7 +47,6 @@ class SharedInstallation(ReferenceInstallation):
             ("inventory", "slow_rows", _SLOW_ROWS),
             ("inventory", "delay", "NULL"),
             ("warehouse", "delay", "NULL"),
-            ("warehouse", "history", KEEP_HISTORY),
         ):
             self.on_each_update(service, name, statement)
             self.sql(service, f"CREATE TRIGGER {name} BEFORE UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION {name}()")
@@ -104,7 +103,11 @@ class SharedInstallation(ReferenceInstallation):
     def usage(self):
         """Returns the memory in MiB and the open files of each machine, and the sessions of each database role."""
         old_branches = self.sql("order", "SELECT gid FROM pg_prepared_xacts WHERE prepared < now() - interval '5 s'")
+        [(relays,)] = self.sql(
+            "order", "SELECT count(DISTINCT owner) FROM concordat_outbox_lease WHERE expires_at > now()"
+        )
         used = {("old prepared branches", "the database"): len(old_branches)}
+        used["relays without a share", "the outbox"] = len(self.replicas["relay"]) - relays
         for machine in (*NODES, *(one for machines in self.replicas.values() for one in machines)):
             folders = [Path(f"/proc/{pid}") for pid in self.hosts.processes(machine)]
             sizes = (re.search(r"RssAnon:\s*(\d+)", (one / "status").read_text()) for one in folders)

@@ -103,6 +103,8 @@ class Teams:
 
     def __init__(self, site):
         tls = ssl.create_default_context(cafile=site.files / "ca/ca.pem")
+        # Some systems prefer P-384, with which the handshakes of waiting clients would fill the cores.
+        tls.set_ecdh_curve("prime256v1")
         self.site, self.shop = site, KeptConnections(site.address("order"), 8080, tls)
         self.factor = 1  # of all steady rates
         self.requests = []

@@ -61,7 +61,14 @@ def test_each_event_comes_before_any_is_repeated(seed):
 
 @pytest.mark.parametrize(
     ("text", "fits"),
-    [("dump+failover", False), ("slow-service:warehouse+dead-service:warehouse", False), ("batch+hand-over", True)],
+    [
+        ("dump+failover", False),
+        ("dump+migration", False),
+        ("new-certificates+dead-service:order", False),
+        ("new-certificates+lost-relay", False),
+        ("slow-service:warehouse+dead-service:warehouse", False),
+        ("batch+hand-over", True),
+    ],
 )
 def test_events_share_a_round_only_if_both_can_happen(text, fits):
     [[one, other]] = parse_rounds(text)
