@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <map>
+#include <sstream>
+#include <utility>
 
 namespace concordat::daemon {
 namespace {
@@ -29,6 +31,7 @@ public:
             } else if (!document.IsNull()) {
                 file_.complaints.push_back(path_ + " is not a map of sections");
             }
+            warn_of_second_document(*text);
             if (file_.values.empty() && file_.complaints.empty()) {
                 file_.warnings.push_back(path_ + " holds no setting");
             }
@@ -65,6 +68,32 @@ private:
     static bool is_comment(std::string_view line) {
         const std::size_t first = line.find_first_not_of(' ');
         return first == std::string_view::npos || line[first] == '#';
+    }
+    /// It looks at the lines, because a mistake in the ignored part must not fail the file.
+    void warn_of_second_document(const std::string& text) {
+        std::istringstream lines(text);
+        bool has_begun = false;
+        bool has_ended = false;
+        int number = 1;
+        for (std::string line; std::getline(lines, line); ++number) {
+            const std::string first_word = line.substr(0, line.find_first_of(" \t"));
+            if (first_word == "---" || first_word == "...") {
+                has_ended = std::exchange(has_begun, true);
+                line.erase(0, first_word.size());
+            }
+            const std::size_t first = line.find_first_not_of(" \t");
+            if (first == std::string::npos || line[first] == '#' || line.starts_with('%')) {
+                continue;
+            }
+            if (has_ended) {
+                file_.warnings.push_back(
+                    fmt::format("{}:{}: this is a second YAML document, which is ignored. Move its "
+                                "settings into the first one",
+                                path_, number));
+                return;
+            }
+            has_begun = true;
+        }
     }
     void complain(const YAML::Mark& mark, std::string_view what) {
         file_.complaints.push_back(fmt::format("{}: {}", place(mark), what));

@@ -107,6 +107,26 @@ TEST(Settings, take_the_last_of_two_and_say_so) {
                                       ":6: 'log.level' stands in line 2, too; this one counts"));
 }
 
+TEST(Settings, warn_of_a_second_document) {
+    // Purpose: two files that are joined with "---" lose the second, perhaps with the access file.
+    const auto warnings_about = [](const std::string& content) {
+        const TemporaryFile file(content);
+        Complaints warnings;
+        EXPECT_TRUE(collect(catalogue(), {.file = file.path()}, &warnings)) << content;
+        return warnings;
+    };
+    const std::string first = "log:\n  level: info\n";
+    for (const char* rest : {"---\napi:\n  listen: x\n", "--- # more\r\napi: [\r\n",
+                             "...\napi: {}\n", "\n--- {api: {}}\n"}) {
+        EXPECT_THAT(warnings_about(first + rest),
+                    ElementsAre(testing::HasSubstr(":4: this is a second YAML document")));
+    }
+    for (const std::string& content :
+         {"# ours\n%YAML 1.2\n---\n" + first, first + "---\n# none\n", "---\n" + first + "...\n"}) {
+        EXPECT_THAT(warnings_about(content), ElementsAre()) << content;
+    }
+}
+
 TEST(Settings, tell_that_a_file_has_none) {
     // Purpose: a file that was cut to nothing looks like one with the defaults.
     for (const char* content : {"", "# api:\n", "api:\n", "api: {}\nlog:\n"}) {
