@@ -1,14 +1,13 @@
 """The processor seconds that each job may use in `scripts/test --ci` when the caches are full.
 
 The summary of such a run prints each job's use beside its budget. An overrun fails no run, because machines differ.
-A test limits the sum, so a job that needs more must take it from another one.
+`--part` divides the jobs by these figures.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-LIMIT = 2 * 25 * 60  # Two cores give this in 25 minutes.
 STEPS = "builds"  # Builds and downloads share one budget.
 
 BUDGETS = {

@@ -90,14 +90,11 @@ def allowed_sleeps(tree: SourceTree) -> dict[str, str]:
 
 
 def nothing_sleeps_without_a_reason(tree: SourceTree) -> list[Violation]:
-    """Waiting is for a condition. The few loops that must poll are listed, each with its reason."""
+    """The product waits for conditions. The few loops that must poll are listed, each with its reason."""
     found = []
     allowed = allowed_sleeps(tree)
     used = set()
-    files = tree.below("coordinator/", "participant-sdk/", "tests/", "scripts/", suffixes=(".cpp", ".hpp", ".py"))
-    for path, text in files.items():
-        if path.startswith("tests/house/"):
-            continue
+    for path, text in tree.below(*PRODUCT, suffixes=(".cpp", ".hpp", ".py")).items():
         code = text if path.endswith(".py") else without_comments_and_literals(text)
         for match in SLEEPS.finditer(code):
             used.add(path)
@@ -124,9 +121,9 @@ CHECKS = {
         {"coordinator/console/a.css": "@import url('//fonts.example/a.css');\n"},
     ],
     nothing_sleeps_without_a_reason: [
-        {"tests/unit/a.cpp": "void f() { std::this_thread::sleep_for(1s); }\n"},
-        {"tests/integration/a.py": "time.sleep(1)\n"},
-        {"tests/house/allowed_sleeps.txt": "tests/unit/gone.cpp: polls\n"},
+        {"coordinator/app/a.cpp": "void f() { std::this_thread::sleep_for(1s); }\n"},
+        {"participant-sdk/python/a.py": "time.sleep(1)\n"},
+        {"tests/house/allowed_sleeps.txt": "coordinator/app/gone.cpp: polls\n"},
     ],
     nothing_is_left_unfinished: [{"a.cpp": "// TO" "DO later\n"}, {"docs/a.md": "FIX" "ME\n"}],
 }

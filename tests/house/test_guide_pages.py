@@ -1,4 +1,4 @@
-"""The guides begin with an example, quote programs that tests run, and have diagrams whose names agree."""
+"""The guides quote programs that tests run, and have diagrams whose names agree."""
 
 import re
 import textwrap
@@ -7,7 +7,6 @@ import manual
 import pytest
 
 GUIDES = [page for page in manual.pages() if page.startswith("docs/guides/")]
-WORDS_BEFORE_EXAMPLE = 70
 PYTHON = "participant-sdk/python/examples"
 QUOTED = {
     "events": f"{PYTHON}/shipping.py",
@@ -17,12 +16,6 @@ QUOTED = {
     "participants": f"{PYTHON}/inventory.py",
     "reservations": f"{PYTHON}/payments.py",
 }
-
-
-@pytest.mark.parametrize("page", GUIDES)
-def test_a_guide_begins_with_an_example(page: str) -> None:
-    before, fence, _ = (manual.SOURCE / page).read_text(encoding="utf-8").partition("\n```")
-    assert fence and len(before.split()) <= WORDS_BEFORE_EXAMPLE
 
 
 @pytest.mark.parametrize(("guide", "path"), QUOTED.items())

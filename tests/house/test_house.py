@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from pathlib import Path
 
 import pytest
@@ -37,6 +38,13 @@ def test_tree_keeps_the_rule(check, repository):
 @pytest.mark.parametrize(("check", "files"), BAD_TREES)
 def test_check_can_fail(check, files):
     assert check(SourceTree(files))
+
+
+def test_a_long_file_gets_a_warning(repository):
+    """A limit would only make authors stop at its last line."""
+    assert shape.files_are_short(SourceTree({"coordinator/core/a.cpp": "int a;\n" * 601}))
+    for long_file in shape.files_are_short(repository):
+        warnings.warn(f"{long_file}. Split it if it has several jobs", stacklevel=1)
 
 
 def test_every_check_has_an_example_that_breaks_it():

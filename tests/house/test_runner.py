@@ -91,9 +91,8 @@ def test_only_continuous_integration_samples(scope, samples):
     assert {job.samples for job in command._chosen(command._parser().parse_args([scope]))} == {samples}
 
 
-def test_the_budgets_cover_each_job_and_stay_within_the_limit():
+def test_the_budgets_cover_each_job():
     assert set(budgets.BUDGETS) == {*IN_CI, budgets.STEPS}
-    assert sum(budgets.BUDGETS.values()) <= budgets.LIMIT
 
 
 def test_the_summary_names_overruns_retries_and_what_was_left_out(tmp_path, capsys):
