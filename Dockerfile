@@ -4,7 +4,7 @@
 #   docker build --tag concordat-examples --target examples .    the order, inventory and shipping services, and concordat
 #
 # Any Debian 12 or 13 does as the base of the build. scripts/release replaces the two build stages by its own files.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 ARG VERSION=0.8.0
 
 FROM ${BASE} AS build

@@ -1,5 +1,5 @@
 # The Debian in which scripts/container and editors build and test. The clone is mounted at /concordat.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 
 # The packages of scripts/demo.
 FROM ${BASE} AS small

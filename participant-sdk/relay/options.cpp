@@ -101,8 +101,8 @@ constexpr daemon::Setting<Options> option_table[] = {
     {"kafka.batch_bytes", "1000000", "largest batch of records sent at once",
      size<0, &Options::kafka, &Options::Kafka::batch_bytes>},
     {"kafka.stall_timeout", "30s",
-     "the producer is recreated after this long without any acknowledgement; a topic without one "
-     "is probed with one row, and its other rows wait",
+     "the producer is recreated after this long without any acknowledgement; if only one topic is "
+     "silent, its rows wait while one of them tests it",
      duration<&Options::kafka, &Options::Kafka::stall_timeout>},
     {"pipeline.batch_rows", "4000", "rows read at once",
      size<0, &Options::pipeline, &Options::Pipeline::batch_rows>},
@@ -149,8 +149,8 @@ constexpr daemon::Setting<Options> option_table[] = {
     {"envelope.content_type", "application/json", "content-type of the cloudevents preset",
      text<&Options::envelope, &EnvelopeOptions::content_type>},
     {"envelope.type_header", "",
-     "header for the row's type in the debezium preset, not id, ce_id or outbox-created-at; empty: "
-     "none",
+     "header for the row's type in the debezium preset; empty: none. The names id, ce_id and "
+     "outbox-created-at are reserved",
      text<&Options::envelope, &EnvelopeOptions::type_header>},
     {"policy.on_refused", "block",
      "what to do with a row that Kafka rejects permanently: block its key, or skip the row",
@@ -217,7 +217,7 @@ const daemon::Catalogue& option_catalogue() {
         .settings = daemon::texts_of(std::span<const daemon::Setting<Options>>(option_table)),
         .open = {{property_group, "NAME",
                   "any other librdkafka property; those that the guarantees rest on are refused"},
-                 {policy_group, "TOPIC", "the same for the rows of one topic"}},
+                 {policy_group, "TOPIC", "policy.on_refused for one topic"}},
         .environment_prefix = "CONCORDAT_RELAY_",
         .foreign_prefix = {},
         .list_key = {},

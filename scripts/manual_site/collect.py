@@ -8,14 +8,17 @@ from __future__ import annotations
 import html
 import os
 import re
+import subprocess
 import sys
 from pathlib import Path
 
+import versions
 from git_files import SOURCE, all_files
 
 DOCS = SOURCE / "docs"
 CONTENTS = DOCS / "README.md"
 SETTINGS = DOCS / "reference/concordatd.yaml"
+HEADERS = SOURCE / "participant-sdk/include/concordat"  # The site has their reference in place of this folder.
 TOOLS = SOURCE / "build/tools"
 PICTURES = (".png", ".svg")
 # The first alternative skips code, in which a C++ lambda looks like a link.
@@ -31,6 +34,8 @@ def address(file: Path) -> Path:
     """Returns the path in the site. No name begins with a dot, because hosts hide such files."""
     if file == CONTENTS:
         return Path("index.html")
+    if file == HEADERS:
+        return Path("cpp/index.html")
     path = file.relative_to(DOCS) if file.is_relative_to(DOCS) else "repository" / file.relative_to(SOURCE)
     name = str(path).replace("/.", "/").removesuffix(".md")
     return Path(name if file.suffix in PICTURES else f"{name}.html")
@@ -79,12 +84,19 @@ def licences() -> str:
     patterns += ["mermaid/@mermaid-js/tiny/THIRD_PARTY_NOTICES"]
     files = [file for pattern in patterns for file in sorted(TOOLS.glob(pattern)) if file.is_file()]
     texts = (f"==== {file.relative_to(TOOLS)}\n\n{file.read_text('utf-8')}" for file in files)
-    return "\n\n".join([(SOURCE / "cmake/package/copyright").read_text("utf-8"), *texts])
+    doxygen = "The scripts in cpp/ come from Doxygen, and each begins with its licence."
+    return "\n\n".join([(SOURCE / "cmake/package/copyright").read_text("utf-8"), doxygen, *texts])
 
 
 def write(file: Path, content: bytes) -> None:
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_bytes(content)
+
+
+def write_reference(folder: Path) -> None:
+    folder.mkdir(parents=True)
+    settings = {"VERSION": versions.current(), "OUTPUT": str(folder)}
+    subprocess.run(["doxygen", "Doxyfile"], cwd=SOURCE / "participant-sdk", env=os.environ | settings, check=True)
 
 
 def collect(pages: Path, site: Path) -> None:
@@ -100,6 +112,8 @@ def collect(pages: Path, site: Path) -> None:
             write(pages / address(file).with_suffix(".md"), with_site_links(file).encode())
         elif file == SETTINGS:
             write(pages / address(file).with_suffix(".md"), settings_page().encode())
+        elif file == HEADERS:
+            write_reference(site / address(file).parent)
         elif file.suffix in PICTURES:
             write(pages / address(file), file.read_bytes())
         else:

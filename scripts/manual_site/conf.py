@@ -2,12 +2,15 @@
 
 import html
 import re
+import tomllib
 from collections import Counter, defaultdict
+from pathlib import Path
 from typing import Any
 
 import versions
 from docutils import nodes  # type: ignore[import-untyped]
 from sphinx import addnodes  # type: ignore[import-not-found]
+from sphinx.search.en import SearchEnglish  # type: ignore[import-not-found]
 
 project = "Concordat"
 html_title = f"Concordat {versions.current()}"
@@ -25,6 +28,15 @@ suppress_warnings = ["toc.not_included", "misc.highlighting_failure", "myst.head
 
 # For each setting, flag and function: how often each page and section names it.
 _mentions: defaultdict[str, Counter[tuple[str, str]]] = defaultdict(Counter)
+_KEYWORDS: dict[str, list[str]] = tomllib.loads(Path(__file__).with_name("keywords.toml").read_text("utf-8"))
+_NOT_FOR_USERS = ("internals/", "repository/", "zh/")
+
+
+class EnglishWithNumbers(SearchEnglish):  # type: ignore[misc]
+    """Sphinx leaves numbers out of its index, but users search for statuses, ports and exit codes."""
+
+    def word_filter(self, word: str) -> bool:
+        return word.isdigit() or bool(super().word_filter(word))
 
 
 def adapt_page(_app: Any, page: Any) -> None:
@@ -38,7 +50,7 @@ def adapt_page(_app: Any, page: Any) -> None:
 
 
 def count_names(app: Any, page: Any) -> None:
-    if app.env.docname.startswith(("internals/", "repository/", "zh/")):
+    if app.env.docname.startswith(_NOT_FOR_USERS):
         return
     for section in page.findall(nodes.section):
         text = " ".join(
@@ -60,6 +72,25 @@ def index_names(_app: Any, page: Any, page_name: str) -> None:
             page += addnodes.index(entries=[("single", name, anchor, "main", None)])
 
 
+def index_keywords(_app: Any, page: Any, page_name: str) -> None:
+    """Ranks first the section that keywords.toml names, or whose table has a row for an error's code or message."""
+    if page_name.startswith(_NOT_FOR_USERS):
+        return
+    entries = [
+        (words, section["slug"])
+        for section in page.findall(nodes.section)
+        for words in _KEYWORDS.get(f"{page_name}#{section['slug']}", ())
+    ]
+    if page_name.startswith(("operating/", "reference/errors")):
+        for row in page.findall(nodes.row):
+            section = row.parent
+            while not isinstance(section, nodes.section):
+                section = section.parent
+            names = (code.astext() for code in row[0].findall(nodes.literal))
+            entries += [(name, section["slug"]) for name in names if re.fullmatch(r"[a-z]+([ -][a-z]+)+", name)]
+    page += addnodes.index(entries=[("single", words, anchor, "main", None) for words, anchor in entries])
+
+
 def add_scripts(app: Any, name: str, _template: str, context: dict[str, Any], _page: Any) -> None:
     if 'class="mermaid"' in context.get("body", ""):
         app.add_js_file("mermaid.tiny.js")
@@ -71,4 +102,6 @@ def setup(app: Any) -> None:
     app.connect("doctree-read", adapt_page, priority=100)  # before Sphinx collects the anchors
     app.connect("doctree-read", count_names)
     app.connect("doctree-resolved", index_names)
+    app.connect("doctree-resolved", index_keywords)
+    app.add_search_language(EnglishWithNumbers)
     app.connect("html-page-context", add_scripts)

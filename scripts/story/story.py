@@ -212,11 +212,19 @@ class Story:
         say(f"   {cli} --server {leader.url} txn list")
         say(f"   {cli} --server {leader.url} txn get order-cleo-1")
         say(f"   {cli} --server {leader.url} cluster status")
+        say(f"   {self.request_of_readme(leader.url)}")
         psql = shlex.quote(str(self.postgres.binaries / "psql"))
         say(f"   {psql} {self.postgres.url(Shop.ORDERS)} -c 'SELECT * FROM customer_order'")
         self.events.explain_where_to_look()
         say(f"   logs and data: {self.folder}")
         say("   scripts/demo --stop ends it all")
+
+    def request_of_readme(self, node: str) -> str:
+        goods = {"sku": "lamp", "quantity": 2}
+        branches = [{"participant": "order", "payload": {"customer": "ada", **goods, "amount": 10}},
+                    {"participant": "inventory", "payload": goods}]
+        return shlex.join(("curl", "-sS", "--cacert", str(self.shop.certificates.authority), "-X", "PUT",
+                           f"{node}/v1/transactions/order-17", "--json", json.dumps({"branches": branches})))
 
     def remember(self) -> None:
         pids = [one.pid for one in (*self.cluster.nodes, *self.shop.services)] + self.events.pids

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import urllib.request
 
+import manual
 import pytest
 import yaml
 from needs import SOURCE
@@ -20,7 +21,7 @@ from process_watch import poll
 COMPOSE = os.environ.get("CONCORDAT_COMPOSE") or ("docker compose" if shutil.which("docker") else "podman compose")
 FILE = (SOURCE / "compose.yaml").read_text(encoding="utf-8")
 PAGE = (SOURCE / "docs/operating/compose.md").read_text(encoding="utf-8")
-UP, PLACE_ORDER, SHOW_SHIPMENTS = re.findall(r"```sh\n(.*?)\n```", PAGE, re.DOTALL)
+UP, PLACE_ORDER, SHOW_SHIPMENTS, TROUBLESHOOT, SINGLE_NODE = re.findall(r"```sh\n(.*?)\n```", PAGE, re.DOTALL)
 SECONDS = 600
 
 
@@ -83,6 +84,8 @@ def test_orders_are_shipped_once_across_a_dead_node_and_a_restart(shop):
     orders = [shop.order()]
     checked = [name for name, service in yaml.safe_load(FILE)["services"].items() if "healthcheck" in service]
     assert [name for name in checked if not shop.is_healthy(name)] == []
+    assert shop.type(manual.block("README.md", "order-17")).stdout == '"committed"\n'
+    shop.type(TROUBLESHOOT)
 
     shop.type("docker compose kill node2")
     orders.append(shop.order())
@@ -97,3 +100,14 @@ def test_orders_are_shipped_once_across_a_dead_node_and_a_restart(shop):
     for order in orders:
         assert '"committed"' in shop.type(f"curl --fail 127.0.0.1:8702/v1/transactions/{order}").stdout
         assert '"lamp"' in shop.type(f"curl --fail 127.0.0.1:8710/orders/{order}").stdout
+
+
+def test_the_image_runs_a_single_node():
+    """The test above has built the image."""
+    engine, (port,) = COMPOSE.replace("-", " ").split()[0], free_ports(1)
+    command = SINGLE_NODE.replace("docker run", f"{engine} run --detach").replace(":8700:", f":{port}:")
+    container = Shop().type(command.replace("--volume concordat:", "--volume ")).stdout.strip()
+    try:
+        assert poll(lambda: Shop().type(f"curl --fail 127.0.0.1:{port}/healthz", check=False).returncode == 0, SECONDS)
+    finally:
+        Shop().type(f"{engine} rm --force --volumes {container}")

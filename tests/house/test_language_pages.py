@@ -9,7 +9,7 @@ import pytest
 SOURCE = Path(__file__).resolve().parents[2]
 LIBRARIES = sorted(path.parent.name for path in SOURCE.glob("tests/languages/*/language.json"))
 FIRST_STEPS = ["Install", "A participant", "A transaction"]
-FEATURES = ["Frameworks", "Joining", "Sagas", "Reservations", "Events", "Locks"]
+FEATURES = ["Frameworks", "Sagas", "Reservations", "Events", "Locks"]
 FEATURES += ["Consistent snapshots", "MySQL", "Options", "Tests"]
 
 
@@ -18,7 +18,8 @@ def page_of(language: str) -> str:
 
 
 def blocks_of(language: str, kind: str) -> list[str]:
-    blocks = re.findall(rf"^```{kind}\n(.*?)^```", page_of(language), re.DOTALL | re.MULTILINE)
+    pages = page_of(language) + page_of(f"joining-{language}")
+    blocks = re.findall(rf"^```{kind}\n(.*?)^```", pages, re.DOTALL | re.MULTILINE)
     assert blocks
     return blocks
 

@@ -62,13 +62,10 @@ def rows_of_exceptions():
         yield f"| {where} | {' '.join(dict.fromkeys(reasons))} |"
 
 
-def tables():
-    return "\n\n".join("\n".join(rows()) for rows in (rows_of_stores, rows_of_exceptions)) + "\n"
-
-
-def test_the_manual_has_the_tables_of_the_scenes():
-    page = (SOURCE / "docs/sdk/README.md").read_text(encoding="utf-8")
-    assert page.endswith("\n\n" + tables()), f"docs/sdk/README.md must end with:\n{tables()}"
+def test_the_pages_have_the_tables_of_the_scenes():
+    for page, rows in (("tests/scenes/README.md", rows_of_stores), ("docs/sdk/README.md", rows_of_exceptions)):
+        table = "\n".join(rows())
+        assert f"\n\n{table}\n\n" in (SOURCE / page).read_text(encoding="utf-8") + "\n", f"{page} must have:\n{table}"
 
 
 def test_only_scenes_and_vectors_that_exist_are_left_out():

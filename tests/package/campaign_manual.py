@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import subprocess
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
@@ -73,8 +74,14 @@ def test_the_site_has_the_licences_of_what_it_bundles(site):
 
 @pytest.mark.parametrize(
     ("words", "found"),
-    [("fencing token", "guides/locks"), ("transaction stuck", "operating/trouble"), ("disk full", "operating/trouble")],
-    ids=["words", "stuck", "disk"],
+    [
+        ("fencing token", "guides/locks"),
+        ("transaction stuck", "operating/trouble"),
+        ("disk full", "operating/trouble"),
+        ("error 1205", "guides/mysql"),
+        ("9464", "operating/relay"),
+    ],
+    ids=["words", "stuck", "disk", "word_and_number", "number"],
 )
 def test_search_finds_a_page(page, words, found):
     page.goto("concepts.html")
@@ -89,12 +96,28 @@ def test_search_finds_a_page(page, words, found):
         ("fencing token", "#fencing-tokens"),
         ("node.drain_notice", "concordatd.yaml.html#nodedrain_notice"),
         ("max_prepared_transactions", "postgresql.html#prepared-transactions"),
+        ("Getting started", "start.html#tutorial"),
+        ("the call was never sent", "trouble.html#transactions-abort-or-are-slow"),
+        ("xid-reused", "errors.html#codes"),
+        ("change transaction timeout", "faq.html#what-are-the-time-outs-and-limits"),
     ],
-    ids=["heading", "setting", "repeated_name"],
+    ids=["heading", "setting", "repeated_name", "keyword", "message", "code", "question"],
 )
 def test_search_puts_the_section_of_a_subject_first(page, words, section):
     page.goto(f"search.html?q={words}")
     assert page.locator("#search-results a").first.get_attribute("href").endswith(section)
+
+
+def test_each_keyword_names_a_section(site):
+    for place in tomllib.loads((SOURCE / "scripts/manual_site/keywords.toml").read_text("utf-8")):
+        name, anchor = place.split("#")
+        assert f'<section id="{anchor}">' in (site / f"{name}.html").read_text("utf-8"), place
+
+
+def test_the_site_has_the_reference_of_cpp(page):
+    page.goto("sdk/cpp.html")
+    page.get_by_role("link", name="the reference", exact=True).click()
+    page.get_by_text("Concordat for C++").first.wait_for()
 
 
 def test_each_setting_has_a_heading(page):

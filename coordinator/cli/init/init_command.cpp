@@ -189,6 +189,34 @@ void renew_certificates(const Plan& plan, const Credentials& ca) {
     }
 }
 
+/// Applies the formulas of docs/operating/postgresql.md to the default settings.
+void print_what_is_left(const Plan& plan) {
+    constexpr std::size_t max_concurrent_calls = 64;
+    constexpr std::size_t connections_of_replica = 18 + 16;
+    constexpr std::size_t connections_of_relay = 5;
+    std::size_t replicas = 0;
+    std::size_t relays = 0;
+    for (const Deployment& service : plan.services) { // the first of several hosts is a balancer
+        replicas += std::max<std::size_t>(1, service.address.hosts.size() - 1);
+    }
+    for (const Deployment& relay : plan.relays) {
+        relays += relay.address.hosts.size();
+    }
+    if (const std::size_t services = plan.services.size(); services > 0) {
+        fmt::print(
+            stderr,
+            "If these services share one PostgreSQL server and keep the defaults, it needs:\n"
+            "  max_prepared_transactions of {} or more, for transactions of all of them\n"
+            "  max_connections of {} or more (C++ replicas: {}, relays: {}), plus those of "
+            "rollouts and other clients\n",
+            services * max_concurrent_calls * services,
+            replicas * connections_of_replica + relays * connections_of_relay, replicas, relays);
+    }
+    fmt::print(stderr, "Above 46 transactions a second, raise transactions.remembered in each "
+                       "concordatd.yaml.\nContinue with step 2 of the manual's "
+                       "docs/operating/production.md, and end with its checklist.\n");
+}
+
 void write_installation(const Arguments& arguments) {
     const std::vector<std::string> earlier_nodes = read_earlier_nodes(arguments.directory);
     if (arguments.renews && earlier_nodes.empty()) {
@@ -236,6 +264,7 @@ void write_installation(const Arguments& arguments) {
                    "Copy the folder of each node, service and relay to the same path on its "
                    "machine. The certificates expire in {} days.\n",
                    plan.days);
+        print_what_is_left(plan);
     } else if (has_new_callers) {
         fmt::print(stderr, "Copy {} to the nodes again. They need no restart.\n",
                    (plan.directory / "nodes/*/access").string());

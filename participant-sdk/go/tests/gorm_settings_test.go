@@ -16,7 +16,7 @@ import (
 	"gorm.io/gorm"
 )
 
-// openInZone is shown in docs/sdk/go.md.
+// openInZone is shown in docs/sdk/joining-go.md.
 func openInZone(config *pgx.ConnConfig, zone *time.Location) (*gorm.DB, error) {
 	config.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol // only in place of PreferSimpleProtocol
 	readInZone := stdlib.OptionAfterConnect(func(_ context.Context, conn *pgx.Conn) error {

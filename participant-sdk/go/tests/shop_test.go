@@ -14,7 +14,7 @@ import (
 	"example.org/concordat.git/participant-sdk/go/concordattest"
 )
 
-// This file has the code of docs/sdk/go.md.
+// This file has the code of docs/sdk/go.md and joining-go.md.
 
 type Stock struct {
 	service *concordat.Participants[*sql.Tx]

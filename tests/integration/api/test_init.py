@@ -1,6 +1,7 @@
 """`concordat init`. tests/integration/orders/test_production_page.py runs the installation that it writes."""
 
 import hashlib
+import re
 import shutil
 import subprocess
 
@@ -45,6 +46,16 @@ def test_the_programs_and_a_shell_read_the_settings(site):
         "true",
         *secret.stdout.split(),
     ]
+
+
+def test_it_prints_the_numbers_that_follow_from_the_manuals_formulas(tmp_path):
+    inventory = ("--service", "inventory=inventory-lb,inventory-1,inventory-2")
+    said = run("concordat", "init", tmp_path / "site", *NODES, *ORDER, *RELAY, *inventory).stderr
+    assert f"max_prepared_transactions of {(64 + 64) * 2} or more" in said
+    assert f"max_connections of {3 * (18 + 16) + 5} or more (C++ replicas: 3, relays: 1)" in said
+    printed = run("concordatd", "--config", tmp_path / "site/nodes/node-1/concordatd.yaml", "--print-config").stdout
+    remembered = int(re.search(r'remembered: "(\d+)"', printed)[1])
+    assert f"Above {remembered // (24 * 3600)} transactions a second" in said
 
 
 def test_other_users_can_neither_read_nor_replace_a_secret(site):

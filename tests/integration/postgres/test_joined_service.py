@@ -32,7 +32,7 @@ def banks(databases, tmp_path):
 
 def test_the_page_shows_the_program():
     source = (Path(__file__).parent / "programs/joined_bank.cpp").read_text(encoding="utf-8")
-    assert source in manual.blocks("docs/sdk/cpp.md", "cpp")
+    assert source in manual.blocks("docs/sdk/joining-cpp.md", "cpp")
 
 
 def test_a_transfer_is_in_both_books_or_in_none(banks):

@@ -78,7 +78,7 @@ def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, w
         assert apply(database.url).returncode == 0
     else:
         database.execute(SCRIPTS.with_suffix(".sql").read_text(encoding="utf-8"))
-    command = manual.block("docs/operating/clean-up.md", "schema index").split()
+    command = manual.block("docs/operating/upgrade.md", "schema index").split()
     assert concordat([], *command[1:-1], database.url).returncode == 0
 
     def schema(rows):

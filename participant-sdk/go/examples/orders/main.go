@@ -34,11 +34,12 @@ func cancel(ctx context.Context, tx *sql.Tx, _, placed Order) error {
 
 func main() {
 	// database.Config reads DATABASE_URL, and adds limits for a silent server.
-	db, address := stdlib.OpenDB(*database.Config().ConnConfig), "127.0.0.1:"+os.Getenv("PORT")
+	db := sql.OpenDB(concordat.Connector(stdlib.GetConnector(*database.Config().ConnConfig)))
+	address := "127.0.0.1:" + os.Getenv("PORT")
 	if _, err := db.Exec("CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL)"); err != nil {
 		log.Fatal(err)
 	}
-	service := concordat.New(concordat.SQL(db), concordat.Options{Strict: true, Batches: true,
+	service := concordat.New(concordat.SQL(db), concordat.Options{Strict: true, RefusePoolWrites: true, Batches: true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: cmp.Or(os.Getenv("CONCORDAT_URL"), "http://"+address),
 		SecretFile: os.Getenv("CONCORDAT_SECRET_FILE"), TokenFile: os.Getenv("CONCORDAT_TOKEN_FILE"),
 	}).On("orders", concordat.Step(place, cancel)).Start()

@@ -1,4 +1,4 @@
-"""The project as docs/sdk/python.md sets it up. Its URLs and its callee do not mention the library."""
+"""The project as docs/sdk/joining-python.md sets it up. Its URLs and its callee do not mention the library."""
 
 import os
 

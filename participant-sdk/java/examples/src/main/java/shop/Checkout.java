@@ -8,7 +8,8 @@ import java.util.Map;
 public class Checkout {
     public static void main(String[] args) {
         int quantity = Integer.parseInt(args[2]);
-        Client transactions = new Client(System.getenv("CONCORDAT_COORDINATORS").split(","));
+        String[] nodes = System.getenv("CONCORDAT_COORDINATORS").split(",");
+        Client transactions = Client.builder(nodes).strict(true).build();
         try {
             transactions.submit(
                     args[0],

@@ -10,7 +10,8 @@ public class CheckoutSaga {
         int quantity = Integer.parseInt(args[2]);
         var order = Map.of("order", args[0], "quantity", quantity);
         var goods = Map.of("sku", args[1], "quantity", quantity);
-        Client transactions = new Client(System.getenv("CONCORDAT_COORDINATORS").split(","));
+        String[] nodes = System.getenv("CONCORDAT_COORDINATORS").split(",");
+        Client transactions = Client.builder(nodes).strict(true).build();
         try {
             transactions.saga(
                     args[0],
