@@ -17,7 +17,7 @@ from playwright.sync_api import Browser, BrowserContext, Page, expect, sync_play
 SOURCE = Path(os.environ["CONCORDAT_SOURCE_DIR"])
 
 from fake_participant import FakeParticipant, answer
-from stack import STEADY, Cluster, call, free_ports, register_participant, wait_until
+from stack import QUICK, STEADY, Cluster, call, free_ports, register_participant, wait_until
 
 SCRIPTS = SOURCE / "coordinator/console"
 PICTURES = SOURCE / "build/results/console"
@@ -136,7 +136,7 @@ def open_shop(folder: Path, settings: dict[str, str]) -> Iterator[Shop]:
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Iterator[Shop]:
-    yield from open_shop(tmp_path, {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"})
+    yield from open_shop(tmp_path, QUICK)
 
 
 @pytest.fixture(scope="module")

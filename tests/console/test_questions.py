@@ -16,7 +16,7 @@ import needs
 import pytest
 from conftest import Night, Shop, open_causes
 from playwright.sync_api import Locator, Page, expect
-from stack import Cluster, call, wait_until
+from stack import QUICK, Cluster, call, wait_until
 
 Look = Callable[..., Page]
 MOMENT = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC"
@@ -187,7 +187,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look, leader: int) -> None:
     """A leader with a full disk hands over. It cannot store the new term, and may therefore not answer the new leader."""
     with ExitStack() as stack:
-        cluster = stack.enter_context(Cluster(3, tmp_path, {"log.segment_size": "64KiB", "log.election_timeout": "300ms"}))
+        cluster = stack.enter_context(Cluster(3, tmp_path, QUICK | {"log.segment_size": "64KiB"}))
         cluster.start()
         shop = Shop(cluster)
         stack.callback(shop.close)

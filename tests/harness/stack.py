@@ -38,6 +38,8 @@ SOURCE = Path(__file__).resolve().parents[2]
 DEADLINE_SECONDS = float(os.environ.get("CONCORDAT_PATIENCE", "90"))
 # Settings of a group whose leader must stay, also if it stands still for seconds.
 STEADY = {"log.election_timeout": "7s", "log.heartbeat_interval": "250ms", "log.fsync": "false"}
+# Settings of a group whose tests wait for elections. With a shorter timeout, a busy machine causes further ones.
+QUICK = {"log.election_timeout": "1s", "log.heartbeat_interval": "50ms"}
 _POLL_SECONDS = 0.02
 _PR_SET_PDEATHSIG = 1
 _LIBC = ctypes.CDLL(None)

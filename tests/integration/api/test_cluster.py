@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from api_client import Api, transaction
 from fake_participant import answer, hang
-from stack import Cluster, call, program, wait_until
+from stack import QUICK, Cluster, call, program, wait_until
 
 
 def nodes(three_nodes, specification):
@@ -170,7 +170,7 @@ def test_health_and_metrics(api):
 
 def test_without_quorum_work_is_refused_quickly(tmp_path, specification, make_participant, xid):
     """Two of three nodes gone: 503 with Retry-After, and work goes on when one is back."""
-    with Cluster(3, tmp_path, {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}) as three:
+    with Cluster(3, tmp_path, QUICK) as three:
         three.start()
         one, two = make_participant(three), make_participant(three)
         survivor = three.wait_for_leader()

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 from api_client import Api
-from stack import Cluster, call, program, wait_until
+from stack import QUICK, Cluster, call, program, wait_until
 
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms", "log.trailing_entries": "1"}
+SETTINGS = QUICK | {"log.trailing_entries": "1"}
 
 
 def commit(node, specification, xid):
@@ -27,7 +27,7 @@ def view(node):
 
 
 def test_a_snapshot_does_not_replace_decisions_that_its_sender_lacks(tmp_path, specification):
-    with Cluster(3, tmp_path, QUICK) as three:
+    with Cluster(3, tmp_path, SETTINGS) as three:
         three.start()
         witness = three.wait_for_leader()
         back, away = (node for node in three.nodes if node is not witness)
@@ -58,7 +58,7 @@ def test_a_snapshot_does_not_replace_decisions_that_its_sender_lacks(tmp_path, s
 
 
 def test_a_damaged_or_deleted_snapshot_is_written_again(tmp_path, specification):
-    with Cluster(3, tmp_path, QUICK) as three:
+    with Cluster(3, tmp_path, SETTINGS) as three:
         three.start()
         away = three.follower()
         away.kill()

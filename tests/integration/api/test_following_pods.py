@@ -6,9 +6,7 @@ import subprocess
 import pytest
 from api_client import Api, transaction
 from pods import Pods
-from stack import Cluster, call, metric, program, wait_until
-
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
+from stack import QUICK, Cluster, call, metric, program, wait_until
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from process_watch import freeze
-from stack import Cluster, call, program, wait_until
+from stack import QUICK, Cluster, call, program, wait_until
 
 
 @pytest.fixture
@@ -204,7 +204,7 @@ def test_once_belongs_to_its_lock(job, cluster, tmp_path):
 def test_a_node_that_never_answers(job, tmp_path):
     """It accepts connections and stands still. The others renew the lock in time."""
     (tmp_path / "group").mkdir()
-    with Cluster(3, tmp_path / "group", {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}) as three:
+    with Cluster(3, tmp_path / "group", QUICK) as three:
         three.start()
         hung = three.follower()
         runs = job("echo runs >> out; read -r line; echo ends >> out", "--ttl", "3s", stdin=subprocess.PIPE,

@@ -4,9 +4,7 @@ import shutil
 
 import pytest
 from api_client import Api, transaction
-from stack import Cluster, Node, call, wait_until
-
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
+from stack import QUICK, Cluster, Node, call, wait_until
 
 
 def outcomes(cluster, xid):

@@ -6,9 +6,7 @@ import subprocess
 
 import pytest
 from api_client import Api, transaction
-from stack import Cluster, Node, call, free_ports, program, wait_until
-
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
+from stack import QUICK, Cluster, Node, call, free_ports, program, wait_until
 
 
 def concordat(nodes, *arguments):

@@ -4,10 +4,10 @@ import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from stack import Cluster, call, program, register_participant, wait_until
+from stack import QUICK, Cluster, call, program, register_participant, wait_until
 from stub import Stub
 
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms", "api.leader_wait": "500ms"}
+SETTINGS = QUICK | {"api.leader_wait": "500ms"}
 
 
 def save(url, *arguments, cwd=None):
@@ -40,7 +40,7 @@ def assert_refused(node, file, *options):
 
 def test_only_a_current_node_gives_a_backup(tmp_path):
     file = tmp_path / "backup"
-    with Cluster(3, tmp_path, QUICK) as group:
+    with Cluster(3, tmp_path, SETTINGS) as group:
         group.start()
         behind = group.follower()
         behind.pause()
@@ -75,7 +75,7 @@ def test_only_a_current_node_gives_a_backup(tmp_path):
 def test_a_node_that_restarted_without_a_majority_gives_nothing(tmp_path):
     file = tmp_path / "backup"
     file.write_bytes(b"earlier")
-    with Cluster(3, tmp_path, QUICK) as group:
+    with Cluster(3, tmp_path, SETTINGS) as group:
         group.start()
         register_participant(group, "stock", "http://127.0.0.1:9")
         survivor = group.wait_for_leader()

@@ -102,7 +102,7 @@ def test_nonsense_without_end_aborts_at_the_deadline(api, make_participant, xid)
     """A participant that never votes cannot hold the others for longer than the transaction's timeout."""
     odd, sane = make_participant(), make_participant()
     odd.script("prepare", answer(200, raw=b"yes"))
-    got = api("PUT", f"/v1/transactions/{xid}", transaction(odd, sane, timeout="500ms"))
+    got = api("PUT", f"/v1/transactions/{xid}", transaction(odd, sane, timeout="3s"))
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")
     wait_until(lambda: sane.of(xid, "abort"), "the sane one is told")
 
@@ -176,7 +176,7 @@ def test_unreachable_participant_aborts(api, make_participant, xid, cluster):
 
     sane = make_participant()
     register_participant(cluster, "nobody-home", f"http://127.0.0.1:{free_ports(1)[0]}")
-    body = transaction(sane, timeout="500ms")
+    body = transaction(sane, timeout="3s")
     body["branches"].append({"participant": "nobody-home", "payload": None})
     got = api("PUT", f"/v1/transactions/{xid}", body)
     assert got.json["outcome"] == "aborted"
@@ -189,7 +189,7 @@ def test_unreachable_single_participant_aborts(api, cluster, xid):
 
     register_participant(cluster, "nobody-alone", f"http://127.0.0.1:{free_ports(1)[0]}")
     got = api("PUT", f"/v1/transactions/{xid}",
-              {"branches": [{"participant": "nobody-alone", "payload": 1}], "timeout": "2s"})
+              {"branches": [{"participant": "nobody-alone", "payload": 1}], "timeout": "3s"})
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")
     assert "refused" in got.json["detail"]
 

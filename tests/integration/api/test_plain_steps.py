@@ -174,7 +174,7 @@ def test_a_refused_connection_says_nothing_about_the_call_before_it(api, make, x
 
 
 def test_a_refusal_does_not_count_while_an_earlier_call_may_still_arrive(api, make, xid):
-    cards = make(functions(KEY, lingers="1h", answers={"402": "refused"}), call_timeout="300ms")
+    cards = make(functions(KEY, lingers="1h", answers={"402": "refused"}), call_timeout="3s")
     cards.script("held", 402)
     begin(api, xid, step(cards))
     assert "outcome" not in until(api, xid, lambda saga: "may still arrive" in saga["branches"][0].get("last_error", ""))

@@ -7,10 +7,9 @@ from pathlib import Path
 
 import manual
 import pytest
-from stack import Cluster, Node, call, program, wait_until
+from stack import QUICK, Cluster, Node, call, program, wait_until
 
 PAGE = "docs/operating/members-and-backup.md"
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
 SMALL = QUICK | {"log.segment_size": "1MiB"}
 REFUSED = 65
 

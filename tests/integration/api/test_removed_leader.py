@@ -1,8 +1,8 @@
 """A leader never removes itself. It hands over, and its heir answers the request."""
 
 import pytest
-from stack import Cluster, call, wait_until
-from test_members import QUICK, members
+from stack import QUICK, Cluster, call, wait_until
+from test_members import members
 
 
 def remove(asked, leaving):

@@ -6,10 +6,8 @@ import urllib.request
 
 import pytest
 from api_client import Api, transaction
-from stack import Cluster, Node, call, program, wait_until
+from stack import QUICK, Cluster, Node, call, program, wait_until
 from test_cut_routes import during_a_cut
-
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
 
 
 def stamp_of(group):

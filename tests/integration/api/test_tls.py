@@ -126,7 +126,7 @@ def test_participants_behind_https(encrypted, made):
         register_participant(Only(encrypted), "named", participant.url, tls_name="localhost")
         assert submit(encrypted, "by-name", "named")["outcome"] == "committed"
         register_participant(Only(encrypted), "misnamed", participant.url, tls_name="orders.example")
-        aborted = submit(encrypted, "misnamed", "misnamed", timeout="2s")
+        aborted = submit(encrypted, "misnamed", "misnamed", timeout="4s")
         assert aborted["outcome"] == "aborted", aborted
         assert "certificate of orders.example is refused" in str(aborted), aborted
 

@@ -6,9 +6,7 @@ import subprocess
 from api_client import Api
 from checks import Check
 from pods import Pods
-from stack import Cluster, Node, call, program, wait_until
-
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
+from stack import QUICK, Cluster, Node, call, program, wait_until
 
 
 def commit(node, specification, xid):

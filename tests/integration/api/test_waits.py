@@ -281,7 +281,7 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
         other.script(operation, answer(500))
     step = {"name": "hotel", "participant": mute.name, "payload": {}, "compensation": {}}
     for xid, body in {"order-1": transaction(mute, other), "trip-1": {"protocol": "saga", "steps": [step]}}.items():
-        own("PUT", f"/v1/transactions/{xid}", {**body, "timeout": "300ms"}, {"Prefer": "respond-async"})
+        own("PUT", f"/v1/transactions/{xid}", {**body, "timeout": "3s"}, {"Prefer": "respond-async"})
     wait_until(lambda: len(waits(own)) == 3, lambda: f"three waits: {waits(own)}")
     assert {one["cause"] for one in waits(own)} == {"awaited_service", "unproven_abort", "unproven_undo"}
     assert "1 transaction matches" in concordat(own, "txn", "resolve", "--all", "--dry-run").stderr

@@ -8,9 +8,8 @@ import manual
 import pytest
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
-from stack import Cluster, Node, call, free_ports, program, wait_until
+from stack import QUICK, Cluster, Node, call, free_ports, program, wait_until
 
-QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
 STOCK = {"lamp": 100}
 BALANCES = {"ada": 10_000}
 

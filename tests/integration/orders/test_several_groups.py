@@ -20,13 +20,12 @@ import released
 from installation import Installation
 from run_seed import generator_for
 from snapshots import PATIENT, cut_snapshots, database_options
-from stack import SOURCE, StackFailure, call, wait_until
+from stack import QUICK, SOURCE, StackFailure, call, wait_until
 from stock_bank import BALANCED, FIRST_UNDO, NAMES, RUN_BITS, StockBank, transfer_body
 
 TRANSFERS = int(os.environ.get("CONCORDAT_TRANSFERS", "150"))
 WORKERS, TRANSFERS_PER_CUT, KILLS = 4, 25, max(3, TRANSFERS // 250)
 LIBRARY = "participant-sdk/python/src"
-QUICK = {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}
 
 
 class Library:

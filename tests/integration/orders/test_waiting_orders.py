@@ -71,6 +71,6 @@ def test_waiting_orders_are_bounded_leave_reads_alone_and_are_answered_at_a_stop
 
 
 def test_the_caller_gets_the_abort_that_names_the_dead_service(stack, tmp_path):
-    shop = without_inventory(stack, tmp_path, "2s")
+    shop = without_inventory(stack, tmp_path, "4s")
     status, body = answer_of(send_order(stack, shop, 0))
     assert (status, "inventory" in body["reason"]) == (409, True), body

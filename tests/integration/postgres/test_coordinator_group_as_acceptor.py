@@ -10,11 +10,10 @@ import threading
 import pytest
 
 from fake_participant import FakeParticipant, answer
-from stack import Cluster, call, register_participant, wait_until
+from stack import QUICK, Cluster, call, register_participant, wait_until
 
 NOT_YET = answer(503, retry_after_ms=50)
 DEAD = answer(500)
-QUICK = {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}
 
 
 @pytest.fixture

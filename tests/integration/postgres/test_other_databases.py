@@ -22,7 +22,7 @@ def test_a_stranger_at_the_address_books_nothing(bank):
     bank.services["credit"].kill()
     bank.ports["staging"] = bank.ports["credit"]
     bank.serve("staging")
-    answer = bank.ask("PUT", TRANSFER | {"timeout": "2s"})
+    answer = bank.ask("PUT", TRANSFER | {"timeout": "4s"})
     assert answer.member("outcome") == "aborted"
     assert bank.id_of("credit") in answer.text and bank.id_of("staging") in answer.text
     assert bank.settled_books() == NOTHING

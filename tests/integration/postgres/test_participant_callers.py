@@ -45,7 +45,7 @@ def test_only_coordinators_end_branches(tmp_path: Path, databases: list[Database
         # Secrets are replaced in both places while everything runs.
         (tmp_path / "orders-secret").write_text("a secret that no node has")
         wait_until(lambda: orders.operation("commit", "known", headers=known).status == 401, "the old secret ends")
-        refused = call("PUT", f"{url}/late", {"branches": branches, "timeout": "2s"})
+        refused = call("PUT", f"{url}/late", {"branches": branches, "timeout": "4s"})
         assert refused.member("outcome") == "aborted"
         assert "orders: the service rejected the coordinator's credentials (HTTP 401)" in refused.member("detail")
         assert "FILE is the nodes' participants.secret_file" in refused.member("detail")

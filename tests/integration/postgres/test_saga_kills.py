@@ -6,10 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from run_seed import generator, generator_for
-from stack import Cluster, call, register_participant, wait_until
+from stack import QUICK, Cluster, call, register_participant, wait_until
 
 NAMES = ("hotels", "flights", "payments")
-QUICK = {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}
 
 
 def trip(xid):
