@@ -23,8 +23,9 @@ BUILD = SOURCE / "build"
 RESULTS = BUILD / "results"
 PYTHON = BUILD / "venv/bin/python"
 HARNESS = SOURCE / "tests/harness"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat"
 # Each Python process would otherwise compile the harness, the library and its tests again.
-BYTECODE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/bytecode"
+BYTECODE = CACHE / "bytecode"
 UNOPTIMISED, RELEASE, SANITIZED, THREADS = "quick", "release", "asan", "tsan"  # presets of CMake
 INCREMENTAL = "incremental"  # the preset for single C++ tests
 
@@ -53,6 +54,7 @@ def _environment(console: Console, **extra: str) -> dict[str, str]:
         "TSAN_OPTIONS": f"log_path='{RESULTS / console.path.stem / results.RACE}'",
         "CONCORDAT_SEED": str(console.seed),
         "CONCORDAT_SAMPLE": "1" if console.samples else "",
+        "CONCORDAT_UNCHANGED": " ".join(console.unchanged),
         "PYTHONHASHSEED": str(console.seed % 2**32),  # the order of a set is a choice too
         "PYTHONPYCACHEPREFIX": str(BYTECODE),
         **extra,

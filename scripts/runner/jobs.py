@@ -8,6 +8,7 @@ from dataclasses import replace
 import needs
 
 from .commands import RELEASE, SANITIZED, THREADS, UNOPTIMISED, Pytest, build_released, check, ctest, fetch_broker, lint
+from .libraries import LANGUAGES
 from .programs import programs
 from .schedule import Build, Job, Targets
 
@@ -34,7 +35,6 @@ _SHOP_TESTS = tuple(f"integration/orders/test_{name}.py" for name in ("orders", 
 # Jobs in the background may get a tenth of a core, so their tests limit processor time instead.
 _NO_CLOCK = ("--timeout=0",)
 _LINTERS = ("languages/test_linters.py",)
-_ALL_LANGUAGES = ("python", "java", "typescript", "go")
 
 
 def _quick_jobs(preset: str) -> tuple[Job, ...]:
@@ -70,7 +70,7 @@ QUICK_UNOPTIMISED = _quick_jobs(UNOPTIMISED)
 _CHECKS = (
     Job("lint", lint, ("lint",), wants=(needs.history,)),
     Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,)),
-    Job("lint-libraries", Pytest(_LINTERS, options=("--timeout=1500",)), ("pytest", *_ALL_LANGUAGES)),
+    Job("lint-libraries", Pytest(_LINTERS, options=("--timeout=1500",)), ("pytest", *LANGUAGES)),
 )
 
 # Jobs name these in `after`.
@@ -97,7 +97,7 @@ JOBS = (
     Job(
         "languages",
         Pytest(("languages",), without=_LINTERS, workers=2),
-        ("pytest", "postgres", "pgbouncer", "mariadb", "mysql", "http", "history", *_ALL_LANGUAGES),
+        ("pytest", "postgres", "pgbouncer", "mariadb", "mysql", "http", "history", *LANGUAGES),
         programs(BUILD_PROGRAMS, *_SHOP, "concordat_load"),
         wants=(needs.mysql, needs.history),
         seeded=True,
@@ -105,7 +105,7 @@ JOBS = (
     Job(
         "scenes",
         Pytest(("scenes",)),
-        ("pytest", "postgres", "mariadb", "mysql", "networks", "history", *_ALL_LANGUAGES),
+        ("pytest", "postgres", "mariadb", "mysql", "networks", "history", *LANGUAGES),
         programs(BUILD_PROGRAMS, *_NODE, "inventory-service", "scene_service"),
         behind=("languages",),
         is_partial=bool(os.environ.get("CONCORDAT_STORES")),
@@ -124,7 +124,7 @@ JOBS = (
     Job(
         "consumers",
         Pytest(("integration/consumers",), options=("--timeout=1500",), workers=2),
-        ("pytest", "postgres", *_ALL_LANGUAGES),
+        ("pytest", "postgres", *LANGUAGES),
         programs(BUILD_PROGRAMS, "concordat", "shipping-consumer"),
         after=("fetch-broker",),
         behind=("languages",),
@@ -165,7 +165,7 @@ JOBS = (
     Job(
         "silence",
         Pytest(("fault/silence",)),
-        ("pytest", "postgres", "proxies", "networks", "http", *_ALL_LANGUAGES),
+        ("pytest", "postgres", "proxies", "networks", "http", *LANGUAGES),
         programs(BUILD_PROGRAMS, *_SHOP, *_RELAY, "shipping-consumer", "slow_syncs.so"),
         after=("fetch-broker",),
         behind=("languages",),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from . import commands
+from . import commands, libraries
 from .jobs import STEPS
 from .programs import with_only
 from .schedule import Build, Job
@@ -21,7 +21,10 @@ def plan(chosen: Sequence[Job]) -> list[Job]:
 
 def _with_programs(job: Job) -> Job:
     after = (job.targets.build.name, *job.after) if job.targets else job.after
-    return replace(job, work=with_only(job.targets, commands.BUILD, job.work), after=after)
+    work = with_only(job.targets, commands.BUILD, job.work)
+    if job.samples and job.name in libraries.JOBS and not (job.is_partial or job.only_failed):
+        work = libraries.remembering(work, commands.CACHE / "passed" / job.name)
+    return replace(job, work=work, after=after)
 
 
 def _job_of(build: Build, jobs: Sequence[Job]) -> Job:

@@ -50,6 +50,7 @@ class Console:
         self.build: Path | None = None  # the folder whose bin/ has the job's programs
         self.only_failed = False  # run only the tests that failed last time
         self.samples = False  # run only a part of each matrix
+        self.unchanged: Sequence[str] = ()  # languages whose library the job has already passed with (libraries.py)
         self.processor_seconds = 0.0
         self._folder = folder
         self._prefix = LOW_PRIORITY if background else ()

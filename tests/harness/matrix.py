@@ -8,7 +8,10 @@ run chooses among them, so the same commit makes the same choice on every machin
     @pytest.mark.sampled("server")  # Each test chooses for itself among the values of this parameter.
     def test_something(server): ...
 
-Both forms record what they leave out, and the summary of the run prints it. pytest.ini loads this module as a plugin.
+    @pytest.mark.library("java")  # Like a parameter `language`, it leaves the test out with its library.
+    def test_java(): ...
+
+All forms record what they leave out, and the summary of the run prints it. pytest.ini loads this module as a plugin.
 """
 
 from __future__ import annotations
@@ -36,6 +39,12 @@ def draw(what: str, choices: Iterable[str], count: int = 1) -> list[str]:
     return [name for name in names if name in kept]
 
 
+def libraries_left_out() -> set[str]:
+    """All but one of the libraries with which this job has already passed, as scripts/runner/libraries.py names them."""
+    unchanged = os.environ.get("CONCORDAT_UNCHANGED", "").split()
+    return set(unchanged) - set(draw("unchanged libraries", unchanged))
+
+
 def _drawn(what: str, names: list[str], count: int) -> set[str]:
     if not is_sampling():
         return set(names)
@@ -54,6 +63,13 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", "sampled(*parameters, keep=1): --ci runs `keep` of the cases that differ only in these parameters"
     )
+    config.addinivalue_line("markers", "library(language): --ci may leave the test out if that library is unchanged")
+
+
+def _language_of(item: pytest.Item) -> object:
+    if mark := item.get_closest_marker("library"):
+        return mark.args[0]
+    return item.callspec.params.get("language") if hasattr(item, "callspec") else None
 
 
 @pytest.hookimpl(trylast=True)
@@ -67,6 +83,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             others = [(name, id(value)) for name, value in case.params.items() if name not in sampled]
             rows[f"{item.nodeid.partition('[')[0]} {others}", marks[0].kwargs.get("keep", 1)].append(item.nodeid)
     left_out = {one for (_, keep), cases in rows.items() for one in set(cases) - _drawn(min(cases), cases, keep)}
+    unchanged = libraries_left_out()
+    left_out |= {item.nodeid for item in items if _language_of(item) in unchanged}
     if left_out:
         record(f"{len(left_out)} cases of parametrized tests", sorted(left_out))
         config.hook.pytest_deselected(items=[item for item in items if item.nodeid in left_out])

@@ -22,10 +22,22 @@ def test_rows(server, rows): ...
 @pytest.mark.parametrize("number", [1, 2])
 def test_plain(number): ...
 """
+LIBRARIES = """
+import pytest
+
+@pytest.mark.parametrize("language", ["go", "java", "python"])
+def test_each(language): ...
+
+@pytest.mark.library("go")
+def test_go(): ...
+
+@pytest.mark.library("java")
+def test_java(): ...
+"""
 
 
-def collected(folder, sample):
-    (folder / "test_suite.py").write_text(SUITE)
+def collected(folder, sample, suite=SUITE):
+    (folder / "test_suite.py").write_text(suite)
     variables = {"CONCORDAT_SAMPLE": sample, "CONCORDAT_REPORTS": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     environment = {**os.environ, **variables, "PYTHONPATH": str(Path(matrix.__file__).parent)}
     command = [sys.executable, "-m", "pytest", "-p", "matrix", "--collect-only", "-q"]
@@ -39,6 +51,13 @@ def test_each_case_runs_with_one_server_and_the_others_are_recorded(tmp_path):
     assert sorted(re.search(r"(\w+)\]", name)[1] for name in kept) == ["1", "2", "one", "three", "two"]
     (record,) = tmp_path.glob("*.left-out")
     assert set(record.read_text().splitlines()[1:]) == everything - kept
+
+
+def test_each_changed_library_is_tested_and_one_of_the_others(tmp_path, monkeypatch):
+    monkeypatch.setenv("CONCORDAT_UNCHANGED", "go java")
+    assert len(collected(tmp_path, "", LIBRARIES)) == 5
+    kept = {name.partition("::test_")[2] for name in collected(tmp_path, "1", LIBRARIES)}
+    assert kept in [{"each[python]", f"each[{one}]", one} for one in ("go", "java")]
 
 
 def test_the_seed_decides_a_draw_and_reaches_every_choice(tmp_path, monkeypatch):

@@ -10,7 +10,10 @@ from postgres import UNSYNCED, PostgresCluster
 from stack import SOURCE, Program, call, free_ports, wait_until
 from suites import run_suite
 
-pytestmark = pytest.mark.timeout(1500, func_only=True)  # without a cache, Go compiles the tests first
+pytestmark = [
+    pytest.mark.library("go"),
+    pytest.mark.timeout(1500, func_only=True),  # without a cache, Go compiles the tests first
+]
 
 PAGE = (SOURCE / "docs/sdk/go.md").read_text(encoding="utf-8")
 

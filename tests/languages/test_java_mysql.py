@@ -8,6 +8,7 @@ from postgres import UNSYNCED, PostgresCluster
 from suites import run_suite
 
 
+@pytest.mark.library("java")
 @pytest.mark.timeout(1500, func_only=True)  # the library may have to be built
 def test_java_on_mysql() -> None:
     needs.mysql()

@@ -94,6 +94,7 @@ def reader(postgres: PostgresCluster, coordinator: Cluster, stock: str, tmp_path
     postgres.execute(stock, f"UPDATE stock SET quantity = {lamps}")
 
 
+@pytest.mark.library("python")
 def test_python(reader: Reader, tmp_path: Path) -> None:
     clone, installed = reader.clone("participant-sdk/python"), str(tmp_path / "installed")
     [install] = manual.blocks("docs/sdk/python.md", "sh", "Install")
@@ -102,6 +103,7 @@ def test_python(reader: Reader, tmp_path: Path) -> None:
     reader.order_a_lamp("python", clone, PYTHONPATH=installed)
 
 
+@pytest.mark.library("go")
 def test_go(reader: Reader) -> None:
     """go/outside has the section "Install". In the tree, Go finds the packages that it has compiled before."""
     Language("go").install()

@@ -8,6 +8,7 @@ from postgres import UNSYNCED, PostgresCluster
 from suites import run_suite
 
 
+@pytest.mark.library("typescript")
 @pytest.mark.timeout(1500, func_only=True)  # the packages may have to be installed
 def test_typescript_on_mysql() -> None:
     needs.mysql()

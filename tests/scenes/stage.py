@@ -52,9 +52,12 @@ def runnable(stores):
 
 
 def declarations():
-    """The content of each scenes.json by language, with only the stores that CONCORDAT_STORES names."""
+    """The content of each scenes.json by language, with only the stores that CONCORDAT_STORES names.
+
+    Under `--ci`, unchanged libraries may be missing too.
+    """
     wanted = set(filter(None, os.environ.get("CONCORDAT_STORES", "").split(",")))
-    found = {}
+    found, left_out = {}, matrix.libraries_left_out()
     for path in sorted(FOLDER.glob("*/scenes.json")):
         language, declared = path.parent.name, json.loads(path.read_text(encoding="utf-8"))
         stores = {
@@ -62,7 +65,7 @@ def declarations():
             for name, store in runnable(declared["stores"]).items()
             if not wanted or wanted & {language, f"{language}/{name}", kind_of(store), f"{language}/{kind_of(store)}"}
         }
-        if stores:
+        if stores and language not in left_out:
             found[language] = declared | {"stores": stores}
     return found
 
@@ -320,7 +323,9 @@ def play(stores, name, scene, leaves_transactions_open=False, with_substitutes=F
 
     cast = [store for store in stores if name not in store.without]
     cast = cast if with_substitutes else players(cast)
-    assert cast or os.environ.get("CONCORDAT_STORES"), "no store takes part in this scene"
+    if not cast:
+        assert os.environ.get("CONCORDAT_STORES") or matrix.libraries_left_out(), "no store takes part in this scene"
+        matrix.record(f"the scene {name}")
     with ThreadPoolExecutor(max(len(cast), 1)) as pool:
         failures = {store: failure for store, failure in zip(cast, pool.map(attempt, cast), strict=True) if failure}
     if not failures and not leaves_transactions_open:

@@ -16,7 +16,8 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 
 def test_a_scene_without_a_store_fails_in_a_full_run(monkeypatch):
-    monkeypatch.delenv("CONCORDAT_STORES", raising=False)
+    for name in ("CONCORDAT_STORES", "CONCORDAT_UNCHANGED"):
+        monkeypatch.delenv(name, raising=False)
     with pytest.raises(AssertionError, match="no store takes part"):
         stage.play([], "", print)
 
@@ -30,7 +31,7 @@ def test_each_draw_keeps_all_scenes_databases_and_clients_of_each_language(monke
             {name for name, one in stores.items() if one.get("client")},
         )
 
-    for name in ("CONCORDAT_STORES", "CONCORDAT_REPORTS"):
+    for name in ("CONCORDAT_STORES", "CONCORDAT_UNCHANGED", "CONCORDAT_REPORTS"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("CONCORDAT_SAMPLE", "1")
     whole = {language: coverage(one["stores"]) for language, one in stage.declarations().items()}
