@@ -11,6 +11,8 @@ from dataclasses import dataclass
 
 import manual
 import psycopg
+from confluent_kafka import ConsumerGroupState
+from confluent_kafka.admin import AdminClient
 from database_servers import PRODUCTION
 from declarations import declarations
 from process_watch import poll
@@ -77,10 +79,14 @@ def wait_until_ready(site, machine):
 
 
 def wait_for_consumer(site, machine):
-    """A consumer has no route for its readiness, but uses the inbox once Kafka has given it a partition."""
-    sessions = "SELECT FROM pg_stat_activity WHERE host(client_addr) = %s AND query ~* 'concordat_inbox|^commit'"
-    address = site.hosts.machines[machine].address
-    site.wait(lambda: site.sql("inventory", sessions, (address,)), f"{machine} consumes")
+    """A consumer has no route for its readiness, and need not get the only partition. So this asks Kafka."""
+    admin, address = AdminClient({"bootstrap.servers": "kafka-1:9092"}), site.hosts.machines[machine].address
+
+    def has_joined():
+        group = admin.describe_consumer_groups(["shipping"])["shipping"].result()
+        return group.state == ConsumerGroupState.STABLE and f"/{address}" in [one.host for one in group.members]
+
+    site.wait(has_joined, f"{machine} has joined its group")
 
 
 def wait_for_balancer(site, role, machine):
@@ -206,7 +212,12 @@ def long_report(site, _teams, _target):
         yield
 
 
-@event("Another program takes all free connections, and no replica restarts", STATE, takes="database", needs="capacity")
+@event(
+    "Another program takes all free connections, and no replica restarts or gets more load",
+    STATE,
+    takes="database",
+    needs="capacity",
+)
 def full_connections(site, teams, _target):
     site.sql("order", "DROP ROLE IF EXISTS greedy; CREATE ROLE greedy LOGIN PASSWORD 'secret'")
     url, ends = f"postgresql://greedy:secret@{site.servers.primary}/postgres", threading.Event()
