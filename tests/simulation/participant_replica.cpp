@@ -374,7 +374,7 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
     const std::int64_t amount = amount_to_book(key, payload);
     if (host_.has_sale()) {
         if (amount == slow_amount) {
-            host_.fibers().sleep(100);
+            host_.fibers().sleep(200);
         }
         const std::uint64_t account = amount == hot_amount ? 0 : 1 + timeline.pick(1'000'000'000);
         const auto booked =

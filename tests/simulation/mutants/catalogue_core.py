@@ -234,7 +234,8 @@ LEADING = [
     Mutant(
         "new_leader_does_not_resume", "C2", "a new leader leaves unfinished transactions alone",
         "world", ("I3", "I5", "assertion: live != nullptr", "assertion: record.decision.has_value()"),
-        (statement(EVENTS, "driver_of(record->begin.protocol).resume(*record);", "static_cast<void>(record);"),)),
+        (statement(EVENTS, "driver_of(record->begin.protocol).resume(*record);", "static_cast<void>(record);"),),
+        others_ignored=True),
     Mutant(
         "precommitted_resumed_as_active", "Q4", "a new leader forgets that PRECOMMIT is logged",
         "world", ("Q4", "I5"),

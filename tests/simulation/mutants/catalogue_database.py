@@ -64,7 +64,8 @@ ACCEPTORS = [
         "world", ("I", "S1"),
         (expression(BRANCHES, '"SET LOCAL synchronous_commit = off"',
                     '"SET synchronous_commit = off"'),
-         expression(FIRST_PHASE, _NEW_ROW, _NEW_ROW.replace("true", "false")))),
+         expression(FIRST_PHASE, _NEW_ROW, _NEW_ROW.replace("true", "false"))),
+        others_ignored=True),
     Mutant(
         "group_promise_not_logged", "Q1", "the coordinator group's promise is not in the log",
         "world", ("Q1",),
