@@ -15,6 +15,7 @@ _MAVEN = r"<artifactId>concordat-sdk</artifactId>\s*<version>([^<]+)"
 PLACES = {
     "Dockerfile": r"^ARG VERSION=(\S+)",
     "compose.yaml": r"image: concordat[\w-]*:(\S+)",
+    "docs/operating/compose.md": r" concordat:(\d\S+)$",
     "helm/concordat/Chart.yaml": _CHART,
     "helm/shop/Chart.yaml": _CHART,
     "openapi.yaml": r"^  version: (\S+)",

@@ -36,8 +36,9 @@ transport::ClientOptions transport_options(const ClientOptions& options, const T
         std::max(transport.max_queued_per_origin, options.max_in_progress);
     transport.connect_timeout = options.connect_timeout;
     transport.response_body_limit_bytes = 4UL << 20;
+    // Overload is mostly the leader's, and a new handshake for each refusal would add to it.
     transport.is_same_elsewhere = [](const transport::Response& answer) {
-        return read_problem(answer.status, answer.body).code == "overloaded"; // one leader does all
+        return read_problem(answer.status, answer.body).code == "overloaded";
     };
     return transport;
 }
