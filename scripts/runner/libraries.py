@@ -19,7 +19,8 @@ LANGUAGES = ("python", "java", "typescript", "go")
 JOBS = ("languages", "scenes")
 _SHARED = (
     *("migrations/", "participant-sdk/contract/", "participant-sdk/examples/", "openapi.yaml", "package.json"),
-    *("docs/sdk/", "scripts/package", "tests/requirements.txt", "tests/harness/", "tests/languages/", "tests/scenes/"),
+    *("docs/sdk/", "docs/guides/", "scripts/package", "scripts/setup", "scripts/install/"),
+    *("tests/requirements.txt", "tests/harness/", "tests/languages/", "tests/scenes/"),
 )
 
 

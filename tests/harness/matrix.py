@@ -1,7 +1,8 @@
 """Lets `scripts/test --ci` run a part of each matrix of tests. Every other run takes all combinations.
 
 A matrix repeats the same test with interchangeable things, such as ORMs, old releases or seeded bugs. The seed of the
-run chooses among them, so the same commit makes the same choice on every machine and in every worker of pytest.
+run chooses among them, so the same commit makes the same choice in every worker of pytest, and on every machine
+that finds the same libraries unchanged.
 
     RELEASES = matrix.draw("releases", ("0.4.0", "0.5.0", "0.6.0"))  # One choice for the whole run.
 
@@ -40,7 +41,7 @@ def draw(what: str, choices: Iterable[str], count: int = 1) -> list[str]:
 
 
 def libraries_left_out() -> set[str]:
-    """All but one of the libraries with which this job has already passed, as scripts/runner/libraries.py names them."""
+    """All but one of the libraries with which this job has already passed. See scripts/runner/libraries.py."""
     unchanged = os.environ.get("CONCORDAT_UNCHANGED", "").split()
     return set(unchanged) - set(draw("unchanged libraries", unchanged))
 
@@ -76,15 +77,15 @@ def _language_of(item: pytest.Item) -> object:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """A test that lacks the marked parameters always runs, so the mark can stand on a whole module."""
     rows: dict[tuple[str, int], list[str]] = defaultdict(list)
-    for item in items:
+    unchanged = libraries_left_out()
+    left_out = {item.nodeid for item in items if _language_of(item) in unchanged}
+    for item in (item for item in items if item.nodeid not in left_out):
         marks = list(item.iter_markers("sampled"))
         sampled = {name for mark in marks for name in mark.args}
         if (case := getattr(item, "callspec", None)) and sampled & case.params.keys():
             others = [(name, id(value)) for name, value in case.params.items() if name not in sampled]
             rows[f"{item.nodeid.partition('[')[0]} {others}", marks[0].kwargs.get("keep", 1)].append(item.nodeid)
-    left_out = {one for (_, keep), cases in rows.items() for one in set(cases) - _drawn(min(cases), cases, keep)}
-    unchanged = libraries_left_out()
-    left_out |= {item.nodeid for item in items if _language_of(item) in unchanged}
+    left_out |= {one for (_, keep), cases in rows.items() for one in set(cases) - _drawn(min(cases), cases, keep)}
     if left_out:
         record(f"{len(left_out)} cases of parametrized tests", sorted(left_out))
         config.hook.pytest_deselected(items=[item for item in items if item.nodeid in left_out])

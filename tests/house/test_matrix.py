@@ -28,6 +28,10 @@ import pytest
 @pytest.mark.parametrize("language", ["go", "java", "python"])
 def test_each(language): ...
 
+@pytest.mark.sampled("language")
+@pytest.mark.parametrize("language", ["go", "java"])
+def test_one(language): ...
+
 @pytest.mark.library("go")
 def test_go(): ...
 
@@ -55,9 +59,9 @@ def test_each_case_runs_with_one_server_and_the_others_are_recorded(tmp_path):
 
 def test_each_changed_library_is_tested_and_one_of_the_others(tmp_path, monkeypatch):
     monkeypatch.setenv("CONCORDAT_UNCHANGED", "go java")
-    assert len(collected(tmp_path, "", LIBRARIES)) == 5
+    assert len(collected(tmp_path, "", LIBRARIES)) == 7
     kept = {name.partition("::test_")[2] for name in collected(tmp_path, "1", LIBRARIES)}
-    assert kept in [{"each[python]", f"each[{one}]", one} for one in ("go", "java")]
+    assert kept in [{"each[python]", f"each[{one}]", f"one[{one}]", one} for one in ("go", "java")]
 
 
 def test_the_seed_decides_a_draw_and_reaches_every_choice(tmp_path, monkeypatch):

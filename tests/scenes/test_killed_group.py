@@ -12,9 +12,10 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 
 def three_of(stores, first):
-    """One store of each language in turn. With CONCORDAT_STORES the same language may come again."""
-    libraries = [store for store in stores if store.name.split("/")[0] in LANGUAGES] or stores
-    by_language = list({store.name.split("/")[0]: store for store in libraries}.values())
+    """One store of each library in turn. If fewer than three take part, C++ does too, and a language may come again."""
+    last_of = {store.name.split("/")[0]: store for store in stores}
+    libraries = [store for language, store in last_of.items() if language in LANGUAGES]
+    by_language = libraries if len(libraries) >= 3 else list(last_of.values())
     return [by_language[(first + one) % len(by_language)] for one in range(3)]
 
 

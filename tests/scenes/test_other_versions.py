@@ -67,7 +67,7 @@ SERVICES = (
 def drawn_services():
     """Under `--ci` one language runs its oldest frameworks, and one its released library."""
     for what, prefix in (("the oldest frameworks", "oldest"), ("the library of 0.5.0", "released")):
-        services = [one for one in SERVICES if one[1].startswith(prefix)]
+        services = [one for one in SERVICES if one[1].startswith(prefix) and one[0] in stage.declarations()]
         languages = stage.draw(f"scenes with {what}", dict.fromkeys(one[0] for one in services))
         yield from (one for one in services if one[0] in languages)
 
