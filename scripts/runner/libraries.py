@@ -36,8 +36,8 @@ def states(source: Path, files: Iterable[Path]) -> dict[str, str]:
     return {language: digest.hexdigest()[:24] for language, digest in digests.items()}
 
 
-def remembering(work: Work, folder: Path) -> Work:
-    """`work` must be a whole job, because its success is remembered in `folder`."""
+def remembering(work: Work, folder: Path, *, is_whole: bool) -> Work:
+    """Remembers in `folder` that a whole job has passed. `--failed` only reads it, to repeat the same choices."""
 
     def remembered(console: Console) -> Result:
         if not (git_files.SOURCE / ".git").exists():
@@ -46,7 +46,7 @@ def remembering(work: Work, folder: Path) -> Work:
         marks = {language: folder / f"{language}-{state}" for language, state in now.items()}
         console.unchanged = [language for language, mark in marks.items() if mark.exists()]
         result = work(console)
-        if not (result.failed or result.missing or console.is_interrupted):
+        if is_whole and not (result.failed or result.missing or console.is_interrupted):
             folder.mkdir(parents=True, exist_ok=True)
             for mark in marks.values():
                 mark.touch()

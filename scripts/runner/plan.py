@@ -22,8 +22,8 @@ def plan(chosen: Sequence[Job]) -> list[Job]:
 def _with_programs(job: Job) -> Job:
     after = (job.targets.build.name, *job.after) if job.targets else job.after
     work = with_only(job.targets, commands.BUILD, job.work)
-    if job.samples and job.name in libraries.JOBS and not (job.is_partial or job.only_failed):
-        work = libraries.remembering(work, commands.CACHE / "passed" / job.name)
+    if job.samples and job.name in libraries.JOBS and not job.is_partial:
+        work = libraries.remembering(work, commands.CACHE / "passed" / job.name, is_whole=not job.only_failed)
     return replace(job, work=work, after=after)
 
 

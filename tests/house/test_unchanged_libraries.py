@@ -52,6 +52,11 @@ def test_only_a_whole_and_successful_run_of_the_same_job_counts(run):
     assert run(Result(passed=1)) == []
 
 
+def test_failed_tests_run_again_with_the_same_libraries(run):
+    run(Result(passed=1))
+    assert run(Result().broken("a test")) == run(Result(passed=1), only_failed=True) == ALL
+
+
 def test_a_run_that_does_not_sample_tests_all_libraries(run):
     run(Result(passed=1))
     assert run(Result(passed=1), samples=False) == []

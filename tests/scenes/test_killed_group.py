@@ -12,10 +12,10 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 
 def three_of(stores, first):
-    """One store of each library in turn. If fewer than three take part, C++ does too, and a language may come again."""
+    """One store of each library in turn. If fewer than three take part, one comes again: C++ could finish for them."""
     last_of = {store.name.split("/")[0]: store for store in stores}
     libraries = [store for language, store in last_of.items() if language in LANGUAGES]
-    by_language = libraries if len(libraries) >= 3 else list(last_of.values())
+    by_language = libraries or list(last_of.values())
     return [by_language[(first + one) % len(by_language)] for one in range(3)]
 
 

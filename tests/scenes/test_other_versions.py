@@ -82,7 +82,7 @@ def versions(server_of, group, node, tmp_path_factory):
     declarations, logs, everything = stage.declarations(), tmp_path_factory.mktemp("versions"), []
     with contextlib.ExitStack() as running:
         for language, variant, names in drawn_services():
-            declared = declarations.get(language, {"stores": {}})
+            declared = declarations[language]
             chosen = {name: store for name, store in declared["stores"].items() if name in names}
             if not chosen:
                 continue

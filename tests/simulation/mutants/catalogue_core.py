@@ -230,7 +230,8 @@ LEADING = [
             const std::uint64_t nonce = capabilities_.next_number();
             turn_.become_leader(nonce, group, election.keeps_run);
             static_cast<void>(turn_.applied(LeaderEpoch{options_.node, nonce}));
-            transactions_.begin_leadership();"""),)),
+            transactions_.begin_leadership();"""),),
+        others_ignored=True),
     Mutant(
         "new_leader_does_not_resume", "C2", "a new leader leaves unfinished transactions alone",
         "world", ("I3", "I5", "assertion: live != nullptr", "assertion: record.decision.has_value()"),
