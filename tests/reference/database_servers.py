@@ -82,11 +82,12 @@ class Pair(_Servers):
         [standby] = set(self.MACHINES) - {self.primary}
         self._copy_primary(standby, f"""echo "cluster_name = '{standby}'" >> {_DATA}/postgresql.auto.conf""")
         self._wait_for_standbys(self._standby_names)
+        self._wait_for_standbys(self._standby_names, standby)  # The copy lacks the setting for its own promotion.
         self.wait(lambda: self.standbys().get(standby, "async") != "async", f"{standby} is a synchronous standby")
 
-    def _wait_for_standbys(self, names):
-        self.execute("postgres", f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
-        self.execute("postgres", "SELECT pg_reload_conf()")
+    def _wait_for_standbys(self, names, server=None):
+        self.execute("postgres", f"ALTER SYSTEM SET synchronous_standby_names = '{names}'", server=server)
+        self.execute("postgres", "SELECT pg_reload_conf()", server=server)
 
     def _copy_primary(self, server, before_start=""):
         copy = f"PGPASSWORD=secret pg_basebackup -h {self.primary} -U postgres -D {_DATA} -R --no-sync -c fast"
