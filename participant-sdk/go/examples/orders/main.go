@@ -34,8 +34,7 @@ func cancel(ctx context.Context, tx *sql.Tx, _, placed Order) error {
 
 func main() {
 	// database.Config reads DATABASE_URL, and adds limits for a silent server.
-	db := sql.OpenDB(concordat.Connector(stdlib.GetConnector(*database.Config().ConnConfig)))
-	address := "127.0.0.1:" + os.Getenv("PORT")
+	db, address := sql.OpenDB(concordat.Connector(stdlib.GetConnector(*database.Config().ConnConfig))), "127.0.0.1:"+os.Getenv("PORT")
 	if _, err := db.Exec("CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL)"); err != nil {
 		log.Fatal(err)
 	}

@@ -8,14 +8,13 @@ import java.util.Map;
 public class Checkout {
     public static void main(String[] args) {
         int quantity = Integer.parseInt(args[2]);
+        var order = Map.of("order", args[0], "quantity", quantity);
+        var goods = Map.of("sku", args[1], "quantity", quantity);
         String[] nodes = System.getenv("CONCORDAT_COORDINATORS").split(",");
         Client transactions = Client.builder(nodes).strict(true).build();
         try {
             transactions.submit(
-                    args[0],
-                    new Submission()
-                            .branch("orders", Map.of("order", args[0], "quantity", quantity))
-                            .branch("inventory", Map.of("sku", args[1], "quantity", quantity)));
+                    args[0], new Submission().branch("orders", order).branch("inventory", goods));
             System.out.println("committed");
         } catch (TransactionException e) {
             System.out.println((e instanceof Aborted ? "aborted: " : "unknown: ") + e.reason());
