@@ -172,8 +172,11 @@ void World::share_services() {
     std::size_t committed = ledger_.committed();
     beta.pause(timeline_.between(500, 4'000));
     place(clients, "beta", 2, std::chrono::hours{1}, any_protocol());
-    timeline_.after(timeline_.between(200, 2'000), [this] { transfer_leadership(); });
+    const Milliseconds hand_over = timeline_.between(200, 2'000);
+    timeline_.after(hand_over, [this] { transfer_leadership(); });
     await_commits(committed + clients, bound);
+    // The next part keeps its leader, because the prepares that a new one takes over may go first.
+    timeline_.run_until(timeline_.now() + hand_over + 1'000);
     come_to_rest();
 
     // Orders pass a batch, whose backlog alone would take longer than they may.
