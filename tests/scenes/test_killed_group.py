@@ -12,7 +12,7 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 
 def three_of(stores, first):
-    """One store of each library in turn. If fewer than three take part, one comes again: C++ could finish for them."""
+    """One store of each library in turn. A library is used again if need be, because C++ could hide its failure."""
     last_of = {store.name.split("/")[0]: store for store in stores}
     libraries = [store for language, store in last_of.items() if language in LANGUAGES]
     by_language = libraries or list(last_of.values())

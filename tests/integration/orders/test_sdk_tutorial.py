@@ -43,7 +43,7 @@ def test_commands_work_as_typed(tmp_path):
     for expected in (
         r"^xid +order-1$.*?^outcome +committed$",
         r"order-2 is aborted: inventory: out of stock",
-        r" gid *\n-+\n( concordat:order-2:0\n)?[^\n]*order-3",  # that abort may still be under way
+        r" gid *\n-+\n[^\n]*order-3",
         r'"step":"place","participant":"orders","phase":"undo(ing|ne)"',
         r"^ 1 +\| +2\n 3 +\| +2\n\(2 rows\)",
         r"^ lamp \| +6$",
