@@ -8,7 +8,7 @@ from . import mysql, postgresql
 from .files import GENERATED, Refusal, read, read_migrations
 
 # The number of the last released migration in each folder. The generator never rewrites those up to it.
-LAST_RELEASED = {"participant": 34, "participant-mysql": 24}
+LAST_RELEASED = {"participant": 35, "participant-mysql": 25}
 # These packages cannot include a file from outside their folder.
 _PACKAGES = ("participant-sdk/go", "participant-sdk/python/src/concordat_sdk")
 _DATABASES = (("", postgresql.correction, postgresql.bundle), ("-mysql", mysql.correction, mysql.bundle))
