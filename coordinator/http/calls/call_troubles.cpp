@@ -29,6 +29,9 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
         return answer.error().kind == Error::Kind::stopped ? std::nullopt : std::optional(trouble);
     }
     if (const auto* unknown = std::get_if<core::CallResult::Unknown>(&one.answer)) {
+        if (unknown->detail.ends_with("still running")) {
+            return std::nullopt; // A library says this of slow work, so that its batch can go on.
+        }
         trouble.kind = "status_" + std::to_string(answer->status);
         trouble.detail = unknown->detail;
         return trouble;

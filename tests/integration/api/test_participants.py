@@ -98,6 +98,16 @@ def test_causes_are_told(api, make_participant, xid, cluster):
     assert "card 4111" not in cluster.nodes[0].log_text()
 
 
+def test_work_that_still_runs_is_not_logged_as_a_broken_contract(api, make_participant, xid, cluster):
+    """The libraries give this answer so that slow work does not delay the rest of a batch."""
+    slow, broken = make_participant(), make_participant()
+    slow.script("prepare", answer(500, reason="still running"), answer(200, vote="yes"))
+    broken.script("prepare", answer(500, reason="a bug"), answer(200, vote="yes"))
+    assert api("PUT", f"/v1/transactions/{xid}", transaction(slow, broken)).json["outcome"] == "committed"
+    lines = map(json.loads, cluster.nodes[0].log_text().splitlines())
+    assert [line["participant"] for line in lines if line["event"] == "participant_trouble" and line["xid"] == xid] == [broken.name]
+
+
 def test_nonsense_without_end_aborts_at_the_deadline(api, make_participant, xid):
     """A participant that never votes cannot hold the others for longer than the transaction's timeout."""
     odd, sane = make_participant(), make_participant()
