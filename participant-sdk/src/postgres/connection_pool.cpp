@@ -30,10 +30,8 @@ std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire(Use use) 
         if (opened) {
             idle_.push_back(std::move(*opened));
         }
-        // A server that refuses a connection may only be full. Then a leased one comes back,
-        // unless their holders all wait here.
-        returned_.wait_until(lock, deadline,
-                             [&] { return !idle_.empty() || leased_ == 0 || use == Use::nested; });
+        // A server that refuses a connection may only be full. Then a leased one comes back.
+        returned_.wait_until(lock, deadline, [&] { return !idle_.empty() || leased_ == 0; });
         if (idle_.empty()) {
             vacate(use);
             return std::unexpected(std::move(opened.error()));

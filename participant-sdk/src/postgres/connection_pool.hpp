@@ -22,7 +22,7 @@ namespace concordat::postgres {
 class ConnectionPool {
 public:
     /// Work leaves one connection to the decision that frees its row, unless the pool has only two.
-    /// A nested use neither waits nor counts, because its thread holds a connection already.
+    /// A nested use is not limited by the pool, because its thread holds a connection already.
     enum class Use : std::uint8_t { other, work, nested };
 
     /// Returns its connection on destruction; one that is lost or cannot be reset is closed.

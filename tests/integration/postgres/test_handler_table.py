@@ -260,6 +260,22 @@ def test_a_query_without_a_connection_is_no_refusal(server, tmp_path):
         assert alone.locally(name="nothing", query="SELECT 1")["kind"] == "aborted"
 
 
+def test_an_inner_query_waits_for_a_connection_while_the_server_is_full(server, tmp_path):
+    """The pool has two connections. A query that waits for a lock has one, and the local transaction the other."""
+    with ExitStack() as stack:
+        full, clients = Served(stack, server, tmp_path), stack.enter_context(ThreadPoolExecutor(2))
+        assert "kind" not in full.locally(name="nothing", query="SELECT 1")
+        name = full.database.name
+        waiting = f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}' AND wait_event_type = 'Lock'"
+        with migration_of("audited", full.database):
+            server.execute("postgres", f"ALTER DATABASE {name} ALLOW_CONNECTIONS false")
+            clients.submit(full.query, "SELECT count(*) FROM audited")
+            wait_until(lambda: server.execute("postgres", waiting), "the query waits")
+            local = clients.submit(full.locally, name="nothing", query="SELECT 1")
+            wait_until(lambda: f'"{name}" is not currently accepting' in server.log.read_text(), "a refused connection")
+        assert "kind" not in local.result()
+
+
 def test_local_work_passes_the_migration_of_another_table(served):
     served.query("CREATE TABLE report (total bigint)")
     served.query("INSERT INTO report VALUES ($1)", "1")
