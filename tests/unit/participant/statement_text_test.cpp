@@ -89,5 +89,15 @@ TEST(StatementText, comments_and_quotes_are_skipped) {
     }
 }
 
+// Purpose: if two spellings of one savepoint counted as two names, a handler could return to the
+// wrong one.
+TEST(StatementText, a_savepoint_has_one_name_in_all_spellings) {
+    for (const char* const sql : {"SAVEPOINT gift", "savepoint Gift; -- x", R"(RELEASE "gift")",
+                                  "release savepoint /* y */ GIFT ;"}) {
+        EXPECT_EQ(savepoint_name(sql), "gift") << sql;
+    }
+    EXPECT_EQ(savepoint_name("SAVEPOINT " + std::string(70, 'a')), std::string(63, 'a'));
+}
+
 } // namespace
 } // namespace concordat::postgres

@@ -50,14 +50,6 @@ void add(Requests& requests, Commands commands) {
     }
 }
 
-// The caller of run() learns from its exception that a RELEASE or ROLLBACK TO has not happened.
-// Its handler may still roll back to a SAVEPOINT that has not, and find an older one of that name.
-bool misleads_if_skipped(const Request& request) {
-    const Command& command = request.command;
-    return is_savepoint(command.sql) ||
-           (command.result == nullptr && leaves_savepoint(command.sql));
-}
-
 // The tag of a statement such as CALL has no number of rows.
 SqlError refusal_of(const std::string& reason, std::string_view tag) {
     return {.sqlstate = {},
@@ -197,6 +189,7 @@ SqlDone LibpqConnection::send_queue() {
 // A failed transaction takes no SET, but the queue may repair it. A rollback to an earlier
 // savepoint takes the SET back, so work that has one repeats it.
 SqlDone LibpqConnection::allow_streams() {
+    work_.has_unseen_savepoints = true;
     if (SqlDone repaired = is_in_transaction() ? SqlDone() : send_queue(); !repaired) {
         return repaired;
     }
@@ -424,10 +417,12 @@ SqlDone LibpqConnection::send(Requests own) {
 
     Answers answers = pipeline_.exchange(requests);
     const std::size_t done = answers.results.size();
+    count_savepoints(std::span(requests).first(done));
     if (answers.error && done < requests.size()) {
+        const auto skipped = std::span(requests).subspan(done + 1);
         answers.error = explain(std::move(*answers.error), requests[done]);
-        answers.error->has_skipped_savepoint =
-            std::ranges::any_of(std::span(requests).subspan(done + 1), misleads_if_skipped);
+        answers.error->has_skipped_savepoint = misleads_if_skipped(skipped);
+        count_savepoints(skipped);
     }
     if (answers.error && answers.error->source == Source::session) {
         given_up_ = answers.error;
@@ -446,6 +441,46 @@ SqlDone LibpqConnection::send(Requests own) {
         }
     }
     return answers.error ? std::unexpected(std::move(*answers.error)) : SqlDone();
+}
+
+// A skipped RELEASE counts too, because it shows that the work has finished with that savepoint.
+// One that ends together with an earlier one stays in the count, which can only make errors final.
+void LibpqConnection::count_savepoints(std::span<const Request> requests) {
+    if (!work_.has_savepoint) {
+        return;
+    }
+    auto& open = work_.open_savepoints;
+    for (const Request& request : requests) {
+        const std::string_view sql = request.command.sql;
+        if (is_savepoint(sql)) {
+            ++open[savepoint_name(sql)];
+        } else if (is_release(sql)) {
+            const auto found = open.find(savepoint_name(sql));
+            if (found != open.end() && --found->second == 0) {
+                open.erase(found);
+            }
+        }
+    }
+}
+
+// Whether a later ROLLBACK TO could take back other writes than the work means. The caller of run()
+// learns from its exception that a RELEASE or ROLLBACK TO has not happened, but its handler may
+// still roll back to a SAVEPOINT that has not. A RELEASE at the end of the queue is tolerated, as
+// long as no other savepoint can have its name, because handlers put it into their try block.
+bool LibpqConnection::misleads_if_skipped(std::span<const Request> skipped) const {
+    bool has_release = false;
+    for (const Request& request : skipped) {
+        const std::string_view sql = request.command.sql;
+        const bool is_queued = request.command.result == nullptr;
+        if (is_queued && is_release(sql)) {
+            has_release = true;
+        } else if (is_savepoint(sql) || (is_queued && (has_release || is_rollback(sql)))) {
+            return true;
+        }
+    }
+    const auto is_shared = [](const auto& name) { return name.second > 1; };
+    return has_release &&
+           (work_.has_unseen_savepoints || std::ranges::any_of(work_.open_savepoints, is_shared));
 }
 
 // Replaces errors whose message from the server would not name the cause.

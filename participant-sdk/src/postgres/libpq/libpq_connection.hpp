@@ -17,8 +17,10 @@
 #include <concordat/postgres.hpp>
 
 #include <expected>
+#include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -78,9 +80,11 @@ private:
         Commands opening; ///< until it is sent
         Requests queue;
         std::optional<SqlError> failed_opening;
+        std::map<std::string, std::size_t> open_savepoints; ///< how many have each name
         bool is_guarded = false;
         bool has_used_session = false;
         bool has_savepoint = false;
+        bool has_unseen_savepoints = false; ///< it may set some through libpqxx
         bool allows_streams = false;
         bool uses_cache = false; ///< with values, so their types must be checked at the end
         bool is_opaque = false;  ///< it may have changed what a text means, or prepared statements
@@ -94,6 +98,8 @@ private:
     [[nodiscard]] Requests reset_settings() const;
     [[nodiscard]] SqlDone send_and_renew(Requests requests, bool is_renewed = false);
     [[nodiscard]] SqlDone send(Requests own);
+    void count_savepoints(std::span<const Request> requests);
+    [[nodiscard]] bool misleads_if_skipped(std::span<const Request> skipped) const;
     [[nodiscard]] SqlError explain(SqlError error, const Request& request);
 
     Pipeline pipeline_;

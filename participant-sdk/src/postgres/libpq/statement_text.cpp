@@ -20,8 +20,12 @@ bool is_letter(char c) {
            static_cast<unsigned char>(c) >= 0x80;
 }
 
+char lower_case(char c) {
+    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+
 bool is_same_letter(char c, char lower) {
-    return (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c) == lower;
+    return lower_case(c) == lower;
 }
 
 // Here and below, `words` are in lower case.
@@ -171,8 +175,24 @@ bool is_savepoint(std::string_view sql) {
     return is_any(first_word(sql), {"savepoint"});
 }
 
-bool leaves_savepoint(std::string_view sql) {
-    return is_any(first_word(sql), {"release", "rollback"});
+bool is_release(std::string_view sql) {
+    return is_any(first_word(sql), {"release"});
+}
+
+bool is_rollback(std::string_view sql) {
+    return is_any(first_word(sql), {"rollback"});
+}
+
+std::string savepoint_name(std::string_view sql) {
+    constexpr std::size_t longest_identifier = 63; // PostgreSQL cuts off the rest
+    Tokens tokens(sql);
+    std::string name;
+    for (auto token = tokens.next(); !token.empty() && token != ";"; token = tokens.next()) {
+        name = token;
+    }
+    std::erase(name, '"');
+    std::ranges::transform(name, name.begin(), lower_case);
+    return name.substr(0, longest_identifier);
 }
 
 bool reads_clock_early(std::string_view sql) {

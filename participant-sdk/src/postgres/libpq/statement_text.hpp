@@ -28,8 +28,14 @@ namespace concordat::postgres {
 /// Whether it creates a savepoint.
 [[nodiscard]] bool is_savepoint(std::string_view sql);
 
-/// Whether it releases a savepoint, or rolls back to one.
-[[nodiscard]] bool leaves_savepoint(std::string_view sql);
+/// Whether it releases a savepoint.
+[[nodiscard]] bool is_release(std::string_view sql);
+
+/// Whether it rolls back, to a savepoint or altogether.
+[[nodiscard]] bool is_rollback(std::string_view sql);
+
+/// The name in a SAVEPOINT or a RELEASE. Names that differ only in case or quotes count as equal.
+[[nodiscard]] std::string savepoint_name(std::string_view sql);
 
 /// 'now' or 'today' as a literal, which the server reads when it prepares the statement.
 [[nodiscard]] bool reads_clock_early(std::string_view sql);

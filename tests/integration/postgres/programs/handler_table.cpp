@@ -207,6 +207,52 @@ Handlers with_savepoints() {
     return all;
 }
 
+// Each queues a savepoint with a failing statement, and its RELEASE.
+Handlers with_queued_release() {
+    static constexpr auto queue_savepoint = [](Branch& b, const char* statement) {
+        b.add(sql("SAVEPOINT s"));
+        b.add(sql(statement));
+        b.add(sql("RELEASE s"));
+    };
+    static constexpr auto recover = [](Branch& b) {
+        if (throws<pqxx::unique_violation>([&] { run(b, sql("SELECT 1")); })) {
+            b.add(sql("ROLLBACK TO s"));
+        }
+    };
+    Handlers all;
+    all["release in a loop"] = [](Branch& b) {
+        for (const char* insert : {duplicate, "INSERT INTO note VALUES ('a')", duplicate}) {
+            queue_savepoint(b, insert);
+            recover(b);
+        }
+    };
+    all["release before a write"] = [](Branch& b) {
+        queue_savepoint(b, duplicate);
+        b.add(sql(note, "a"));
+        recover(b);
+    };
+    // These two mean the outer savepoint, but the server would find the inner one.
+    all["release of a name that is set twice"] = [](Branch& b) {
+        b.add(sql("savepoint S;"));
+        b.add(sql(note, "taken back"));
+        queue_savepoint(b, duplicate);
+        recover(b);
+    };
+    all["release of a name that libpqxx has set"] = [](Branch& b) {
+        b.transaction().exec("SAVEPOINT s");
+        b.add(sql(note, "taken back"));
+        queue_savepoint(b, duplicate);
+        recover(b);
+    };
+    all["release of a name that libpqxx will set"] = [](Branch& b) {
+        queue_savepoint(b, duplicate);
+        if (throws<pqxx::sql_error>([&] { b.transaction().exec("SAVEPOINT s"); })) {
+            b.transaction().exec("ROLLBACK TO s");
+        }
+    };
+    return all;
+}
+
 void copy_in(pqxx::transaction_base& transaction, bool completes) {
 #if PQXX_VERSION_MAJOR < 7
     pqxx::stream_to stream(transaction, "note");
@@ -280,6 +326,7 @@ const Handlers& handlers() {
         Handlers joined = with_require();
         joined.merge(with_statements());
         joined.merge(with_savepoints());
+        joined.merge(with_queued_release());
         joined.merge(with_libpqxx());
         return joined;
     }();
