@@ -185,7 +185,9 @@ core::Instant CoreLoop::turn() {
     }
     turn_items_.clear();
     const auto next = end_turn(now);
-    publish_if_due(now);
+    if (coordinator_.take_news() || now - published_at_ >= publish_interval) {
+        publish(now);
+    }
     return std::min(next, published_at_ + publish_interval * 5);
 }
 
@@ -217,18 +219,20 @@ void CoreLoop::answer(core::RequestToken token, core::Reply&& reply) {
     if (handler != handlers_.end()) {
         const auto handle = std::move(handler->second);
         handlers_.erase(handler);
+        // Other threads route the caller's next request, so they must know what this reply knows.
+        if (coordinator_.take_news()) {
+            publish(monotonic_now());
+        }
         CONCORDAT_FAILPOINT("leader.reply.*.before", kind_of(reply));
         handle(std::move(reply));
         CONCORDAT_FAILPOINT("leader.reply.*.after", kind_of(reply));
     }
 }
 
-void CoreLoop::publish_if_due(core::Instant now) {
-    if (coordinator_.take_news() || now - published_at_ >= publish_interval) {
-        published_at_ = now;
-        observer_.publish(log_->status(), coordinator_.core().figures(),
-                          coordinator_.core().state(), coordinator_.core().is_serving());
-    }
+void CoreLoop::publish(core::Instant now) {
+    published_at_ = now;
+    observer_.publish(log_->status(), coordinator_.core().figures(), coordinator_.core().state(),
+                      coordinator_.core().is_serving());
 }
 
 } // namespace concordat::app

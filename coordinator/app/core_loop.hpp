@@ -91,7 +91,7 @@ private:
     [[nodiscard]] core::Instant turn();
     [[nodiscard]] core::Instant end_turn(core::Instant now);
     void take(Item& item);
-    void publish_if_due(core::Instant now);
+    void publish(core::Instant now);
 
     void answer(core::RequestToken token, core::Reply&& reply);
 

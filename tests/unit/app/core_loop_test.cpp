@@ -17,7 +17,12 @@ public:
     explicit ImmediateLog(CoreLoop& loop) : loop_(loop) {}
 
     void start() override {
-        loop_.post([this] { loop_.machine().role_changed({log::Role::leader, core::NodeId{1}}); });
+        loop_.post([this] {
+            loop_.machine().role_changed({.role = log::Role::leader,
+                                          .leader = core::NodeId{1},
+                                          .draws_group_id = draws_stamp_,
+                                          .draws_stamp = draws_stamp_});
+        });
     }
     std::expected<void, log::AppendError> append(std::span<core::Command> commands,
                                                  core::Urgency urgency) override {
@@ -53,6 +58,7 @@ public:
     void leave() override {}
     void stop() override {}
 
+    void draw_stamp() { draws_stamp_ = true; }
     void refuse_appends(std::uint64_t times) { to_refuse_ = times; }
     [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
     [[nodiscard]] std::uint64_t entries() const { return entries_; }
@@ -61,6 +67,7 @@ public:
 
 private:
     CoreLoop& loop_;
+    bool draws_stamp_ = false;
     std::uint64_t entries_ = 0;
     std::uint64_t may_wait_ = 0;
     std::promise<core::Command> first_that_may_wait_;
@@ -75,8 +82,9 @@ public:
             on_call(call.key);
         }
     }
-    void publish(const log::Status&, const core::CoordinatorFigures&, const core::ReplicatedState&,
-                 bool serving) override {
+    void publish(const log::Status&, const core::CoordinatorFigures&,
+                 const core::ReplicatedState& state, bool serving) override {
+        knows_groups = state.registry().groups() != nullptr;
         if (serving && !announced_) {
             announced_ = true;
             serving_.set_value();
@@ -93,6 +101,7 @@ public:
     }
 
     std::function<void(const core::CallKey&)> on_call = [](const core::CallKey&) {};
+    bool knows_groups = false; ///< of the core thread
 
 private:
     std::promise<void> serving_;
@@ -168,6 +177,23 @@ TEST_F(CoreLoopTest, answers_only_after_the_log_committed) {
     ASSERT_NE(participants, nullptr);
     ASSERT_EQ(participants->items.size(), 1U);
     EXPECT_EQ(participants->items[0].first.value(), "inventory");
+    loop_->stop();
+}
+
+TEST_F(CoreLoopTest, publishes_a_list_of_groups_before_it_confirms_it) {
+    // The caller's next request is routed by what was published, and may name one of these groups.
+    serve(100);
+    log_->draw_stamp();
+    loop_->start(*log_);
+    observer_.wait_until_serving();
+    const core::GroupId own = std::get<core::GroupsReply>(ask(core::GetGroupsRequest{}).get()).id;
+    const core::PutGroupsRequest list{{{"a", own}, {"b", core::GroupId{own.value() + 1}}}, "test"};
+    std::promise<bool> was_published;
+    ASSERT_TRUE(loop_->submit(list, [&](const core::Reply& reply) {
+        EXPECT_TRUE(std::holds_alternative<core::GroupsReply>(reply));
+        was_published.set_value(observer_.knows_groups);
+    }));
+    EXPECT_TRUE(was_published.get_future().get());
     loop_->stop();
 }
 
