@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal
 from pathlib import Path
 
-from stack import Cluster, Node, wait_until
+from stack import Cluster, Node
 from stub import Stub
 
 TOKEN = "token-of-the-pods"
@@ -21,7 +21,6 @@ class Pods(Cluster):
 
     def __init__(self, most: int, folder: Path, settings: dict[str, str] | None = None) -> None:
         self.replicas = 0
-        self.told: list[int] = []  # the number of replicas in each answer
         self.refusal = 0  # status with which the API server answers instead
         self.server = Stub(self._answer, keep_alive=True).start()
         (folder / "token").write_text(f"{TOKEN}\n", encoding="utf-8")
@@ -40,12 +39,6 @@ class Pods(Cluster):
                 node.start()
         return goes
 
-    def announce(self, replicas: int) -> None:
-        """Changes only the number, and waits until each node has asked for it. A healthy node asks every ten seconds."""
-        self.replicas = replicas
-        self.told.clear()
-        wait_until(lambda: self.told.count(replicas) >= len(self.nodes), "the nodes know the number", explain=self.log_tails)
-
     def stop_beyond(self, replicas: int) -> list[Node]:
         """Pods that should run and do not stay as they are."""
         self.replicas = replicas
@@ -62,7 +55,5 @@ class Pods(Cluster):
     def _answer(self, method: str, path: str, headers, _body) -> tuple[int, dict]:
         if self.refusal or headers["Authorization"] != f"Bearer {TOKEN}" or (method, path) != ("GET", SET):
             return self.refusal or 403, {"kind": "Status", "message": "refused"}
-        replicas = self.replicas
-        self.told.append(replicas)
         return 200, {"kind": "StatefulSet", "metadata": {"name": "nodes"},
-                     "spec": {"replicas": replicas, "ordinals": {"start": 1}}}
+                     "spec": {"replicas": self.replicas, "ordinals": {"start": 1}}}

@@ -175,6 +175,14 @@ std::expected<void, std::string> Membership::remove(NodeName node, const Members
 std::optional<Members> Membership::next(const Members& members,
                                         const std::vector<std::pair<Peer, Index>>& matches,
                                         Index commit_index, Milliseconds now) {
+    // This comes first, because a member that still counted as a newcomer would be taken in again
+    // after its removal.
+    for (const Newcomer& newcomer : newcomers(now)) {
+        if (find(members, newcomer.member) != nullptr) {
+            wanted_.erase(newcomer.node);
+            waiting_.erase(newcomer.node);
+        }
+    }
     if (auto change = let_go(members, now)) {
         return change;
     }
@@ -231,11 +239,6 @@ std::optional<Members> Membership::let_go(const Members& members, Milliseconds n
 
 std::optional<Members> Membership::take_in(const Members& members, Milliseconds now) {
     for (const Newcomer& newcomer : newcomers(now)) {
-        if (find(members, newcomer.member) != nullptr) {
-            wanted_.erase(newcomer.node);
-            waiting_.erase(newcomer.node);
-            continue;
-        }
         const auto is_missed = [&](const VotingMember& one) {
             return node_of(one.id) == newcomer.node && replace_after_ > 0 &&
                    silence_of(one.id, now) >= replace_after_;

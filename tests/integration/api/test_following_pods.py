@@ -39,8 +39,6 @@ def test_group_grows_and_shrinks_with_the_pods(pods, specification, make_partici
         decided.append(f"{xid}-{count}")
         committed = Api(pods.nodes[0].url, specification)("PUT", f"/v1/transactions/{decided[-1]}", transaction(one, two))
         assert committed.json["outcome"] == "committed"
-        if count < len(pods.nodes):  # With the old number, the leader may take in once more a node that has only just joined.
-            pods.announce(count)
         gone = pods.scale(count)
         assert [node.wait_for_exit() for node in gone] == [0] * len(gone)
         wait_for_members(pods, count)

@@ -196,6 +196,19 @@ TEST_F(Leader, takes_in_every_node_that_there_shall_be) {
     EXPECT_FALSE(change());
 }
 
+TEST_F(Leader, does_not_take_in_again_one_that_leaves_as_soon_as_it_votes) {
+    // The leader may still expect it, and remember that it introduced itself as a newcomer.
+    membership.expect({1, 2, 3, 4});
+    newcomer(4, 7);
+    ASSERT_TRUE(change());
+    pass(100);
+    ASSERT_TRUE(change());
+    ASSERT_TRUE(membership.remove(4, members, now));
+    ASSERT_TRUE(change());
+    EXPECT_FALSE(change());
+    EXPECT_EQ(votes(), "1 2 3 ");
+}
+
 TEST_F(Leader, lets_silent_members_go_that_there_shall_not_be) {
     // One at a time, and only while a majority is left. Those that answer say themselves when they
     // go.
