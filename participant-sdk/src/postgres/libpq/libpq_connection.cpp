@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -57,6 +58,20 @@ SqlError refusal_of(const std::string& reason, std::string_view tag) {
                            ? reason
                            : fmt::format("require() cannot tell whether {} has changed a row", tag),
             .source = Source::refusal};
+}
+
+// Whether one of the savepoints that a RELEASE would end has the name of an older one. If the
+// released name is not known, that can be any of them.
+bool hides_older_savepoint(std::span<const std::string> open, const std::string& released) {
+    std::set<std::string_view> older;
+    bool would_end = std::ranges::find(open, released) == open.end();
+    for (const std::string& name : open) {
+        would_end = would_end || name == released;
+        if (!older.insert(name).second && would_end) {
+            return true;
+        }
+    }
+    return false;
 }
 
 } // namespace
@@ -417,12 +432,12 @@ SqlDone LibpqConnection::send(Requests own) {
 
     Answers answers = pipeline_.exchange(requests);
     const std::size_t done = answers.results.size();
-    count_savepoints(std::span(requests).first(done));
+    track_savepoints(std::span(requests).first(done), /*were_skipped=*/false);
     if (answers.error && done < requests.size()) {
         const auto skipped = std::span(requests).subspan(done + 1);
         answers.error = explain(std::move(*answers.error), requests[done]);
         answers.error->has_skipped_savepoint = misleads_if_skipped(skipped);
-        count_savepoints(skipped);
+        track_savepoints(skipped, /*were_skipped=*/true);
     }
     if (answers.error && answers.error->source == Source::session) {
         given_up_ = answers.error;
@@ -443,9 +458,10 @@ SqlDone LibpqConnection::send(Requests own) {
     return answers.error ? std::unexpected(std::move(*answers.error)) : SqlDone();
 }
 
-// A skipped RELEASE counts too, because it shows that the work has finished with that savepoint.
-// One that ends together with an earlier one stays in the count, which can only make errors final.
-void LibpqConnection::count_savepoints(std::span<const Request> requests) {
+// A skipped RELEASE shows that the work has finished with a savepoint, so it is forgotten too. A
+// shared name is the exception, because a repeated RELEASE would then count for the outer
+// savepoint.
+void LibpqConnection::track_savepoints(std::span<const Request> requests, bool were_skipped) {
     if (!work_.has_savepoint) {
         return;
     }
@@ -453,11 +469,14 @@ void LibpqConnection::count_savepoints(std::span<const Request> requests) {
     for (const Request& request : requests) {
         const std::string_view sql = request.command.sql;
         if (is_savepoint(sql)) {
-            ++open[savepoint_name(sql)];
-        } else if (is_release(sql)) {
-            const auto found = open.find(savepoint_name(sql));
-            if (found != open.end() && --found->second == 0) {
-                open.erase(found);
+            open.push_back(savepoint_name(sql));
+        } else if (const bool releases = is_release(sql); releases || is_rollback(sql)) {
+            const std::string name = savepoint_name(sql);
+            const auto newest = std::find(open.rbegin(), open.rend(), name);
+            if (!were_skipped && newest != open.rend()) {
+                open.erase(releases ? std::prev(newest.base()) : newest.base(), open.end());
+            } else if (releases && std::ranges::count(open, name) == 1) {
+                std::erase(open, name);
             }
         }
     }
@@ -466,7 +485,8 @@ void LibpqConnection::count_savepoints(std::span<const Request> requests) {
 // Whether a later ROLLBACK TO could take back other writes than the work means. The caller of run()
 // learns from its exception that a RELEASE or ROLLBACK TO has not happened, but its handler may
 // still roll back to a SAVEPOINT that has not. A RELEASE at the end of the queue is tolerated, as
-// long as no other savepoint can have its name, because handlers put it into their try block.
+// long as what it leaves cannot hide another savepoint, because handlers put it into their try
+// block.
 bool LibpqConnection::misleads_if_skipped(std::span<const Request> skipped) const {
     bool has_release = false;
     for (const Request& request : skipped) {
@@ -474,13 +494,14 @@ bool LibpqConnection::misleads_if_skipped(std::span<const Request> skipped) cons
         const bool is_queued = request.command.result == nullptr;
         if (is_queued && is_release(sql)) {
             has_release = true;
+            if (hides_older_savepoint(work_.open_savepoints, savepoint_name(sql))) {
+                return true;
+            }
         } else if (is_savepoint(sql) || (is_queued && (has_release || is_rollback(sql)))) {
             return true;
         }
     }
-    const auto is_shared = [](const auto& name) { return name.second > 1; };
-    return has_release &&
-           (work_.has_unseen_savepoints || std::ranges::any_of(work_.open_savepoints, is_shared));
+    return has_release && work_.has_unseen_savepoints;
 }
 
 // Replaces errors whose message from the server would not name the cause.

@@ -17,7 +17,6 @@
 #include <concordat/postgres.hpp>
 
 #include <expected>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -80,7 +79,7 @@ private:
         Commands opening; ///< until it is sent
         Requests queue;
         std::optional<SqlError> failed_opening;
-        std::map<std::string, std::size_t> open_savepoints; ///< how many have each name
+        std::vector<std::string> open_savepoints; ///< their names, the oldest first
         bool is_guarded = false;
         bool has_used_session = false;
         bool has_savepoint = false;
@@ -98,7 +97,7 @@ private:
     [[nodiscard]] Requests reset_settings() const;
     [[nodiscard]] SqlDone send_and_renew(Requests requests, bool is_renewed = false);
     [[nodiscard]] SqlDone send(Requests own);
-    void count_savepoints(std::span<const Request> requests);
+    void track_savepoints(std::span<const Request> requests, bool were_skipped);
     [[nodiscard]] bool misleads_if_skipped(std::span<const Request> skipped) const;
     [[nodiscard]] SqlError explain(SqlError error, const Request& request);
 

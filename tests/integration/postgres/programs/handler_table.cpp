@@ -208,17 +208,19 @@ Handlers with_savepoints() {
 }
 
 // Each queues a savepoint with a failing statement, and its RELEASE.
+void queue_savepoint(const Branch& b, const char* statement) {
+    b.add(sql("SAVEPOINT s"));
+    b.add(sql(statement));
+    b.add(sql("RELEASE s"));
+}
+
+void recover(Branch& b) {
+    if (throws<pqxx::unique_violation>([&] { run(b, sql("SELECT 1")); })) {
+        b.add(sql("ROLLBACK TO s"));
+    }
+}
+
 Handlers with_queued_release() {
-    static constexpr auto queue_savepoint = [](Branch& b, const char* statement) {
-        b.add(sql("SAVEPOINT s"));
-        b.add(sql(statement));
-        b.add(sql("RELEASE s"));
-    };
-    static constexpr auto recover = [](Branch& b) {
-        if (throws<pqxx::unique_violation>([&] { run(b, sql("SELECT 1")); })) {
-            b.add(sql("ROLLBACK TO s"));
-        }
-    };
     Handlers all;
     all["release in a loop"] = [](Branch& b) {
         for (const char* insert : {duplicate, "INSERT INTO note VALUES ('a')", duplicate}) {
@@ -231,7 +233,41 @@ Handlers with_queued_release() {
         b.add(sql(note, "a"));
         recover(b);
     };
-    // These two mean the outer savepoint, but the server would find the inner one.
+    all["release after two others of one name"] = [](Branch& b) {
+        b.add(sql("SAVEPOINT t"));
+        b.add(sql("SAVEPOINT t"));
+        b.add(sql(note, "a"));
+        queue_savepoint(b, duplicate);
+        recover(b);
+    };
+    all["release of a name that a rollback has freed"] = [](Branch& b) {
+        for (const char* statement : {"SAVEPOINT t", "SAVEPOINT s", "ROLLBACK TO t"}) {
+            b.add(sql(statement));
+        }
+        b.add(sql(note, "a"));
+        queue_savepoint(b, duplicate);
+        recover(b);
+    };
+    // These four mean the outer savepoint, but the server would find the inner one.
+    all["release that also ends a name set twice"] = [](Branch& b) {
+        for (const char* statement : {"SAVEPOINT s", "SAVEPOINT t", "SAVEPOINT s", duplicate}) {
+            b.add(sql(statement));
+        }
+        b.add(sql("RELEASE t"));
+        recover(b);
+    };
+    all["release after one that was sent twice"] = [](Branch& b) {
+        b.add(sql("SAVEPOINT s"));
+        b.add(sql(note, "taken back"));
+        b.add(sql("SAVEPOINT s"));
+        b.add(sql(duplicate));
+        if (throws<pqxx::unique_violation>([&] { run(b, sql("RELEASE s")); })) {
+            b.add(sql("ROLLBACK TO s"));
+            b.add(sql("RELEASE s"));
+        }
+        queue_savepoint(b, duplicate);
+        recover(b);
+    };
     all["release of a name that is set twice"] = [](Branch& b) {
         b.add(sql("savepoint S;"));
         b.add(sql(note, "taken back"));
