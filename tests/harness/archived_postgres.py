@@ -33,6 +33,8 @@ class ArchivedPostgres(PostgresCluster):
     def _archive_by(self, command: str) -> None:
         self.reload(archive_command=command)
         wait_until(lambda: self.execute("postgres", "SHOW archive_command") == [(command,)], "the setting is read")
+        # The server signals its sessions before its archiver, and takes a new connection only after both.
+        self._run("pg_isready", "-d", self.url(), "--timeout=90")
 
     def use_pgbackrest(self) -> None:
         """From now on the WAL goes into the stanza `main` of a new repository."""
