@@ -69,6 +69,8 @@ inline constexpr Exemption several_lost_disks{"#most-disks-are-lost"};
 inline constexpr Exemption old_disk{"#one-node-starts-with-an-old-disk"};
 /// The nodes of a lost group never run beside the restored one.
 inline constexpr Exemption lost_group_returns{"#the-old-cluster-runs-beside-the-restored-one"};
+/// Clients wait 10 s before they repeat a submission whose lost abort has left no tombstone.
+inline constexpr Exemption late_abort{"#the-old-cluster-runs-beside-the-restored-one"};
 /// No database loses a commit that it has acknowledged.
 inline constexpr Exemption database_goes_back{"#a-database-loses-confirmed-data"};
 /// A database's clock stops leaping when it is a month ahead.

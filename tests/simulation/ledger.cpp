@@ -98,9 +98,18 @@ void Ledger::restored(core::SnapshotContent content) {
             (!sagas_.knows(xid) || sagas_.has_no_trace_of_abort(xid))) {
             told_.erase(xid);
         }
+        if (is_lost && decision.second.outcome == core::Outcome::aborted) {
+            lost_aborts_.insert(xid);
+        }
         return is_lost;
     });
     std::erase_if(begun_, [this](const std::string& xid) { return !decisions_.contains(xid); });
+}
+
+bool Ledger::reopens(const std::string& xid, const std::string& participant) {
+    const std::pair<const std::string, core::Outcome> rollback{participant, core::Outcome::aborted};
+    return has_unrecorded_abort(xid) &&
+           std::erase_if(ends_[xid], [&](const auto& end) { return end == rollback; }) > 0;
 }
 
 void Ledger::begun(const core::Begin& begin) {

@@ -45,6 +45,14 @@ public:
     /// All disks are lost, and the group goes on from this state. What clients were told since then
     /// is void; what participants did is not.
     void restored(core::SnapshotContent content);
+    void left_tombstone(const std::string& xid) { with_tombstone_.insert(xid); }
+    /// The lost history has aborted it, and no participant would vote no to a retry.
+    [[nodiscard]] bool has_unrecorded_abort(const std::string& xid) const {
+        return lost_aborts_.contains(xid) && !with_tombstone_.contains(xid);
+    }
+    /// A branch that was rolled back does its work again. If the abort is unrecorded, that work may
+    /// commit, and the branch has not ended. Returns whether that is so.
+    [[nodiscard]] bool reopens(const std::string& xid, const std::string& participant);
 
     /// A person corrects its books, whatever its client was told.
     void left_to_people(const std::string& xid) { told_.erase(xid); }
@@ -158,6 +166,8 @@ private:
     std::map<std::string, Decision> decisions_; ///< the first in the log
     std::map<std::string, core::Outcome> told_;
     std::set<std::string> begun_;
+    std::set<std::string> lost_aborts_;
+    std::set<std::string> with_tombstone_; ///< at any participant
     std::map<std::string, std::map<std::string, core::Outcome>> ends_;
     /// Of earlier transactions of the same name.
     std::map<std::string, std::map<std::string, core::Outcome>> past_ends_;

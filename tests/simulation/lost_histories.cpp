@@ -3,6 +3,8 @@
 #include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
+#include <algorithm>
+#include <string>
 #include <utility>
 
 namespace concordat::simulation {
@@ -62,9 +64,10 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     heal_nodes();
     renew_participants();
     peers_have_moved_ = disks_are_empty && timeline_.chance(300);
+    Milliseconds last_repetition = 0;
     if (!exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700)) {
         ledger_.expect_repetitions();
-        repeat_submissions(false);
+        last_repetition = repeat_submissions(false);
     }
     for (int fault = 0; fault < 6; ++fault) {
         registered_.clear();
@@ -72,6 +75,7 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
         timeline_.chance(500) ? crash_participant() : cut_power_of(some_voter());
         timeline_.run_until(timeline_.now() + timeline_.pick(4'000));
     }
+    timeline_.run_until(std::max(timeline_.now(), last_repetition));
     heal();
     timeline_.run_until(timeline_.now() + 5'000);
     registered_.clear();
@@ -124,24 +128,38 @@ void World::repeat_lost_commits() {
     if (exempt::repetition_after_restore.covers(!all_have_ids)) {
         heal();
     }
-    repeat_submissions(!all_have_ids || timeline_.chance(300));
+    const Milliseconds last_repetition = repeat_submissions(!all_have_ids || timeline_.chance(300));
     for (int fault = 0; all_have_ids && fault < 8; ++fault) {
         crash_participant();
         timeline_.run_until(timeline_.now() + timeline_.pick(3'000));
     }
+    timeline_.run_until(std::max(timeline_.now(), last_repetition));
     heal();
     come_to_rest();
 }
 
-/// A restored group grants the lock only after the deadlines.
-void World::repeat_submissions(bool with_lock) {
-    for (auto& [name, order] : orders_) {
-        if (order.begin.xid && order.begin.mode == core::Mode::submit) {
-            order.begin.locks.assign(with_lock ? 1 : 0, {"stock"});
-            order.step = Order::Step::begin;
-            try_again(name);
+/// A restored group grants the lock only after the deadlines. Returns the time of the last retry.
+Milliseconds World::repeat_submissions(bool with_lock) {
+    constexpr Milliseconds lost_calls_last = 10'000;
+    const auto repeat = [this, with_lock](const std::string& name) {
+        Order& order = orders_.at(name);
+        order.begin.locks.assign(with_lock ? 1 : 0, {"stock"});
+        order.step = Order::Step::begin;
+        try_again(name);
+    };
+    Milliseconds last = timeline_.now();
+    for (const auto& [name, order] : orders_) {
+        if (!order.begin.xid || order.begin.mode != core::Mode::submit) {
+            continue;
+        }
+        if (exempt::late_abort.covers(ledger_.has_unrecorded_abort(order.begin.xid->value()))) {
+            timeline_.after(lost_calls_last, [repeat, name] { repeat(name); });
+            last = timeline_.now() + lost_calls_last;
+        } else {
+            repeat(name);
         }
     }
+    return last;
 }
 
 void World::upgrade_participants() {

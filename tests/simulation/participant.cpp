@@ -433,19 +433,22 @@ void Participant::prepared(const std::string& gid) {
         guarded([&] { host_.ledger().sagas().reserved(xid, branch_of(gid)); });
         return;
     }
-    if (ends_.contains(xid)) {
+    if (host_.ledger().reopens(xid, name_)) {
+        ends_.erase(xid);
+    } else if (ends_.contains(xid)) {
         prepared_again_.insert(xid);
     }
     guarded([&] { host_.ledger().voted_yes(xid, name_); });
 }
 
 void Participant::rolled_back(const std::string& gid) {
-    if (const std::string xid = parts_of(gid).xid; is_saga(xid)) {
+    const std::string xid = parts_of(gid).xid;
+    if (is_saga(xid)) {
         host_.timeline().tell(xid, name_, "releases");
         guarded([&] { host_.ledger().sagas().released(xid); });
         return;
     }
-    ended(parts_of(gid).xid, core::Outcome::aborted, "aborted");
+    ended(xid, core::Outcome::aborted, "aborted");
 }
 
 void Participant::decided(const std::string& branch, const std::string& outcome) {
@@ -465,6 +468,7 @@ void Participant::decided(const std::string& branch, const std::string& outcome)
         return;
     }
     if (outcome_of(outcome) == core::Outcome::aborted) {
+        host_.ledger().left_tombstone(xid);
         ended(xid, core::Outcome::aborted, "tombstone");
         return;
     }

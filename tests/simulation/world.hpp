@@ -180,7 +180,7 @@ private:
     void move_participants();
     void isolate_services();
     void upgrade_participants();
-    void repeat_submissions(bool with_lock);
+    [[nodiscard]] Milliseconds repeat_submissions(bool with_lock);
     void share_an_address();
     /// Who gets a request to the address of this participant.
     [[nodiscard]] Participant& reach(const std::string& name);
