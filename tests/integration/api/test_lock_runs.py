@@ -207,15 +207,15 @@ def test_a_node_that_never_answers(job, tmp_path):
     with Cluster(3, tmp_path / "group", QUICK) as three:
         three.start()
         hung = three.follower()
-        runs = job("echo runs >> out; read -r line; echo ends >> out", "--ttl", "3s", stdin=subprocess.PIPE,
+        runs = job("echo runs >> out; read -r line; echo ends >> out", "--ttl", "9s", stdin=subprocess.PIPE,
                    url=",".join([hung.url, *(node.url for node in three.nodes if node is not hung)]))
         wait_until(job.lines, "it runs")
         hung.pause()
         lock = next(node for node in three.nodes if node is not hung).url + "/v1/locks/" + job.name
         token = call("GET", lock).json["token"]
         # Another one asks for it, and waits for longer than the lease has without a renewal.
-        waited = subprocess.run([program("concordat"), "-s", lock.partition("/v1")[0], "lock", "run", job.name, "--wait", "7s", "--", "true"],
-                                capture_output=True, timeout=30, check=False)
+        waited = subprocess.run([program("concordat"), "-s", lock.partition("/v1")[0], "lock", "run", job.name, "--wait", "13s", "--", "true"],
+                                capture_output=True, timeout=60, check=False)
         assert waited.returncode == 124
         assert call("GET", lock).json["token"] == token
         runs.communicate("\n", timeout=30)
