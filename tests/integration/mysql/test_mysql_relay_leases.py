@@ -59,6 +59,7 @@ def test_the_end_of_a_process_with_the_same_name_frees_no_lease(outbox):
             assert outbox.count(f"{LEASES} WHERE owner = 'one'") == 64
         with outbox.relay(lease__instance="one") as twin:
             twin.told("lease_database")
+            wait_until(lambda: outbox.count(heartbeats), twin.log)  # Beside other relays, it first waits for Kafka.
             assert twin.terminate() == 0
         assert outbox.count(heartbeats) == 1
 
