@@ -186,15 +186,20 @@ TEST_F(CoreLoopTest, publishes_a_list_of_groups_before_it_confirms_it) {
     log_->draw_stamp();
     loop_->start(*log_);
     observer_.wait_until_serving();
-    const core::GroupId own = std::get<core::GroupsReply>(ask(core::GetGroupsRequest{}).get()).id;
+    auto alone = ask(core::GetGroupsRequest{});
+    ASSERT_EQ(alone.wait_for(30s), std::future_status::ready);
+    const core::GroupId own = std::get<core::GroupsReply>(alone.get()).id;
     const core::PutGroupsRequest list{{{"a", own}, {"b", core::GroupId{own.value() + 1}}}, "test"};
     std::promise<bool> was_published;
     ASSERT_TRUE(loop_->submit(list, [&](const core::Reply& reply) {
         EXPECT_TRUE(std::holds_alternative<core::GroupsReply>(reply));
         was_published.set_value(observer_.knows_groups);
     }));
-    EXPECT_TRUE(was_published.get_future().get());
+    auto published = was_published.get_future();
+    const auto waited = published.wait_for(30s);
     loop_->stop();
+    ASSERT_EQ(waited, std::future_status::ready);
+    EXPECT_TRUE(published.get());
 }
 
 TEST_F(CoreLoopTest, refuses_requests_beyond_the_queue_limit) {

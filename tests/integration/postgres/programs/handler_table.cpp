@@ -207,7 +207,6 @@ Handlers with_savepoints() {
     return all;
 }
 
-// Each queues a savepoint with a failing statement, and its RELEASE.
 void queue_savepoint(const Branch& b, const char* statement) {
     b.add(sql("SAVEPOINT s"));
     b.add(sql(statement));
@@ -220,6 +219,7 @@ void recover(Branch& b) {
     }
 }
 
+// Each queues a savepoint with a failing statement, and its RELEASE.
 Handlers with_queued_release() {
     Handlers all;
     all["release in a loop"] = [](Branch& b) {
