@@ -498,8 +498,9 @@ void Participant::step_ended(const std::string& xid, core::BranchNumber branch,
                              core::Outcome outcome) {
     const core::StepRun run = core::step_run_of(branch);
     const bool is_done = outcome == core::Outcome::committed;
-    if (is_done && run.run > 0 && !run.undo) {
-        retried_sagas_.insert(xid);
+    for (std::uint16_t earlier = 0; is_done && !run.undo && earlier < run.run; ++earlier) {
+        const core::BranchNumber failed = core::number_of({.step = run.step, .run = earlier});
+        retried_runs_.insert(xid + "/" + std::to_string(failed.value()));
     }
     host_.timeline().trace(number_of(xid) + branch.value() * 2UL + (is_done ? 1 : 0));
     host_.timeline().tell(
@@ -554,8 +555,8 @@ void Participant::alarm(const Alarm& alarm) {
         return; // told to abort a step that it has just done; the saga counts it as done
     }
     if (exempt::retried_run.covers(
-            style_ == BranchStyle::reserved_outside && retried_sagas_.contains(xid) &&
-            one_phase_.contains(xid) &&
+            style_ == BranchStyle::reserved_outside &&
+            retried_runs_.contains(alarm.detail.substr(0, alarm.detail.find(':'))) &&
             alarm.detail.ends_with("commit was decided, but the branch is aborted"))) {
         return;
     }
