@@ -145,10 +145,10 @@ def stopped_standby(on):
 
 
 def failing_archive(on):
-    on.postgres.reload(archive_command="false")
-    on.sql("CREATE TABLE filler (); SELECT pg_switch_wal()")
-    yield ["archiver-fails"]
-    on.sql("ALTER SYSTEM RESET archive_command; SELECT pg_reload_conf(); DROP TABLE filler; SELECT pg_switch_wal()")
+    with on.postgres.archiving_by("false"):
+        on.sql("CREATE TABLE filler (); SELECT pg_switch_wal()")
+        yield ["archiver-fails"]
+    on.sql("DROP TABLE filler; SELECT pg_switch_wal()")
 
 
 def missing_archive(on):
