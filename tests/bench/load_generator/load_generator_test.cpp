@@ -102,7 +102,8 @@ TEST(CpuTime, grows_when_the_process_works) {
 // What a parent has to say for its children counts as its own: here, after they have ended.
 TEST(CpuTime, counts_children) {
     const auto before = cpu_time_of(getpid());
-    ASSERT_EQ(std::system("exec python3 -c 'sum(range(9000000))'"), 0);
+    ASSERT_EQ(std::system("exec python3 -c 'import time\nwhile time.process_time() < 0.1: pass'"),
+              0);
     const auto after = cpu_time_of(getpid());
     ASSERT_TRUE(before && after);
     EXPECT_GE(*after - *before, milliseconds{50});
