@@ -144,11 +144,12 @@ Replica::unasked_change(const std::vector<VotingMember>& next) const {
 }
 
 /// Members that stop for good, this node included. They go on asking, so a refusal is not the end.
+/// An accepted request is checked again too, because a member may be found missing later.
 void Replica::tend_leavers() {
     std::string refusal;
     for (const VotingMember& member : engine_->members()) {
         const NodeName node = node_of(member.id);
-        if (peers_.health(member.id).leaves && !membership_->is_unwanted(node)) {
+        if (peers_.health(member.id).leaves) {
             if (const auto begun = membership_->remove(node, engine_->members(), time()); !begun) {
                 refusal = begun.error();
             }

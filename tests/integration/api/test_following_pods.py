@@ -1,6 +1,7 @@
 """The group follows the number of pods, whoever changes it."""
 
 import json
+import signal
 import subprocess
 
 import pytest
@@ -89,6 +90,19 @@ def test_nobody_leaves_below_a_majority(pods):
     assert [node.wait_for_exit() for node in leaving] == [0, 0]
     pods.nodes = [first]
     wait_for_members(pods, 1)
+
+
+def test_a_leader_that_has_handed_over_is_said_to_wait(pods):
+    """Its heir accepts the removal before it can know that node 1 is missing."""
+    pods.scale(3)
+    wait_for_members(pods, 3)
+    pods.nodes[0].kill()
+    leader = pods.wait_for_leader()
+    pods.replicas = 1
+    leader.send_signal(signal.SIGTERM)
+    (heir,) = (node for node in pods.all[1:3] if node is not leader)
+    wait_until(lambda: "has to wait" in heir.log_text(), "the heir says so", explain=pods.log_tails)
+    assert leader.is_running()
 
 
 def test_stopping_pods_wait_for_a_busy_api_server(pods):
