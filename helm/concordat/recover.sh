@@ -110,6 +110,7 @@ start_nodes() {
 restore() {
     local other state
     stop_nodes
+    sleep 10 # Calls of the old nodes may still be on their way, and could contradict the restored group.
     has_claim "$1" || create claim "{\"kind\": \"PersistentVolumeClaim\", \"metadata\": {\"name\": \"data-$name-$1\"}}"
     on_node "$@"
     state=$(sed -n 's/^before any node starts.* --set-aside //p' <<<"$said")
