@@ -498,10 +498,6 @@ void Participant::step_ended(const std::string& xid, core::BranchNumber branch,
                              core::Outcome outcome) {
     const core::StepRun run = core::step_run_of(branch);
     const bool is_done = outcome == core::Outcome::committed;
-    for (std::uint16_t earlier = 0; is_done && !run.undo && earlier < run.run; ++earlier) {
-        const core::BranchNumber failed = core::number_of({.step = run.step, .run = earlier});
-        retried_runs_.insert(xid + "/" + std::to_string(failed.value()));
-    }
     host_.timeline().trace(number_of(xid) + branch.value() * 2UL + (is_done ? 1 : 0));
     host_.timeline().tell(
         xid, name_,
@@ -553,12 +549,6 @@ void Participant::alarm(const Alarm& alarm) {
     const std::string xid = alarm.detail.substr(0, alarm.detail.find('/'));
     if (is_saga(xid) && !knows_sagas_) {
         return; // told to abort a step that it has just done; the saga counts it as done
-    }
-    if (exempt::retried_run.covers(
-            style_ == BranchStyle::reserved_outside &&
-            retried_runs_.contains(alarm.detail.substr(0, alarm.detail.find(':'))) &&
-            alarm.detail.ends_with("commit was decided, but the branch is aborted"))) {
-        return;
     }
     if (alarm.kind == Alarm::Kind::prepared_branch_lost ||
         (alarm.kind == Alarm::Kind::heuristic_outcome &&

@@ -131,8 +131,7 @@ private:
     BranchStyle style_;
     bool has_sale_ = false;
     std::set<std::string> one_phase_;
-    std::set<std::string> retried_runs_;       ///< branches of steps that a later run has done here
-    std::map<std::string, core::Epoch> bound_; ///< by xid; since the last crash of the database
+    std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database
     std::map<std::string, core::Outcome> ends_; ///< by xid; at most one branch of each is here
     std::set<std::string> prepared_again_;      ///< between the rollback and its tombstone
     std::int64_t clock_offset_ = 0;

@@ -120,12 +120,23 @@ TEST_F(Rechecking, is_started_by_a_new_leader) {
 }
 
 TEST_F(Rechecking, finds_the_run_in_which_a_step_was_done) {
+    commit("second-run");
+    // The record names the first run, as it does if a leader of 0.8.0 has retried the step.
+    outcomes = {{{"second-run", 0}, Outcome::aborted}, {{"second-run", 64}, Outcome::committed}};
+    pass(100ms);
+    recheck(RecheckRequest::Action::start);
+    serve();
+    EXPECT_EQ(probes, 2);
+    EXPECT_EQ(recheck().lost_count, 0U);
+}
+
+TEST_F(Rechecking, asks_only_for_the_run_that_the_log_names) {
     conflicts = 1;
     commit("second-run");
     pass(100ms);
     recheck(RecheckRequest::Action::start);
     serve();
-    EXPECT_EQ(probes, 2);
+    EXPECT_EQ(probes, 1);
     EXPECT_EQ(recheck().lost_count, 0U);
 }
 

@@ -60,7 +60,9 @@ void SagaDriver::log_notes(VolatileTransaction& transaction) {
                                   transaction.decision == Outcome::aborted &&
                                   !state_.stamp().empty();
     for (StepEnded& ended : notes) {
-        if (!is_said || ended.result || (keeps_late_steps && ended.how == StepEnd::done)) {
+        // DECIDE and END name no run, so an inquiry about a failed run would hear "committed".
+        const bool is_needed = ended.how == StepEnd::done && (keeps_late_steps || ended.run > 0);
+        if (!is_said || ended.result || is_needed) {
             turn_.propose(std::move(ended));
         }
     }
