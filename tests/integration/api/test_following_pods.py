@@ -30,6 +30,17 @@ def wait_for_members(pods, count):
         node.wait_until_ready()
 
 
+def lose_first_node(pods):
+    """Returns the leader. It counts a member as present for 2 s after that member's last message."""
+    pods.all[0].kill()
+
+    def is_missed(node):
+        return call("GET", f"{node.url}/v1/cluster").json["nodes"][0].get("last_contact_ms", 0) > 2000
+
+    wait_until(lambda: all(map(is_missed, pods.all[1:3])), "node 1 is missed", explain=pods.log_tails)
+    return pods.wait_for_leader()
+
+
 def test_group_grows_and_shrinks_with_the_pods(pods, specification, make_participant, xid):
     """Nothing that was decided is lost. Nodes that come back after they have left join with a new disk."""
     pods.scale(1)
@@ -81,8 +92,7 @@ def test_nobody_leaves_below_a_majority(pods):
     pods.scale(3)
     wait_for_members(pods, 3)
     first = pods.nodes[0]
-    first.kill()
-    pods.wait_for_leader()
+    lose_first_node(pods)
     leaving = pods.stop_beyond(1)
     wait_until(lambda: any("has to wait" in node.log_text() for node in leaving), "they say so", explain=pods.log_tails)
     assert all(node.is_running() for node in leaving)
@@ -96,8 +106,7 @@ def test_a_leader_that_has_handed_over_is_said_to_wait(pods):
     """Its heir accepts the removal before it can know that node 1 is missing."""
     pods.scale(3)
     wait_for_members(pods, 3)
-    pods.nodes[0].kill()
-    leader = pods.wait_for_leader()
+    leader = lose_first_node(pods)
     pods.replicas = 1
     leader.send_signal(signal.SIGTERM)
     (heir,) = (node for node in pods.all[1:3] if node is not leader)
