@@ -32,12 +32,14 @@ def wait_for_members(pods, count):
 
 def lose_first_node(pods):
     """Returns the leader. It counts a member as present for 2 s after that member's last message."""
+
+    def views():
+        return [call("GET", f"{node.url}/v1/cluster").json["nodes"][0] for node in pods.all[1:3]]
+
+    wait_until(lambda: all(view.get("connected") for view in views()), "node 1 is connected", explain=pods.log_tails)
     pods.all[0].kill()
-
-    def is_missed(node):
-        return call("GET", f"{node.url}/v1/cluster").json["nodes"][0].get("last_contact_ms", 0) > 2000
-
-    wait_until(lambda: all(map(is_missed, pods.all[1:3])), "node 1 is missed", explain=pods.log_tails)
+    wait_until(lambda: all(view.get("last_contact_ms", 0) > 2000 for view in views()), "node 1 is missed",
+               explain=pods.log_tails)
     return pods.wait_for_leader()
 
 
