@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 
 project(
     concordat
-    VERSION 0.9.0
+    VERSION 0.10.0
     DESCRIPTION "Distributed transaction coordinator with a replicated decision log"
     LANGUAGES C CXX)
 

@@ -5,7 +5,7 @@
 #
 # Any Debian 12 or 13 does as the base of the build. scripts/release replaces the two build stages by its own files.
 ARG BASE=debian:13-slim
-ARG VERSION=0.9.0
+ARG VERSION=0.10.0
 
 FROM ${BASE} AS build
 WORKDIR /source

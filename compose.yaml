@@ -16,7 +16,7 @@ x-check: &check
 
 # One service builds each image, because two builds of one tag collide. No registry has these images.
 x-node: &node
-  image: concordat:0.9.0
+  image: concordat:0.10.0
   pull_policy: never
   healthcheck:
     <<: *check
@@ -32,7 +32,7 @@ x-node-settings: &node-settings
   CONCORDAT_LOGGING__FORMAT: text
 
 x-example: &example
-  image: concordat-examples:0.9.0
+  image: concordat-examples:0.10.0
   pull_policy: never
 
 x-participant-settings: &participant-settings

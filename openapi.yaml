@@ -3,7 +3,7 @@
 openapi: 3.1.0
 info:
   title: Concordat
-  version: 0.9.0
+  version: 0.10.0
   summary: Distributed transactions over HTTP.
   description: |-
     The HTTP API of the Concordat coordinator, and the routes that its participants serve.
@@ -4059,7 +4059,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.9.0
+                    version: 0.10.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4266,7 +4266,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.9.0
+                    version: 0.10.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4406,7 +4406,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.9.0
+                    version: 0.10.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4497,7 +4497,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.9.0
+                    version: 0.10.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4723,7 +4723,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: true
-                    version: 0.9.0
+                    version: 0.10.0
                     level: 1
                     nodes:
                     - id: 1

@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>concordat</groupId>
   <artifactId>concordat-sdk</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <description>Services in Java take part in Concordat's distributed transactions, and start them</description>
 
   <properties>

@@ -223,7 +223,7 @@ _PARTS = (
         shell(
             'tool="$(command -v docker || command -v podman || command -v buildah)" || '
             '{ echo "docker, podman or buildah is needed"; exit 1; }; '
-            '"$tool" build --tag concordat:0.9.0 ${CONCORDAT_BASE_IMAGE:+--build-arg "BASE=$CONCORDAT_BASE_IMAGE"} .'
+            '"$tool" build --tag concordat:0.10.0 ${CONCORDAT_BASE_IMAGE:+--build-arg "BASE=$CONCORDAT_BASE_IMAGE"} .'
         ),
         build=None,
     ),

@@ -17,7 +17,7 @@ from stack import wait_until
 
 SOURCE = Path(__file__).resolve().parents[2]
 CHART = SOURCE / "helm/concordat"
-IMAGE = os.environ.get("CONCORDAT_IMAGE", "concordat:0.9.0")
+IMAGE = os.environ.get("CONCORDAT_IMAGE", "concordat:0.10.0")
 PYTHON_IMAGE = os.environ.get("CONCORDAT_PYTHON_IMAGE", "python:3-slim")
 RATE = float(os.environ.get("CONCORDAT_RATE", "100"))  # orders a second
 LONGEST_SECONDS = 400

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from cluster import IMAGE, NAMESPACE, PATIENTLY, SOURCE, run, unique
 
 SHOP = SOURCE / "helm/shop"
-EXAMPLES_IMAGE = os.environ.get("CONCORDAT_EXAMPLES_IMAGE", "concordat-examples:0.9.0")
+EXAMPLES_IMAGE = os.environ.get("CONCORDAT_EXAMPLES_IMAGE", "concordat-examples:0.10.0")
 NOT_FOUND = 4  # exit code of `concordat`
 
 

@@ -7,8 +7,8 @@ replace example.org/concordat.git/participant-sdk/go => ../
 replace example.org/concordat.git/participant-sdk/go/franz => ../franz
 
 require (
-	example.org/concordat.git/participant-sdk/go v0.9.0
-	example.org/concordat.git/participant-sdk/go/franz v0.9.0
+	example.org/concordat.git/participant-sdk/go v0.10.0
+	example.org/concordat.git/participant-sdk/go/franz v0.10.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/twmb/franz-go v1.21.7

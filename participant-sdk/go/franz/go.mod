@@ -5,7 +5,7 @@ go 1.25.0
 replace example.org/concordat.git/participant-sdk/go => ../
 
 require (
-	example.org/concordat.git/participant-sdk/go v0.9.0
+	example.org/concordat.git/participant-sdk/go v0.10.0
 	github.com/twmb/franz-go v1.21.7
 	github.com/twmb/franz-go/pkg/kmsg v1.13.1
 )

@@ -88,7 +88,7 @@ def test_it_can_be_a_dependency(tmp_path):
     (parent / "charts").mkdir(parents=True)
     (parent / "charts/concordat").symlink_to(CHART)
     (parent / "Chart.yaml").write_text(
-        "apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies:\n  - {name: concordat, version: 0.9.0}\n", encoding="utf-8")
+        "apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies:\n  - {name: concordat, version: 0.10.0}\n", encoding="utf-8")
     values = parent / "values.yaml"
     values.write_text("global: {region: north}\nconcordat: {acceptUnencryptedTraffic: true, replicas: 1}\n", encoding="utf-8")
     assert of_kind(render(values, chart=parent), "StatefulSet")[0]["spec"]["replicas"] == 1

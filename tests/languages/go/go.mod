@@ -6,7 +6,7 @@ go 1.25.0
 replace example.org/concordat.git/participant-sdk/go => ../../../participant-sdk/go
 
 require (
-	example.org/concordat.git/participant-sdk/go v0.9.0
+	example.org/concordat.git/participant-sdk/go v0.10.0
 	github.com/go-chi/chi/v5 v5.2.3
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.13.0

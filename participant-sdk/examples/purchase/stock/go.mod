@@ -5,7 +5,7 @@ go 1.25.0
 replace example.org/concordat.git/participant-sdk/go => ../../../go
 
 require (
-	example.org/concordat.git/participant-sdk/go v0.9.0
+	example.org/concordat.git/participant-sdk/go v0.10.0
 	github.com/jackc/pgx/v5 v5.13.0
 )
 

@@ -26,7 +26,7 @@ class PackageTest {
                 <dependency>
                   <groupId>concordat</groupId>
                   <artifactId>concordat-sdk</artifactId>
-                  <version>0.9.0</version>
+                  <version>0.10.0</version>
                 </dependency>
               </dependencies>
               <repositories>
@@ -96,7 +96,7 @@ class PackageTest {
                 "-DoutputDirectory=lib");
         assertThat(folder.resolve("lib").toFile().list())
                 .hasSize(4)
-                .contains("concordat-sdk-0.9.0.jar");
+                .contains("concordat-sdk-0.10.0.jar");
         assertThat(
                         run(
                                 folder,
