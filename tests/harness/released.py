@@ -61,6 +61,7 @@ RELEASES = (
     Release("0.6.0", "a9d3697", 30, 21),
     Release("0.7.0", "509c043a", 32, 23),
     Release("0.8.0", "e744193f", 34, 24, programs=(*PROGRAMS, "concordat")),
+    Release("0.9.0", "e250af68", 35, 25, programs=(*PROGRAMS, "concordat", "branch_service")),
 )
 VERSIONS = {one.commit: one.version for one in RELEASES}
 # The commits of which the job `upgrades` runs a whole installation.
