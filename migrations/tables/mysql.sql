@@ -182,7 +182,7 @@ CREATE TABLE concordat_inbox_legacy (
     part           int NOT NULL,
     next_offset    bigint NOT NULL DEFAULT 0,
     until_ms       bigint NOT NULL DEFAULT 0, -- none of their records is newer
-    noticed        date NOT NULL DEFAULT '1970-01-01',
+    noticed        date NOT NULL DEFAULT '1970-01-01', -- later days of concordat_inbox need no lookup
     processed_from bigint, -- an operator's answer for unknown records up to settled_ms
     settled_ms     bigint NOT NULL DEFAULT 0,
     PRIMARY KEY (consumer, topic, part)

@@ -18,7 +18,6 @@ class Migration:
     number: int
     name: str
     up: str
-    down: str = ""
 
     @property
     def stem(self) -> str:

@@ -10,7 +10,8 @@ from pathlib import Path
 from .files import GENERATED, Migration, Refusal, read_definitions
 
 _BREAKPOINT = "-- statement-breakpoint\n\n"
-_STOP_FIRST = "-- Stop the services first, because they call these procedures.\n"
+# The last release calls none of these, so the sources need not define them. Their published revisions stay.
+_RETIRED = {"concordat_seen"}
 _SOURCE = re.compile(r"^CREATE PROCEDURE (?P<name>concordat_[a-z_]+)\(.*?^END;", re.MULTILINE | re.DOTALL)
 _INSTALLED = re.compile(r"^CREATE PROCEDURE IF NOT EXISTS (\w+)_(\d+)\(.*?^END;", re.MULTILINE | re.DOTALL)
 _CREATION = re.compile(r"^CREATE (TABLE|PROCEDURE) IF NOT EXISTS ", re.MULTILINE)
@@ -45,7 +46,7 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     revisions = {found[1]: int(found[2]) for found in installed}
     inner = {callee.rpartition("_")[0] for found in installed for callee in _CALL.findall(found[0])}
     sources = read_definitions(folder / "functions/mysql", _SOURCE)
-    for name in sorted(old.keys() - inner):
+    for name in sorted(old.keys() - inner - _RETIRED):
         if _parameters(sources.get(name, "")) != _parameters(old[name]):
             raise Refusal(f"running services may call {name}: keep its arguments, and add another procedure")
     number = migrations[-1].number + 1
@@ -56,8 +57,7 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
             added[name] = _numbered(name, sources[name], revisions) + "\n"
     if not added:
         return None
-    drops = "".join(f"DROP PROCEDURE IF EXISTS {name}_{number};\n" for name in reversed(added))
-    return Migration(number, title, GENERATED + _BREAKPOINT.join(added.values()), GENERATED + _STOP_FIRST + drops)
+    return Migration(number, title, GENERATED + _BREAKPOINT.join(added.values()))
 
 
 def bundle(_folder: Path, migrations: Sequence[Migration]) -> str:

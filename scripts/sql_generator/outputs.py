@@ -31,9 +31,8 @@ def outdated(root: Path, title: str) -> dict[Path, str]:
         if added := correction(folder, migrations, title):
             migrations.append(added)
             files[numbered / f"{added.stem}.up.sql"] = added.up
-            files[numbered / f"{added.stem}.down.sql"] = added.down
         elif last not in migrations:
-            raise Refusal(f"{numbered / last.stem} no longer changes a function: delete both its files")
+            raise Refusal(f"{numbered / last.stem} no longer changes a function: delete its file")
         copies = [numbered.with_suffix(".sql"), *(root / package / f"schema{suffix}.sql" for package in _PACKAGES)]
         files |= dict.fromkeys(copies, bundle(folder, migrations))
     return {path: text for path, text in files.items() if not path.exists() or read(path) != text}

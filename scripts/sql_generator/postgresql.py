@@ -33,9 +33,8 @@ _EARLY_SETTINGS = {
 # installed.sql and released libraries recognise early migrations by these texts.
 _MARKS = {"concordat_outcome_answer": "'kind'", **_EARLY_SETTINGS}
 
-_FORGET_VERSION = """IF to_regclass('concordat_schema_version') IS NOT NULL THEN
-    DELETE FROM concordat_schema_version WHERE version = revision;
-END IF;"""
+# The last release calls none of these, so the sources need not define them. The next migration drops them.
+_RETIRED = {"concordat_claim_statements", "concordat_inbox_seen_by_day"}
 
 # A database can withhold new functions from PUBLIC. Corrected functions call them with the rights of their callers.
 _GRANT = """DECLARE
@@ -65,7 +64,7 @@ PERFORM set_config('search_path', relnamespace::regnamespace || ', pg_temp', tru
 IF to_regprocedure('concordat_revision()') IS NOT NULL THEN
     revision := concordat_revision();
 END IF;
-IF revision {too_far} {before} THEN
+IF revision < {before} THEN
     RAISE object_not_in_prerequisite_state USING
         MESSAGE = format('Concordat''s functions have revision %s, and this script needs {before}', revision),
         HINT = 'Run the migrations in order.';
@@ -110,8 +109,6 @@ END IF;
 
 
 def _set_revision(number: int) -> str:
-    if number == _LAST_WITHOUT_REVISION:
-        return "DROP FUNCTION concordat_revision;"
     return f"CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT {number}';"
 
 
@@ -129,6 +126,8 @@ def _installed_by(migrations: Sequence[Migration]) -> dict[str, str]:
             raise Refusal(f"{migration.stem}.up.sql must end with: {_set_revision(migration.number)}")
         for function in _FUNCTION.finditer(migration.up):
             functions[function["name"]] = _normalized(function, settings.get(function["name"], ""))
+        for name in re.findall(r"^DROP FUNCTION (\w+);", migration.up, re.MULTILINE):
+            del functions[name]
     return functions
 
 
@@ -141,12 +140,9 @@ def _in_order(functions: Mapping[str, str]) -> list[str]:
     return [functions[name] for name in TopologicalSorter(callees).static_order()]
 
 
-def _replace(before: int, after: int, statements: Sequence[str]) -> str:
+def _replace(before: int, statements: Sequence[str]) -> str:
     return GENERATED + _REPLACE.format(
-        first=_LAST_WITHOUT_REVISION,
-        before=before,
-        too_far="<" if before < after else ">",
-        statements="\n\n".join([*statements, _set_revision(after)]),
+        first=_LAST_WITHOUT_REVISION, before=before, statements="\n\n".join([*statements, _set_revision(before + 1)])
     )
 
 
@@ -155,8 +151,9 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     old = _installed_by(migrations)
     sources = read_definitions(folder / "functions/postgresql", _FUNCTION)
     new = {name: _FUNCTION.sub(_normalized, text) for name, text in sources.items()}
+    dropped = sorted(_RETIRED & old.keys() - new.keys())
     for name, text in old.items():
-        if new.get(name, "").partition("\n")[0] != text.partition("\n")[0]:
+        if name not in dropped and new.get(name, "").partition("\n")[0] != text.partition("\n")[0]:
             raise Refusal(f"running services may call {name}: keep its arguments and result, and add another function")
     changed = {name: text for name, text in new.items() if text != old.get(name)}
     if "concordat_gid_prefix" in changed:
@@ -164,17 +161,13 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     for name, mark in _MARKS.items():
         if mark not in new[name]:
             raise Refusal(f"{name} must keep `{mark.strip()}`, or an installer could put its first version back")
-    if not changed:
+    if not changed and not dropped:
         return None
-    undo = _in_order({name: old[name] for name in changed if name in old})
-    undo += [f"DROP FUNCTION {name};" for name in changed if name not in old]
-    undo.append(_FORGET_VERSION)
     last = migrations[-1].number
     added = new.keys() - _installed_by(migrations[:_LAST_WITHOUT_REVISION]).keys()
     grant = [_GRANT.format(" ".join(sorted(added)))] if changed.keys() - old.keys() else []
-    return Migration(
-        last + 1, title, _replace(last, last + 1, _in_order(changed) + grant), _replace(last + 1, last, undo)
-    )
+    drops = [f"DROP FUNCTION {name};" for name in dropped]
+    return Migration(last + 1, title, _replace(last, _in_order(changed) + drops + grant))
 
 
 def bundle(folder: Path, migrations: Sequence[Migration]) -> str:

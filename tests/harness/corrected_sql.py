@@ -9,12 +9,14 @@ from pathlib import Path
 from sql_generator.outputs import outdated
 from stack import wait_until
 
+MIGRATIONS = Path(__file__).resolve().parents[2] / "migrations"
+
 
 class CorrectedSql:
     def __init__(self, root):
         self.root = root
         self.folder = root / "migrations"
-        shutil.copytree(Path(__file__).resolve().parents[2] / "migrations", self.folder)
+        shutil.copytree(MIGRATIONS, self.folder)
 
     def edit(self, file, old, new):
         path = self.folder / "functions" / file
@@ -27,8 +29,12 @@ class CorrectedSql:
         bug.plant(self.root)
         return self
 
+    def revert(self):
+        shutil.copytree(MIGRATIONS / "functions", self.folder / "functions", dirs_exist_ok=True)
+        return self
+
     def generate(self, name=None):
-        """Returns the texts of the new migrations: up, then down. By default each call adds a migration."""
+        """Returns the texts of the new migrations, PostgreSQL's first. By default each call adds a migration."""
         files = outdated(self.root, name or f"corrections_{len(list(self.folder.glob('*/*.up.sql')))}")
         for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)

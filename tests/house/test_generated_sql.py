@@ -19,17 +19,17 @@ def test_the_generated_files_are_current():
 
 
 def test_a_corrected_function_ships_alone(sources):
-    up, _ = sources.edit("postgresql/ballots.sql", "RETURN 1000 *", "RETURN 900 *").generate()
+    (up,) = sources.edit("postgresql/ballots.sql", "RETURN 1000 *", "RETURN 900 *").generate()
     assert re.findall(r"FUNCTION (\w+)", up) == ["concordat_turn_ms", "concordat_revision"]
     assert sources.generate() == []
 
 
 def test_a_corrected_procedure_ships_before_its_callers(sources):
     for old, new in (("= 1000 *", "= 900 *"), ("= 900 *", "= 800 *")):
-        up, down = sources.edit("mysql/ballots.sql", old, new).generate()
+        (up,) = sources.edit("mysql/ballots.sql", old, new).generate()
         number = len(list(sources.folder.glob("participant-mysql/*.up.sql")))
         added = [f"concordat_turn_{number}", f"concordat_propose_{number}"]
-        assert (re.findall(r"EXISTS (\w+)", up), re.findall(r"EXISTS (\w+)", down)) == (added, added[::-1])
+        assert re.findall(r"EXISTS (\w+)", up) == added
         assert f"CALL {added[0]}(" in up
     assert sources.generate() == []
 
@@ -41,7 +41,7 @@ def test_a_migration_is_rewritten_until_it_is_released(sources, monkeypatch, kin
         return sorted(sources.folder.glob(f"{folder}/*_turns.up.sql"))
 
     (first,) = correct(1000, 900)
-    with pytest.raises(Refusal, match="delete both its files"):
+    with pytest.raises(Refusal, match="delete its file"):
         correct(900, 1000)
     assert correct(1000, 800) == [first]
     monkeypatch.setitem(LAST_RELEASED, folder, int(first.name[:6]))

@@ -15,9 +15,9 @@ def test_a_running_service_calls_corrected_procedures(cast, tmp_path):
     sources = CorrectedSql(tmp_path)
     for kind in ("postgresql", "mysql"):
         sources.edit(f"{kind}/branch.sql", "'never done, and given up'", "'never done, and given up (corrected)'")
-    sources.edit("mysql/inbox.sql", "0, LEFT(the_id, 200),", "0, CONCAT('new ', LEFT(the_id, 196)),")
+    sources.edit("mysql/inbox.sql", "id_hash = the_hash ON DUPLICATE", "id_hash = the_hash, repeats = 77 ON DUPLICATE")
     sources.edit("mysql/prepare.sql", "outcome = 'committed', reason = '',", "outcome = 'committed', reason = NULL,")
-    for_postgresql, _, for_mysql, _ = sources.generate()
+    for_postgresql, for_mysql = sources.generate()
 
     def scene(store):
         def is_corrected():
@@ -37,7 +37,7 @@ def test_a_running_service_calls_corrected_procedures(cast, tmp_path):
         if store.kind != "postgresql":
             record = {"topic": xid, "partition": 0, "offset": 0, "time_ms": int(time.time() * 1000)}
             repeat(partial(store.post, "/once", **record, headers={"id": xid}))
-            assert store.sql(f"SELECT 1 FROM concordat_inbox WHERE message_id = 'new {xid}'")
+            assert store.sql(f"SELECT 1 FROM concordat_inbox_id WHERE topic = '{xid}' AND repeats >= 77")
 
     callers = [store for store in cast if not store.name.startswith("cpp/")]  # C++ has its own statements
     stage.play(callers, "a_running_service_calls_corrected_procedures", scene)

@@ -31,7 +31,7 @@ END;
 -- The answer to a commit in one phase or a seal. A result is passed on byte for byte.
 CREATE PROCEDURE concordat_step_answer(
     the_xid varbinary(64), the_branch int, known varchar(9) CHARSET utf8mb4, detail mediumtext CHARSET utf8mb4,
-    names_kind boolean, OUT answer mediumtext CHARSET utf8mb4)
+    OUT answer mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
     DECLARE mark blob DEFAULT detail;
     IF known = 'committed' THEN
@@ -40,7 +40,7 @@ SQL SECURITY INVOKER BEGIN
     ELSEIF known = 'aborted' THEN
         SET answer = JSON_OBJECT('status', 200, 'outcome', 'aborted', 'reason',
                                  CONCAT(IF(mark LIKE 'settled_%', 'refused: ', ''), COALESCE(detail, '')));
-        IF names_kind AND mark <> '' THEN
+        IF mark <> '' THEN
             SET answer = JSON_SET(answer, '$.kind', (CASE
                 WHEN mark IN ('settled', 'the transaction was aborted') THEN 'settled'
                 WHEN mark = 'undone' THEN 'undone'
@@ -176,8 +176,8 @@ SQL SECURITY INVOKER BEGIN
         ELSEIF known <> 'busy' AND operation = 'prepare' THEN
             CALL concordat_vote_answer(the_xid, the_branch, body, the_work, known, detail, its_epoch, its_work,
                                          its_context, answer);
-        ELSEIF known <> 'busy' AND operation = 'commit-one-phase' THEN -- old coordinators reject a kind, and send no undo
-            CALL concordat_step_answer(the_xid, the_branch, known, detail, the_branch >= 32768, answer);
+        ELSEIF known <> 'busy' AND operation = 'commit-one-phase' THEN
+            CALL concordat_step_answer(the_xid, the_branch, known, detail, answer);
         ELSEIF known <> 'busy' AND operation IN ('commit', 'abort') THEN
             IF operation = 'abort' THEN
                 CALL concordat_check_abort(body, known, its_context, answer);
@@ -244,7 +244,7 @@ SQL SECURITY INVOKER BEGIN
             CALL concordat_ballot(the_xid, the_branch, known, JSON_VALUE(body, '$.ballot.round'),
                                     JSON_VALUE(body, '$.ballot.proposer'), proposal, answer);
         ELSEIF operation = 'seal' THEN
-            CALL concordat_step_answer(the_xid, the_branch, known, detail, TRUE, answer);
+            CALL concordat_step_answer(the_xid, the_branch, known, detail, answer);
             CALL concordat_with_use(body, known, its_context, answer);
             IF answer IS NULL AND known = 'reserved' THEN -- after 500 the leader's pauses grow
                 SET answer = '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';

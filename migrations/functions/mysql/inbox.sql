@@ -10,6 +10,7 @@
 
 -- The first call in the transaction of the effect. docs/guides/events.md has the arguments; those after `the_ms` may be
 -- NULL. `legacy_id` and `legacy_source` are what a library up to 0.5.0 made of bytes that are not text.
+-- A dead letter has a `legacy_id` and no `the_id`.
 CREATE PROCEDURE concordat_receive(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                    the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
                                    origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
@@ -17,6 +18,7 @@ CREATE PROCEDURE concordat_receive(the_consumer varbinary(200), the_topic varbin
 BEGIN
     DECLARE the_identity binary(16);
     DECLARE is_seen boolean DEFAULT FALSE;
+    DECLARE written, legacy_day date;
     -- The usual record is young, has an id, and is the next of a partition that no older consumer reads.
     IF the_ms BETWEEN UNIX_TIMESTAMP() * 1000 - 3600000 AND UNIX_TIMESTAMP() * 1000 + 3600000 AND LENGTH(the_id) > 0
        AND COALESCE(created_ms, origin_topic, legacy_id, legacy_source) IS NULL THEN
@@ -25,26 +27,28 @@ BEGIN
             BEGIN
                 DECLARE EXIT HANDLER FOR 1062
                     SELECT UNHEX(LEFT(SHA2(CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic,
-                                                  COALESCE(the_source, ''), the_id), 256), 32)) INTO the_identity
+                                                  COALESCE(the_source, ''), the_id), 256), 32)),
+                           (SELECT IF(l.next_offset > 0 AND noticed >= UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY, NULL, noticed)
+                              FROM concordat_inbox_legacy l WHERE l.consumer = the_consumer AND l.topic = the_topic AND l.part = the_part
+                              LOCK IN SHARE MODE) INTO the_identity, legacy_day
                       FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
                      WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part AND moved_at = updated_at
-                       AND the_offset >= GREATEST(p.next_offset, parked_below)
-                       AND (SELECT noticed FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
-                              LOCK IN SHARE MODE) < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY FOR UPDATE SKIP LOCKED;
+                       AND the_offset >= GREATEST(p.next_offset, parked_below) FOR UPDATE SKIP LOCKED;
                 INSERT INTO concordat_inbox_legacy SET consumer = the_consumer, topic = the_topic, part = the_part;
             END;
         END;
     END IF;
-    IF the_identity IS NULL THEN
+    IF legacy_day IS NULL OR legacy_day = DATE '1970-01-01' THEN
         CALL concordat_inbox_receive_any(the_consumer, the_topic, the_part, the_offset, the_ms, the_id, the_source, created_ms, keep_days,
                                          origin_topic, origin_part, origin_offset, origin_ms, legacy_id, legacy_source);
     ELSE
-        BEGIN
-            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE;
-            CALL concordat_inbox_enter(the_consumer, the_topic, the_part, the_offset, the_ms, the_identity, CRC32(the_id), is_seen);
-            INSERT INTO concordat_inbox SET day = DATE '1970-01-01' + INTERVAL the_ms DIV 86400000 DAY, consumer = the_consumer,
-                identity = the_identity, message_id = LEFT(the_id, 200);
-        END;
+        SET written = DATE '1970-01-01' + INTERVAL the_ms DIV 86400000 DAY;
+        CALL concordat_inbox_enter(the_consumer, the_topic, the_part, the_offset, the_ms, the_identity, CRC32(the_id), is_seen);
+        IF is_seen THEN
+            CALL concordat_inbox_check_dead_letter(the_consumer, the_identity, CRC32(the_id), written, is_seen);
+        ELSEIF written <= legacy_day THEN
+            CALL concordat_inbox_had(the_consumer, the_identity, written, written, NULL, is_seen);
+        END IF;
         UPDATE concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
            SET p.next_offset = the_offset + 1, newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen,
                updated_at = UTC_TIMESTAMP(6), moved_at = UTC_TIMESTAMP(6)
@@ -76,7 +80,7 @@ receive: BEGIN
         CALL concordat_inbox_identity(COALESCE(origin_topic, the_topic), 0, 0, 0, the_id, the_source, the_identity);
         -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
         SET is_lossy = LOCATE(x'efbfbd', CONCAT(COALESCE(legacy_id, x''), COALESCE(legacy_source, x''))) > 0;
-    ELSEIF legacy_id IS NOT NULL THEN -- a dead letter, whose id only concordat_inbox keeps
+    ELSEIF legacy_id IS NOT NULL THEN -- a dead letter
         CALL concordat_inbox_identity(the_topic, the_part, the_offset, the_ms, NULL, NULL, the_identity);
     END IF;
     IF origin_topic IS NULL OR origin_part IS NULL OR origin_offset IS NULL OR origin_ms IS NULL THEN
@@ -99,6 +103,9 @@ receive: BEGIN
     IF the_bit = 2 OR the_bit < 3 AND is_legacy OR the_bit = 1 AND COALESCE(the_offset < position_next AND the_ms <= position_ms, TRUE) THEN
         CALL concordat_inbox_had(the_consumer, old_identity, written, written, NULL, has_old_row);
         SET is_doubtful = IF(has_old_row, is_lossy, the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept));
+        IF NOT is_legacy AND NOT has_old_row AND is_doubtful IS NOT TRUE THEN
+            CALL concordat_inbox_has_expired_since(the_consumer, origin_topic, origin_part, origin_ms, is_doubtful);
+        END IF;
         IF is_legacy AND NOT has_old_row AND is_doubtful IS NOT TRUE THEN
             CALL concordat_inbox_may_have_retried(the_consumer, the_topic, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source),
                                                   GREATEST(written, first_kept), is_doubtful);
@@ -123,16 +130,23 @@ receive: BEGIN
     SET is_lossy = is_lossy OR is_retry AND NOT is_legacy; -- several topics can share one for retries
     IF the_bit < 3 THEN
         CALL concordat_inbox_enter(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_identity, CRC32(the_id), is_seen);
-        IF is_old AND NOT is_seen THEN -- maintenance may have replaced the id since the first look
+        IF is_seen AND LENGTH(the_id) > 0 THEN
+            CALL concordat_inbox_check_dead_letter(the_consumer, the_identity, CRC32(the_id), written, is_seen);
+        ELSEIF is_old AND NOT is_seen THEN -- maintenance may have replaced the id since the first look
             CALL concordat_inbox_read_bit(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
         END IF;
-        BEGIN
-            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = is_seen OR NOT is_lossy; -- INSERT IGNORE would hide other errors too
-            INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity,
-                message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200),
-                                COALESCE(LEFT(legacy_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset)));
-        END;
-        IF legacy_day >= first_kept AND NOT is_seen AND NOT is_lossy THEN
+        IF COALESCE(LENGTH(the_id), 0) = 0 AND legacy_id IS NOT NULL THEN
+            BEGIN
+                DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE; -- INSERT IGNORE would hide other errors too
+                INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity, message_id = LEFT(legacy_id, 200);
+            END;
+            CALL concordat_inbox_enter(the_consumer, the_topic, the_part, the_offset, the_ms, old_identity, NULL, has_old_row);
+        -- Only records up to the day `noticed` can have an old row. Rows without a day count for as long as any id.
+        ELSEIF NOT is_seen AND NOT is_lossy AND (legacy_next > 0 OR legacy_day = DATE '1970-01-01'
+                                                 OR legacy_day >= IF(written = DATE '1970-01-01' AND NOT is_old, first_kept, written)) THEN
+            CALL concordat_inbox_had(the_consumer, old_identity, written, written, NULL, is_seen);
+        END IF;
+        IF legacy_next > 0 AND legacy_day >= first_kept AND NOT is_seen AND NOT is_lossy THEN
             CALL concordat_inbox_had(the_consumer, old_identity, first_kept, legacy_day, written, is_seen);
         END IF;
     END IF;
@@ -180,6 +194,26 @@ BEGIN
                 record_offset = the_offset, time_ms = the_ms, day = the_day ON DUPLICATE KEY UPDATE repeats = repeats + 1;
         END IF;
     END IF;
+END;
+
+-- An id without a hash is that of a dead letter. It counts only until an operator deletes its row of concordat_inbox.
+CREATE PROCEDURE concordat_inbox_check_dead_letter(the_consumer varbinary(200), the_identity binary(16), the_hash bigint, written date,
+                                                   OUT is_seen boolean) SQL SECURITY INVOKER
+BEGIN
+    SELECT id_hash IS NOT NULL INTO is_seen FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer FOR UPDATE;
+    IF NOT is_seen THEN
+        CALL concordat_inbox_had(the_consumer, the_identity, written, written, NULL, is_seen);
+        UPDATE concordat_inbox_id SET id_hash = the_hash WHERE identity = the_identity AND consumer = the_consumer AND NOT is_seen;
+    END IF;
+END;
+
+-- Whether an id has expired whose record is at least as new as this one. Only the partition's last block is read.
+CREATE PROCEDURE concordat_inbox_has_expired_since(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_ms bigint,
+                                                   OUT has_expired boolean) SQL SECURITY INVOKER
+BEGIN
+    DECLARE EXIT HANDLER FOR NOT FOUND SET has_expired = FALSE;
+    SELECT newest_ms >= the_ms INTO has_expired FROM concordat_inbox_offsets
+     WHERE consumer = the_consumer AND topic = the_topic AND part = the_part ORDER BY block DESC, day DESC LIMIT 1 LOCK IN SHARE MODE;
 END;
 
 -- Whose expired id had this offset. 0: nobody's, 1: another record's, 2: perhaps this record's, 3: this record's.

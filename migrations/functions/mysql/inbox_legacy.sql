@@ -1,35 +1,8 @@
--- Consumers up to 0.5.0 know only concordat_inbox and concordat_inbox_position. They may share a name with newer
--- ones, so concordat_receive() reads and writes these tables too.
-
--- The rule of 0.5.0, for a user with the rights of that version. An id counts within the day of its record. A record
--- behind the position is skipped if its day is forgotten. Returns 1 to skip the record, otherwise 0.
-CREATE PROCEDURE concordat_seen(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, time_ms bigint,
-                                  the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int) SQL SECURITY INVOKER
-BEGIN
-    DECLARE written date DEFAULT DATE '1970-01-01' + INTERVAL LEAST(GREATEST(COALESCE(created_ms, time_ms), 0) DIV 86400000, 2932896) DAY;
-    DECLARE place blob DEFAULT CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset);
-    DECLARE parts longblob DEFAULT IF(LENGTH(the_id) > 0, -- the lengths keep the parts apart
-        CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic, COALESCE(the_source, ''), the_id),
-        CONCAT(the_topic, ' ', the_part, '/', the_offset, '/', time_ms));
-    DECLARE is_seen, is_newer boolean;
-    DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE; -- INSERT IGNORE would hide other errors too
-    INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
-        ON DUPLICATE KEY UPDATE part = part;
-    SELECT time_ms > GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000),
-           the_offset < next_offset AND written > DATE '1970-01-01'
-               AND (written < kept_since OR written < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY)
-      INTO is_newer, is_seen
-      FROM concordat_inbox_position WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
-    SET is_seen = is_seen AND NOT is_newer; -- a newer record at an old offset belongs to a new topic with the same name
-    IF NOT is_seen THEN
-        INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = UNHEX(LEFT(SHA2(parts, 256), 32)),
-            message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200), place);
-    END IF;
-    UPDATE concordat_inbox_position SET next_offset = IF(is_newer, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
-           newest_ms = GREATEST(newest_ms, time_ms), skipped = skipped + is_seen, updated_at = UTC_TIMESTAMP(6)
-     WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
-    SELECT is_seen + 0 AS seen;
-END;
+-- The table concordat_inbox. It has the ids of dead letters, and those that versions up to 0.9.0 have stored. Consumers
+-- up to 0.5.0 stored their ids only there, and without offsets, so no migration can move them to concordat_inbox_id.
+--
+-- A lookup in that table costs an insert. So the first call for a partition stores its day in `noticed`, and later
+-- records need no lookup. A new dead letter also gets a row in concordat_inbox_id, by which its copies find it.
 
 -- Returns how far older consumers have come, and locks the position. Of parallel handlers, one moves the position. The
 -- others get NULL for it, unless an older consumer may have processed their record.
@@ -61,6 +34,10 @@ BEGIN
         UPDATE concordat_inbox_cursor SET moved_at = updated WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
         SELECT next_offset, until_ms, noticed, IF(the_ms <= settled_ms, processed_from, NULL) INTO legacy_next, legacy_ms, legacy_day, settled_from
           FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part LOCK IN SHARE MODE;
+    END IF;
+    IF position_next IS NOT NULL AND legacy_day = DATE '1970-01-01' THEN -- the hour is for replicas that still call an earlier revision
+        UPDATE concordat_inbox_legacy SET noticed = DATE(UTC_TIMESTAMP() + INTERVAL 1 HOUR)
+         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
 END;
 

@@ -13,7 +13,7 @@
 -- The caller sends what no function can: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED.
 --
 -- Coordinators act on these marks in a reason: the texts 'settled', 'undone' and 'the transaction was aborted', and the
--- beginning 'retryable: '. Before 0.5.0 they take every reason that begins with 'settled' for that mark.
+-- beginning 'retryable: '.
 
 -- The first part of the names of prepared transactions, which count for the whole server. `concordat schema apply
 -- --gid-prefix` replaces it.
@@ -116,10 +116,7 @@ BEGIN
             WHEN 'read_only' THEN '{"status": 200, "vote": "read_only"}'
             ELSE '{"status": 200, "vote": "yes"}' END;
     ELSIF operation = 'commit-one-phase' THEN
-        -- Coordinators before 0.3.0 reject the member "kind". They have no sagas, so they send neither undos nor seals.
-        RETURN CASE WHEN known.state = 'aborted' AND the_branch < 32768
-                THEN (concordat_outcome_answer(known.state, known.detail)::jsonb - 'kind')::text
-            WHEN known.state IN ('committed', 'aborted') THEN concordat_outcome_answer(known.state, known.detail)
+        RETURN CASE WHEN known.state IN ('committed', 'aborted') THEN concordat_outcome_answer(known.state, known.detail)
             WHEN known.state = 'unknown' OR concordat_is_reserved(the_xid, the_branch)
                 THEN '{"status": 500, "reason": "the branch is being worked on"}' -- 503 would say that nothing is done
             ELSE '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}' END;

@@ -6,7 +6,7 @@
 --   joined work           likewise, which is at its first vote
 --   step                  in the transaction of the work
 
--- A role that has only the rights which version 0.5.0 needed works without ids and uses.
+-- Whether the role has the privileges for ids and uses. The libraries stay unready without them.
 CREATE OR REPLACE FUNCTION concordat_has_identity() RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE -- the plan keeps these, whereas a name would be looked up for each privilege

@@ -9,6 +9,8 @@
 -- The first call in the transaction of the effect. docs/guides/events.md has the arguments. `legacy_id` and
 -- `legacy_source` are what a library up to 0.5.0 made of bytes that are not text. A batch may leave `moves` off, except
 -- for the first, the newest and the last record of each partition.
+--
+-- A dead letter has a `legacy_id` and no `id`. Only concordat_inbox gets that id, where an operator can delete it.
 CREATE OR REPLACE FUNCTION concordat_receive(
     consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea DEFAULT NULL,
     source bytea DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8,
@@ -77,10 +79,15 @@ BEGIN
         IF NOT concordat_inbox_enter(entry) THEN
             is_seen := true;
         END IF;
-        IF NOT concordat_inbox_enter_legacy(old_row) THEN
-            -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
-            is_seen := is_seen OR NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR $4 < legacy.next_offset);
-        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy AND coalesce(origin_topic, $2) = $2 THEN
+        IF coalesce(id, '') = '' AND legacy_id IS NOT NULL THEN
+            is_seen := NOT concordat_inbox_enter_legacy(old_row) OR is_seen;
+        -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
+        ELSIF NOT is_seen AND NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR $4 < legacy.next_offset)
+              -- The query would lock all partitions, so it is skipped if that of the record's day is empty.
+              AND pg_relation_size(to_regclass('concordat_inbox_' || to_char(old_row.day, 'YYYYMMDD'))) IS DISTINCT FROM 0 THEN
+            is_seen := concordat_inbox_had(old_row);
+        END IF;
+        IF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy AND coalesce(origin_topic, $2) = $2 THEN
             is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
         END IF;
     END IF;
@@ -96,7 +103,7 @@ BEGIN
     RETURN is_seen::integer;
 END $$;
 
--- Whether the caller has the rights that concordat_receive() needs beyond those of 0.5.0.
+-- Whether the caller has the privileges that concordat_receive() needs. Consumers check it before their first record.
 CREATE OR REPLACE FUNCTION concordat_may_receive() RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
 BEGIN
@@ -150,6 +157,15 @@ BEGIN
     RETURN false;
 END $$;
 
+-- Whether an id has expired whose record is at least as new as this one. Only the partition's last block is read.
+CREATE OR REPLACE FUNCTION concordat_inbox_has_expired_since(entry concordat_inbox_id) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT max(o.newest_ms) >= entry.time_ms FROM concordat_inbox_offsets o
+             WHERE (o.consumer, o.topic, o.partition) = (entry.consumer, entry.topic, entry.partition)
+             GROUP BY o.block ORDER BY o.block DESC LIMIT 1) IS TRUE;
+END $$;
+
 -- What the tables know of an older record: 'processed', 'expired' (processed, but the id is gone), 'unknown', or NULL.
 CREATE OR REPLACE FUNCTION concordat_inbox_recall(
     entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy,
@@ -179,6 +195,7 @@ BEGIN
             RETURN 'processed';
         END IF;
     ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days)
+          AND (is_legacy OR NOT concordat_inbox_has_expired_since(entry))
           AND NOT (is_legacy AND concordat_inbox_may_have_retried(legacy, old_id, old_source, keep_days)) THEN
         RETURN NULL;
     END IF;

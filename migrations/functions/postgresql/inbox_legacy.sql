@@ -1,7 +1,8 @@
--- Consumers up to 0.5.0 know only concordat_inbox and concordat_inbox_position. They may share a name with newer
--- ones, so concordat_receive() reads and writes these tables too.
+-- The table concordat_inbox. It has the ids of dead letters, and those that versions up to 0.9.0 have stored. Consumers
+-- up to 0.5.0 stored their ids only there, and without offsets, so no migration can move them to concordat_inbox_id.
 
--- concordat_receive() for ids that are text. True: skip the record. It skips an unknown record with a warning.
+-- No library calls this. Installers recognise migration 000016 by it, and would run that migration again without it.
+-- It is concordat_receive() for ids that are text. True: skip the record. It skips an unknown record with a warning.
 CREATE OR REPLACE FUNCTION concordat_seen(
     consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL,
     source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
@@ -9,14 +10,6 @@ LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     verdict integer;
 BEGIN
-    IF NOT concordat_may_receive() THEN
-        IF current_setting('concordat.warned_of_inbox', true) IS DISTINCT FROM 'yes' THEN
-            PERFORM set_config('concordat.warned_of_inbox', 'yes', false);
-            RAISE WARNING 'the inbox knows an id only within its day: the role lacks rights on the tables of migration 000026';
-        END IF;
-        RETURN concordat_inbox_seen_by_day(
-            concordat_inbox_legacy_row($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms), $2, $3, $4, $5, keep_days);
-    END IF;
     PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
     verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
     IF verdict = 2 THEN
@@ -24,27 +17,6 @@ BEGIN
             USING HINT = 'Run `concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`.';
     END IF;
     RETURN verdict <> 0;
-END $$;
-
--- The rule of 0.5.0, for a role with the rights of that version.
-CREATE OR REPLACE FUNCTION concordat_inbox_seen_by_day(
-    old_row concordat_inbox, the_topic text, the_partition integer, the_offset bigint, the_ms bigint, keep_days integer) RETURNS boolean
-LANGUAGE plpgsql AS $$
-DECLARE
-    is_behind boolean;
-    is_newer  boolean;
-    is_seen   boolean := true;
-BEGIN
-    INSERT INTO concordat_inbox_position AS p VALUES (old_row.consumer, $2, $3, 0, 0)
-    ON CONFLICT (consumer, topic, partition) DO UPDATE SET skipped = p.skipped
-    RETURNING the_offset < next_offset, the_ms > concordat_inbox_until_ms(newest_ms, updated_at) INTO is_behind, is_newer;
-    IF is_newer OR NOT is_behind OR NOT concordat_inbox_lost_day(old_row.day, coalesce(keep_days, 8)) THEN
-        is_seen := NOT concordat_inbox_enter_legacy(old_row);
-    END IF;
-    UPDATE concordat_inbox_position SET next_offset = CASE WHEN is_behind AND NOT is_newer THEN next_offset ELSE the_offset + 1 END,
-           newest_ms = greatest(newest_ms, the_ms), skipped = skipped + is_seen::integer, updated_at = now()
-     WHERE (consumer, topic, partition) = (old_row.consumer, $2, $3);
-    RETURN is_seen;
 END $$;
 
 -- No record before a position is newer than this.
@@ -105,7 +77,7 @@ BEGIN
                concordat_inbox_identity($2, $3, $4, $5, id, source));
 END $$;
 
--- Stores the row, and returns whether it is new.
+-- Stores the row of a dead letter, and returns whether it is new.
 CREATE OR REPLACE FUNCTION concordat_inbox_enter_legacy(old_row concordat_inbox) RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -12,7 +12,7 @@ LANGUAGE sql STABLE AS $$
     SELECT hashtextextended(concordat_gid_prefix() || ' joined ' || participant || ' ' || the_xid, 0)
 $$;
 
--- Libraries of 0.5.0 begin with this call. `access` is write, read or independent. Returns the SQL that ends the work,
+-- Begins a part. `access` is write, read or independent. Returns the SQL that ends the work,
 -- or NULL if another request of this transaction is at work or has written. A prepared branch keeps the lock.
 CREATE OR REPLACE FUNCTION concordat_join(the_xid text, participant text, access text DEFAULT 'write') RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$

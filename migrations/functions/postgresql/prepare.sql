@@ -172,27 +172,6 @@ BEGIN
     RAISE object_in_use USING MESSAGE = 'another delivery of this branch is at work, or has finished it';
 END $$;
 
--- Returns two statements that do what concordat_claim() does for a prepare, and fail where it returns NULL. The second
--- takes the xid and the branch, and returns the ending. As prepared statements they cost the server less than the function.
--- They run with the application's search_path, on which concordat_gid() would depend.
-CREATE OR REPLACE FUNCTION concordat_claim_statements() RETURNS text[]
-LANGUAGE sql STABLE AS $$
-    SELECT ARRAY[
-        format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT %I.concordat_refuse_commit()', current_schema()),
-        format($claim$INSERT INTO %1$I.concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer,
-            CASE WHEN pg_try_advisory_xact_lock(hashtextextended(%2$s, 0))
-                  AND NOT EXISTS (SELECT FROM %1$I.concordat_branch b WHERE (b.xid, b.branch) = ($1, $2) AND b.reserved)
-                 THEN 'committed' END)
-            RETURNING concat('SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE ',
-                CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END,
-                '; SET LOCAL synchronous_commit = ',
-                quote_literal(CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on' WHEN 'local' THEN 'on'
-                                   ELSE current_setting('synchronous_commit') END),
-                '; CLOSE concordat_guard; PREPARE TRANSACTION ', quote_literal(%2$s), '; BEGIN',
-                CASE current_setting('lock_timeout') WHEN '0' THEN left(set_config('lock_timeout', '5s', true), 0) END)$claim$,
-            current_schema(), format($gid$%I.concordat_gid_prefix() || ':' || $1 || ':' || $2::text$gid$, current_schema()))]
-$$;
-
 -- The last call in the transaction of a step or of joined work: writes the proof that becomes visible with the work.
 -- `undoes` is the branch of the step that this one undoes, `result` the step's, as JSON.
 CREATE OR REPLACE FUNCTION concordat_leave(

@@ -5,7 +5,7 @@
 -- time; 0 for a service that only does steps of sagas. `confirm`: there is a synchronous standby, and PostgreSQL
 -- reports success when COMMIT PREPARED's wait for it is cancelled; so call concordat_answer() as well, which waits,
 -- and discard an answer that comes with a warning from SyncRepWaitForLSN.
--- `identity`: the service may call the functions of identity.sql. `claim`: see concordat_claim_statements().
+-- `identity`: the service may call the functions of identity.sql.
 CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -36,5 +36,5 @@ BEGIN
         END;
     RETURN jsonb_build_object('version', 2, 'schema', quote_ident(current_schema()), 'prefix', concordat_gid_prefix(),
                               'confirm', current_setting('synchronous_standby_names') <> '', 'problem', problem,
-                              'identity', concordat_has_identity(), 'claim', concordat_claim_statements());
+                              'identity', concordat_has_identity());
 END $$;

@@ -3,6 +3,7 @@
 import re
 import time
 import uuid
+from dataclasses import replace
 from pathlib import Path
 
 import psycopg
@@ -32,10 +33,13 @@ class Inbox:
             cursor.execute(sql, values or None)
             return list(cursor.fetchall()) if cursor.description else []
 
-    def receive(self, record, consumer="shipping", legacy_id=None, on=None):
+    def receive(self, record, consumer="shipping", legacy_id=None, created_ms=None, on=None):
         origin = record.origin or (None,) * 4
-        values = (*record.place, record.id, record.source, None, None, *origin, legacy_id, None)
+        values = (*record.place, record.id, record.source, created_ms, None, *origin, legacy_id, None)
         return self.call("receive", consumer, *values, on=on)
+
+    def enter_dead_letter(self, record):
+        return self.receive(replace(record, id=None), legacy_id=record.id)
 
     def settle(self, offset):
         self.run("UPDATE concordat_inbox_legacy SET processed_from = %s, settled_ms = %s", offset, self.now)
@@ -52,7 +56,7 @@ class OnPostgres(Inbox):
         self.has_real_clock = True
 
     def install_released(self):
-        """Released C++ consumers have the logic of this copy, whatever migrations follow."""
+        """The copy stores ids as the C++ consumer of 0.5.0 did, whatever migrations follow."""
         self.install(last=22)
         self.run((MIGRATIONS / "participant/000016_inbox_function.up.sql").read_text().replace("_seen", "_seen_1"))
 

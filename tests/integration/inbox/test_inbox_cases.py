@@ -111,30 +111,13 @@ def test_an_old_copy_of_a_topic_with_other_offsets_is_unknown(inbox):
 
 
 @pytest.mark.parametrize("server", ["postgresql"], indirect=True)
-def test_a_role_with_the_rights_of_a_release_works_with_a_warning(inbox):
-    warnings = []
-    inbox.session.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
-    inbox.run("CREATE ROLE old; GRANT SELECT, INSERT, UPDATE ON concordat_inbox, concordat_inbox_position TO old")
-    inbox.run("SET ROLE old")
-    assert [inbox.call("seen", "shipping", "order", 0, n, inbox.now, "a") for n in (0, 1)] == [False, True]
-    assert ["lacks rights" in text for text in warnings] == [True]
-    inbox.run("RESET ROLE")
-    assert inbox.receive(Record(0, inbox.now, b"a")) == REPEAT
-
-
-@pytest.mark.parametrize("server", ["postgresql"], indirect=True)
-def test_callers_of_the_released_function_keep_their_rights_and_their_turns(released):
+def test_a_consumer_may_call_the_functions_that_a_migration_adds(released):
     inbox = released
     inbox.run("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
     inbox.run("CREATE ROLE early; GRANT ALL ON concordat_inbox, concordat_inbox_position TO early")
     inbox.upgrade()
-    inbox.run("SET ROLE early; BEGIN")
-    assert not inbox.call("seen", "shipping", "order", 0, 0, inbox.now)
-    with ThreadPoolExecutor() as pool:
-        second = pool.submit(inbox.call, "seen", "shipping", "order", 0, 1, inbox.now, on=inbox.connect())
-        wait_until(inbox.is_waiting, "the second handler waits")
-        inbox.run("COMMIT")
-        assert second.result() is False
+    inbox.run("SET ROLE early")
+    assert [inbox.receive(Record(0, inbox.now - 20 * DAY, b"a")) for _ in range(2)] == [NEW, REPEAT]
 
 
 RETRIES = [("order", "order-1"), ("order", "Retry"), ("ord", "Retry"), ("deadline", "deadline-retry-0")]

@@ -43,7 +43,7 @@ def test_topics_with_equal_ids_share_a_retry_topic(inbox):
         assert inbox.receive(Record(offset, inbox.now, b"7", topic="retry", origin=(topic, 0, 5, inbox.now))) == NEW
 
 
-def test_released_and_new_consumers_take_turns(released):
+def test_a_new_consumer_follows_one_of_0_5_0(released):
     inbox, rng = released, generator("in turns")
     model, topics, answers = Model(), Topics(rng), Counter()
     for step in range(STEPS):
@@ -52,7 +52,7 @@ def test_released_and_new_consumers_take_turns(released):
         let_time_pass(inbox, rng)
         newest = topics.append(Record(0, inbox.now, b"%d" % step))
         recent = rng.choice([record for record in topics.records[-3:] if record.time_ms // DAY == inbox.now // DAY])
-        if step < STEPS // 4 or (step < STEPS // 2 and rng.random() < 0.3):
+        if step < STEPS // 4:
             answer = inbox.receive_released(recent)
             assert answer in model.answers(recent, inbox.now), recent
             model.commit(recent, answer, inbox.now)

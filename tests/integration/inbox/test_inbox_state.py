@@ -100,7 +100,7 @@ def test_ids_expire_only_with_a_retention_and_their_records_stay_processed(inbox
     assert inbox.call(*appended) == NEW
     park(inbox, 5002)  # has the id of the second record
     inbox.set_clock(inbox.now + 10 * DAY)
-    assert trim(inbox) == [4, 4]
+    assert trim(inbox) == [4, 0]
     inbox.run("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 10)")
     assert trim(inbox)[0] == 4
     inbox.set_clock(inbox.now + DAY)

@@ -17,6 +17,7 @@ def definitions(database):
     query = "SELECT routine_name, routine_definition FROM information_schema.routines WHERE routine_schema = DATABASE()"
     bodies = {name: body.rstrip(";") for name, body in database.execute(query)}
     newest = {re.sub(r"_\d+$", "", name): name for name in sorted(bodies, key=lambda name: (len(name), name))}
+    newest.pop("concordat_seen", None)  # only its published revision is left
     plain = {f"CALL {numbered}": f"CALL {name}" for name, numbered in newest.items()}
     return tables, {name: re.sub(r"CALL \w+", lambda call: plain[call[0]], bodies[newest[name]]) for name in newest}
 

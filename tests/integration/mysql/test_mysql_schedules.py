@@ -23,12 +23,12 @@ def test_every_schedule_follows_the_model(database, kind):
 @pytest.mark.sampled("style", "bug")
 @pytest.mark.parametrize(("style", "bug"), [(bug.last_parameter, bug) for bug in MODELLED_BUGS], ids=str)
 def test_a_broken_guard_is_noticed(database, tmp_path, bug):
-    up, down = CorrectedSql(tmp_path).plant(bug).generate()
-    run_whole(database, up)
+    sources = CorrectedSql(tmp_path)
+    run_whole(database, *sources.plant(bug).generate())
     with Procedures(database) as subject, pytest.raises(Mismatch):
         for seed in range(300):
             Schedule(subject, seed).run(races=False)
-    run_whole(database, down)
+    run_whole(database, *sources.revert().generate())
     with Procedures(database) as subject:
         Schedule(subject, seed).run(races=False)
 
@@ -37,7 +37,7 @@ def test_a_broken_guard_is_noticed(database, tmp_path, bug):
 @pytest.mark.sampled("bug", keep=2)
 @pytest.mark.parametrize("bug", OTHER_BUGS, ids=str)
 def test_another_test_notices_a_broken_guard(database, tmp_path, request, bug):
-    up, _ = CorrectedSql(tmp_path).plant(bug).generate()
+    (up,) = CorrectedSql(tmp_path).plant(bug).generate()
     run_whole(database, up)
     test = bug.bound_test(request)
     with pytest.raises((AssertionError, pytest.fail.Exception)):

@@ -41,7 +41,7 @@ def test_the_packaged_files_are_what_the_command_prints():
     assert stale == [], "run scripts/generate-sql, and build again"
 
 
-def test_the_file_runs_twice_and_the_down_migrations_remove_everything(database):
+def test_the_file_runs_twice(database):
     """The collation is Prisma's. It is the default of neither server."""
     database.execute("ALTER DATABASE COLLATE utf8mb4_unicode_ci")
     for _ in range(2):
@@ -50,9 +50,6 @@ def test_the_file_runs_twice_and_the_down_migrations_remove_everything(database)
     page = Participant(database.server, database.name, reserves=database.style != "xa")
     assert page.answer("prepare", "a", payload=work("a"))["vote"] == "yes"
     assert (len(page.in_doubt()), page.answer("abort", "a")["status"]) == (1, 200)
-    for path in sorted(SOURCE.glob("migrations/participant-mysql/*.down.sql"), reverse=True):
-        run_whole(database, path.read_text(encoding="utf-8"))
-    assert installed(database) == set()
 
 
 def test_print_needs_only_create_unless_all_is_asked_for(database):

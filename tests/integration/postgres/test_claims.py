@@ -48,33 +48,6 @@ def test_without_a_claim_the_server_skips_the_work_of_its_pipeline(calls, databa
     assert database.count() == 0
 
 
-def test_the_plain_statements_claim_what_the_function_claims(calls, database):
-    guard, insert = calls.home["claim"]
-    calls.connection.execute(f"PREPARE plain AS {insert}")
-
-    def claim(xid):
-        calls.connection.execute(guard)
-        return calls.one(f"EXECUTE plain('{xid}', 0)")
-
-    calls.call("serve", "seal", "ended", 0)
-    calls.connection.execute("INSERT INTO concordat_branch (xid, branch, reserved) VALUES ('reserved', 0, true)")
-    with psycopg.connect(database.url) as other:
-        other.execute("SELECT concordat_claim('busy', 0)")
-        for xid in ("ended", "reserved", "busy"):
-            with pytest.raises(psycopg.IntegrityError), calls.connection.transaction():
-                claim(xid)
-        other.rollback()
-    with pytest.raises(psycopg.errors.InvalidTransactionTermination), calls.connection.transaction():
-        claim("committing")
-    calls.connection.execute("SET synchronous_commit = off")
-    calls.connection.execute("BEGIN")
-    ending = calls.call("claim", "new", 0)
-    calls.connection.execute("ROLLBACK; BEGIN; SET LOCAL search_path = pg_catalog")
-    assert (claim("new"), calls.one("SHOW lock_timeout")) == (ending, "5s")
-    calls.connection.execute(f"INSERT INTO public.item VALUES ('a', 1); {ending}; ROLLBACK")
-    assert (json.loads(calls.finish("commit", "new", 0))["outcome"], database.count()) == ("committed", 1)
-
-
 @pytest.mark.parametrize(
     ("hold", "wait"),
     [

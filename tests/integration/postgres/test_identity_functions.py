@@ -4,6 +4,7 @@ import json
 import re
 
 import pytest
+from aged_postgres import install_release
 import use_stories as stories
 from modelled_subjects import Functions
 from sql_service import Calls
@@ -95,26 +96,23 @@ def test_replicas_that_start_together_get_one_id(database, calls, pool):
     assert calls.call("identify", first) == first
 
 
-@pytest.mark.parametrize("migrates_later", [False, True])
-def test_a_role_with_the_rights_of_0_5_0_keeps_working(database, migrates_later):
-    """The migration extends them, and waits for no prepared branch."""
-    subject, role = Functions(database, reserves=False), f"shop_{migrates_later}".lower()
+def test_the_migration_extends_the_privileges_of_a_role_and_waits_for_no_prepared_branch(empty_database):
+    database, role = empty_database, f"shop_of_{empty_database.name}"
+    install_release(database.execute, "0.5.0")
+    subject = Functions(database, reserves=False)
     held = story_of(subject)
     held.expect("prepare", None, {"vote": "yes"})
     database.execute(f"CREATE ROLE {role} LOGIN")
     database.execute(f"GRANT ALL ON item, concordat_outcome, concordat_branch, concordat_alarm TO {role}")
-    if migrates_later:
-        later = [one for one in (SOURCE / "migrations/participant").glob("*.down.sql") if one.name >= "000024"]
-        for script in (*sorted(later, reverse=True), SOURCE / "migrations/participant.sql"):
-            database.execute(script.read_text(encoding="utf-8"))
+    database.execute((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
     held.expect("commit", None, {})
     subject.idle.get().connection.close()
     subject.url = database.url.replace("concordat@", f"{role}@")
     story, calls = story_of(subject), Calls(subject.url)
-    story.expect("prepare", FIRST, PREPARED if migrates_later else NO_USE)
+    story.expect("prepare", FIRST, PREPARED)
     story.expect("abort", FIRST, {"outcome": "aborted"})
     with calls.connection:
-        assert (calls.home["identity"], calls.home["problem"]) == (migrates_later, None)
+        assert (calls.home["identity"], calls.home["problem"]) == (True, None)
         assert calls.call("forget", 0) > 0
 
 

@@ -32,8 +32,8 @@ CATALOGUE = """
     ORDER BY 1"""
 
 
-def run(database, name, direction):
-    database.execute((SCRIPTS / f"{name}.{direction}.sql").read_text(encoding="utf-8"))
+def run(database, name):
+    database.execute((SCRIPTS / f"{name}.up.sql").read_text(encoding="utf-8"))
 
 
 def catalogue(database):
@@ -113,10 +113,9 @@ def database(empty_database):
 @pytest.mark.parametrize("end", ["", "PREPARE TRANSACTION 'in-doubt'"])
 def test_a_table_in_use_is_named_and_not_waited_for(database, end, limit):
     """Everybody who wants the table waits behind a migration that waits. Who holds it is told, and the next try succeeds."""
-    assert apply(database.url).returncode == 0
     locking = "000009_outbox_can_be_published"
-    run(database, locking, "down")
-    database.execute("DELETE FROM concordat_schema_version WHERE version = 9")
+    for name in NAMES[:NAMES.index(locking)]:
+        run(database, name)
     before = catalogue(database)
     url = f"{database.url}?application_name=migrations" + ("&options=-c%20lock_timeout%3D70ms" if limit == "70ms" else "")
     with psycopg.connect(database.url, autocommit=True, application_name="report") as other:
@@ -127,7 +126,7 @@ def test_a_table_in_use_is_named_and_not_waited_for(database, end, limit):
         assert refused.returncode != 0
         holder = "the prepared transaction in-doubt" if end else f"process {other.info.backend_pid} (concordat, report)"
         assert f"{locking[7:]}: no lock within {limit}: concordat_outbox is locked by {holder}; nothing was changed" in refused.stderr
-        assert catalogue(database) == before
+        assert [line for line in catalogue(database) if "concordat_schema_version" not in line] == before
         other.execute("COMMIT PREPARED 'in-doubt'" if end else "COMMIT")
     assert apply(url).returncode == 0
     assert len(catalogue(database)) > len(before)
@@ -162,7 +161,7 @@ def test_printed_sql_makes_the_same_tables(database):
 def test_the_repeatable_script_upgrades_what_any_tool_has_made(database, already):
     """It runs as one prepared statement, and a second time without effect."""
     for name in NAMES[:already]:
-        run(database, name, "up")
+        run(database, name)
     with psycopg.connect(database.url) as connection:
         for _ in range(2):
             connection.execute(SCRIPTS.with_suffix(".sql").read_bytes(), prepare=True)
@@ -181,31 +180,13 @@ def test_the_packages_have_the_current_script(copy):
     assert (SCRIPTS.parents[1] / copy).read_bytes() == printed.stdout, "run scripts/generate-sql, and build again"
 
 
-def test_every_script_is_undone_by_its_counterpart(database):
-    """Down after up leaves what was there before, script by script and all together."""
-    assert NAMES
-    empty = catalogue(database)
-    for name in NAMES:
-        before = catalogue(database)
-        run(database, name, "up")
-        after = catalogue(database)
-        assert after != before
-        run(database, name, "down")
-        assert catalogue(database) == before
-        run(database, name, "up")
-        assert catalogue(database) == after
-    for name in reversed(NAMES):
-        run(database, name, "down")
-    assert catalogue(database) == empty
-
-
 def test_dead_rows_keep_their_ids_and_new_ones_get_others(database):
     """An operator's note of a dead row's id is still right after 000005, and the next dead row takes none of theirs."""
     for name in NAMES[:NAMES.index("000005_dead_row_ids")]:
-        run(database, name, "up")
+        run(database, name)
     database.execute("INSERT INTO concordat_outbox_dead (id, event_id, created_at, topic, type, reason) "
                      "SELECT i, gen_random_uuid(), now(), 'orders', 'test', 'refused' FROM unnest(ARRAY[7, 41]) i")
-    run(database, "000005_dead_row_ids", "up")
+    run(database, "000005_dead_row_ids")
     database.execute("INSERT INTO concordat_outbox_dead (row_id, event_id, created_at, topic, type, reason) "
                      "VALUES (7, gen_random_uuid(), now(), 'orders', 'test', 'refused')")
     assert database.execute("SELECT id, row_id FROM concordat_outbox_dead ORDER BY id") == [(7, 7), (41, 41), (42, 7)]
@@ -214,19 +195,17 @@ def test_dead_rows_keep_their_ids_and_new_ones_get_others(database):
 
 
 def test_events_that_were_written_through_the_view_before_it_took_deletes_stay(database):
-    """Those of before 000007 wait for the relay as all others do, and so do those of after it once it is undone."""
+    """Those of before 000007 wait for the relay as all others do."""
     for name in NAMES[:NAMES.index("000007_outbox_view_takes_deletes")]:
-        run(database, name, "up")
+        run(database, name)
     write = ("INSERT INTO concordat_outbox_debezium (id, aggregatetype, aggregateid, type, payload) "
              "VALUES (gen_random_uuid(), 'orders', 'ada', 'placed', '{}')")
     database.execute(write)
-    run(database, "000007_outbox_view_takes_deletes", "up")
+    run(database, "000007_outbox_view_takes_deletes")
     database.execute(write)
     database.execute("DELETE FROM concordat_outbox_debezium")
     database.execute(f"{write}; DELETE FROM concordat_outbox_debezium")
     events = "SELECT topic, convert_from(key, 'UTF8'), type, convert_from(payload, 'UTF8') FROM concordat_outbox"
-    assert database.execute(events) == [("orders", "ada", "placed", "{}")] * 3
-    run(database, "000007_outbox_view_takes_deletes", "down")
     assert database.execute(events) == [("orders", "ada", "placed", "{}")] * 3
 
 
@@ -250,9 +229,9 @@ def test_functions_use_the_tables_of_their_own_schema(database):
 def test_every_row_can_be_named_to_subscribers(database):
     """A publication of all tables needs an identity for each, in columns that are sent; rows of before get theirs."""
     for name in NAMES[:NAMES.index("000009_outbox_can_be_published")]:
-        run(database, name, "up")
+        run(database, name)
     database.execute("INSERT INTO concordat_outbox (topic, payload) SELECT 'orders', 'x' FROM generate_series(1, 100)")
-    run(database, "000009_outbox_can_be_published", "up")
+    run(database, "000009_outbox_can_be_published")
     identities = """
         SELECT c.relname, bool_and(attgenerated = '' AND attnotnull) FROM pg_class c
           LEFT JOIN pg_index i ON indrelid = c.oid AND CASE relreplident WHEN 'd' THEN indisprimary ELSE indisreplident END
@@ -267,11 +246,11 @@ def test_every_row_can_be_named_to_subscribers(database):
 def test_whoever_writes_ids_may_write_positions(database):
     """A consumer whose login was granted the inbox needs no other grant after the upgrade."""
     for name in NAMES[:NAMES.index("000010_inbox_positions")]:
-        run(database, name, "up")
+        run(database, name)
     database.execute("CREATE ROLE \"Shop\" LOGIN; CREATE ROLE guest_reader LOGIN; "
                      "GRANT SELECT, INSERT ON concordat_inbox TO \"Shop\"; GRANT SELECT ON concordat_inbox TO guest_reader")
     try:
-        run(database, "000010_inbox_positions", "up")
+        run(database, "000010_inbox_positions")
         assert database.execute("SELECT role, right_of_role FROM unnest('{Shop,guest_reader}'::text[]) role, "
                                 "unnest('{SELECT,INSERT,UPDATE}'::text[]) right_of_role "
                                 "WHERE has_table_privilege(role, 'concordat_inbox_position', right_of_role)") == [
@@ -284,7 +263,7 @@ def test_whoever_writes_ids_may_write_positions(database):
 def test_what_an_acceptor_accepts_is_whole(database):
     """The outcome of a transaction may hang on such a row: 000011 checks it when it is written, and no other row."""
     for name in NAMES:
-        run(database, name, "up")
+        run(database, name)
     accept = ("UPDATE concordat_branch SET (promised_round, promised_proposer) = (1, 2), "
               "(accepted_round, accepted_proposer, accepted_value) = ({})")
     database.execute("INSERT INTO concordat_branch (xid, branch) VALUES ('x', 0)")

@@ -114,9 +114,3 @@ def test_the_reason_of_require_is_no_mark(database: Database, style: str) -> Non
     for operation in ("prepare", "commit-one-phase"):
         refused = send(service.port, operation, operation, payload=payload)
         assert reason_and_kind(refused) == ("refused: settled", "service")
-
-
-def test_the_sdk_needs_no_newer_tables(database: Database) -> None:
-    run(database, "000017_kinds_of_refusals", "down")
-    refused = send(database.service(schema="there").port, "prepare", "x", payload=refusal("prepared", "undone"))
-    assert reason_and_kind(refused) == ("refused: undone", "service")

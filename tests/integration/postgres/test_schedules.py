@@ -23,22 +23,22 @@ def test_every_schedule_follows_the_model(database, kind, reserves):
 @pytest.mark.parametrize("bug", MODELLED_BUGS, ids=str)
 def test_a_broken_guard_is_noticed(database, tmp_path, bug):
     subject = Functions(database, reserves=bug.last_parameter == "reserved")
-    up, down = CorrectedSql(tmp_path).plant(bug).generate()
-    database.execute(up)
+    sources = CorrectedSql(tmp_path)
+    database.execute(*sources.plant(bug).generate())
     # A call during the work must be told "later" at once. Without a guard, it waits for the work's claim.
     errors = psycopg.errors
     noticed = (Mismatch, errors.UniqueViolation, errors.InvalidTransactionState, errors.LockNotAvailable)
     with pytest.raises(noticed):
         for seed in range(300):
             Schedule(subject, seed).run(races=False)
-    database.execute(down)
+    database.execute(*sources.revert().generate())
     Schedule(subject, seed).run(races=False)
 
 
 @pytest.mark.sampled("bug", keep=2)
 @pytest.mark.parametrize("bug", OTHER_BUGS, ids=str)
 def test_another_test_notices_a_broken_guard(database, tmp_path, request, bug):
-    up, _ = CorrectedSql(tmp_path).plant(bug).generate()
+    (up,) = CorrectedSql(tmp_path).plant(bug).generate()
     database.execute(up)
     test = bug.bound_test(request)
     with pytest.raises((AssertionError, pytest.fail.Exception)):

@@ -18,7 +18,7 @@ EVENT = "INSERT INTO concordat_outbox (topic, payload) VALUES ('orders', 'x')"
 def database(empty_database):
     """With the tables of version 0.1.0, which another tool has made, and a branch that has locked the outbox."""
     for name in NAMES[:NAMES.index("000007_outbox_view_takes_deletes")]:
-        run(empty_database, name, "up")
+        run(empty_database, name)
     before = empty_database.service(schema="there")
     assert before.prepare("left-behind", "INSERT INTO item VALUES ('a', 1)", EVENT).vote == "yes"
     before.stop()

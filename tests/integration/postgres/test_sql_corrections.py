@@ -79,12 +79,12 @@ def test_a_correction_reaches_a_database_of_0_5_0_under_load(database, tmp_path)
 def test_no_older_installer_puts_a_function_back(database, tmp_path):
     """The application's own tool has run the numbered files, so the table of versions knows nothing of them."""
     sources = CorrectedSql(tmp_path)
-    first, _ = sources.edit(*ONE_LINE).generate()
+    (first,) = sources.edit(*ONE_LINE).generate()
     older = [first, sources.bundle(), BUNDLE]
     older += [released.text(commit, "migrations/participant.sql") for commit in released.since("0.5.0")]
-    second, _ = sources.edit(ONE_LINE[0], '"corrected"', '"again"').generate()
+    (second,) = sources.edit(ONE_LINE[0], '"corrected"', '"again"').generate()
     for name in NAMES:
-        run(database, name, "up")
+        run(database, name)
     with pytest.raises(psycopg.Error, match="Run the migrations in order"):
         database.execute(second)
     database.execute(first + second)
@@ -94,20 +94,6 @@ def test_no_older_installer_puts_a_function_back(database, tmp_path):
     assert apply(database.url).returncode == 0
     assert (corrected_text(database), definitions(database)) == ("again", newest)
     assert database.execute("SELECT version FROM concordat_schema_version") == []
-
-
-def test_the_down_migration_restores_every_function(database, tmp_path):
-    sources = CorrectedSql(tmp_path)
-    for path in sources.folder.glob("functions/postgresql/*.sql"):
-        path.write_text(path.read_text(encoding="utf-8").replace("\nBEGIN\n", "\nBEGIN NULL;\n"), encoding="utf-8")
-    up, down = sources.generate()
-    database.execute(BUNDLE)
-    before = catalogue(database)
-    for script in (up, sources.bundle(), sources.bundle()):
-        database.execute(script)
-        assert catalogue(database) != before
-        database.execute(down)
-        assert catalogue(database) == before
 
 
 def test_a_correction_stays_in_its_schema_and_restores_the_search_path(database, tmp_path):

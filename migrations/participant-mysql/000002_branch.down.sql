@@ -1,1 +1,0 @@
-DROP TABLE IF EXISTS concordat_branch;

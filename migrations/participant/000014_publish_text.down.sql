@@ -1,1 +1,0 @@
-DROP FUNCTION concordat_publish(text, text, text, text, text);

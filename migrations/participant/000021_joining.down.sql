@@ -1,1 +1,0 @@
-DROP FUNCTION concordat_vote, concordat_claim_joined, concordat_has_written, concordat_require_joined, concordat_join;

@@ -1,1 +1,0 @@
-DROP FUNCTION concordat_enter_all(text);
