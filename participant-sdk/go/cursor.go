@@ -41,9 +41,8 @@ type Cursor[Tx any] struct {
 	log             *slog.Logger
 	failedOffset    int64
 	attempts        int
-	storesState     bool // the adapter calls Locate, and the database has that function
+	storesState     bool // the adapter calls Locate
 	hasRetries      bool
-	outdatedAt      time.Time // when Locate last found the schema or the grants of 0.6.0
 }
 
 // Cursor returns the cursor for a partition that has been assigned to the consumer. It does not use the database.

@@ -6,14 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"time"
 
-	"example.org/concordat.git/participant-sdk/go/internal/events"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 )
-
-const withoutLocate = "concordat: the inbox has the schema or the grants of version 0.6.0, so it stores no errors " +
-	"and retries parked records from Kafka: run concordat schema apply --database URL --grant service=ROLE"
 
 // PartitionRange is what Kafka has of a partition, for [Cursor.Locate].
 type PartitionRange struct {
@@ -27,18 +22,6 @@ type PartitionRange struct {
 // drop all fetched records and read from there. Pass the range whenever the client is not reading, and otherwise nil.
 // An adapter that calls Locate must also call [Cursor.Retry].
 func (c *Cursor[Tx]) Locate(ctx context.Context, kafka *PartitionRange) error {
-	if time.Since(c.outdatedAt) >= schemaRecheck {
-		if err := c.locate(ctx, kafka); !events.IsOutdated(err) {
-			return err
-		}
-		c.outdatedAt, c.hasRetries = time.Now(), false
-		c.protocol.warnOnce(withoutLocate, withoutLocate)
-	}
-	c.storesState = false
-	return c.resumeWithin(ctx, kafka)
-}
-
-func (c *Cursor[Tx]) locate(ctx context.Context, kafka *PartitionRange) error {
 	c.storesState = true
 	var first, end, partitions any
 	if kafka != nil {
@@ -111,23 +94,6 @@ func (c *Cursor[Tx]) Resume(ctx context.Context) error {
 		c.report(ctx, reason, fmt.Sprintf("reads from offset %d, because %s", c.Offset, cause))
 	}
 	return err
-}
-
-// resumeWithin stands in for concordat_inbox_locate() while the schema or the grants are those of 0.6.0.
-func (c *Cursor[Tx]) resumeWithin(ctx context.Context, kafka *PartitionRange) error {
-	if kafka != nil && c.Offset < 0 && kafka.LatestPartitions == 0 {
-		c.Offset = kafka.First
-	}
-	switch err := c.Resume(ctx); {
-	case err != nil || kafka == nil || c.Offset >= kafka.First:
-		return err
-	case c.Offset < 0:
-		c.Offset = kafka.End
-		return c.Resume(ctx)
-	}
-	c.report(ctx, "deleted", fmt.Sprintf("cannot read offsets %d to %d: Kafka has deleted them",
-		c.Offset, kafka.First-1))
-	return c.SkipTo(ctx, kafka.First)
 }
 
 // position returns Offset and Checkpoint as parameters.

@@ -193,7 +193,7 @@ func unavailable(err error) participant.HTTPError {
 
 // SettleEnded starts the hooks of branches that another replica has ended. Branches without hooks can wait for minAge.
 func (p *protocol[Tx]) SettleEnded(ctx context.Context, minAge time.Duration) error {
-	keys := p.tracker.Due(minAge, p.db.IsCurrent())
+	keys := p.tracker.Due(minAge)
 	if len(keys) == 0 {
 		return nil
 	}

@@ -16,13 +16,8 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-const inboxRecheck = 30 * time.Second
-
 // ErrUnknownRecord matches the error for a record that may have been processed or not. See [Options].Strict.
 var ErrUnknownRecord = errors.New("concordat: the inbox cannot know whether the record was processed")
-
-var errInboxOutdated = errors.New("concordat: the inbox has the schema or the rights of version 0.5.0, so it can " +
-	"repeat or skip records: run concordat schema apply --database URL, and grant rights on the new tables")
 
 // Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
 // The record is a [Record], or a record of franz-go, kafka-go, Sarama or confluent-kafka-go.
@@ -126,23 +121,11 @@ func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNe
 		}
 		tx = adapters.Limited(tx) // in Once, the application's context is the only limit
 	}
-	if since := d.inboxOutdatedAt.Load(); d.isStrict || since == nil || time.Since(*since) >= inboxRecheck {
-		switch verdict, err := d.db.Receive(ctx, tx, d.consumer, d.record); {
-		case err != nil:
-			return false, err
-		case verdict == events.Unknown:
-			return false, d.reportUnknown()
-		case verdict != events.Outdated:
-			return verdict == events.New, nil
-		case d.isStrict:
-			return false, errInboxOutdated
-		}
-		now := time.Now()
-		d.inboxOutdatedAt.Store(&now)
-		d.warnOnce(errInboxOutdated, errInboxOutdated.Error())
+	verdict, err := d.db.CallInbox(ctx, tx, "receive", d.record.ReceiveArguments(d.consumer)...)
+	if err == nil && verdict == events.Unknown {
+		return false, d.reportUnknown()
 	}
-	isSeen, err := d.db.Seen(ctx, tx, d.consumer, d.record)
-	return !isSeen, err
+	return verdict == events.New, err
 }
 
 func (d *delivery[Tx]) reportUnknown() error {

@@ -13,7 +13,6 @@ import (
 const (
 	healthInterval = 5 * time.Second
 	trimInterval   = time.Minute
-	schemaRecheck  = time.Minute
 )
 
 // MaintainInbox updates the consumer's gauges, and lets old ids expire if the database has a retention. An adapter that
@@ -25,8 +24,7 @@ func (p *Participants[Tx]) MaintainInbox(ctx context.Context, consumer string) {
 
 // measureInbox logs nothing, because the partitions report a database that fails.
 func (p *protocol[Tx]) measureInbox(ctx context.Context, consumer string) {
-	schedule := &p.consumerNamed(consumer).Health
-	if !schedule.Claim(healthInterval) {
+	if !p.consumerNamed(consumer).Health.Claim(healthInterval) {
 		return
 	}
 	var health struct {
@@ -35,9 +33,7 @@ func (p *protocol[Tx]) measureInbox(ctx context.Context, consumer string) {
 		Lost    float64 `json:"lost_offsets"`
 	}
 	answer, err := p.callInbox(ctx, "inbox_health", consumer)
-	if events.IsOutdated(err) {
-		schedule.DueIn(schemaRecheck)
-	} else if err == nil && json.Unmarshal([]byte(answer), &health) == nil {
+	if err == nil && json.Unmarshal([]byte(answer), &health) == nil {
 		p.metrics.Set(participant.ParkedMetric, consumer, health.Parked)
 		p.metrics.Set(participant.BlockedMetric, consumer, health.Blocked)
 		p.metrics.Set(participant.LostMetric, consumer, health.Lost)
@@ -51,7 +47,7 @@ func (p *protocol[Tx]) trimInbox(ctx context.Context) {
 	switch answer, err := p.callInbox(ctx, "inbox_trim"); {
 	case err == nil && answer != "0":
 		p.trimming.DueIn(0)
-	case err != nil && !events.LacksFunction(err) && ctx.Err() == nil:
+	case err != nil && ctx.Err() == nil:
 		p.options.Log.Warn("concordat: the inbox cannot delete old ids, and tries again in a minute", "error", err)
 	}
 }

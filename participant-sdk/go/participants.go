@@ -89,7 +89,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	} else {
 		p.protocol.db = &postgres.Database{
 			Decide: p.decisions.Query, Application: queryOf(store, nil),
-			Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
+			Schema: schema, MaxPrepares: options.prepares(),
 		}
 	}
 	p.questions.DB, p.cleanUp.DB = p.protocol.db, p.protocol.db
@@ -97,7 +97,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		Count: options.MaxPrepares, MaxQueued: options.MaxQueued, Room: p.roomOfPool(),
 		IsHolder: p.protocol.tracker.HasXID, Ask: p.questions.Ask,
 	}
-	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
+	p.identity = &participant.Identity{DB: p.protocol.db}
 	p.facts = &participant.Facts{
 		DB: p.protocol.db, Service: options.facts(), CleanUp: p.cleanUp, Client: shared.NewHTTPClient(options.TLS),
 	}
@@ -223,7 +223,6 @@ func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Con
 // before the HTTP server shuts down, so that further requests and the decisions can still arrive.
 //
 // [Participants.Transaction] works during and after Stop, for the requests that the server is still draining.
-// After the port has closed, that needs feature level 6 or another replica.
 func (p *Participants[Tx]) Stop() {
 	if !p.isStopping.Swap(true) {
 		p.drain()

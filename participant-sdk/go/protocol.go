@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -31,14 +30,15 @@ type protocol[Tx any] struct {
 	entries participant.Entries
 	doubts  *shared.Doubts
 
-	warnings        sync.Map // the subjects of warnOnce
-	inboxOutdatedAt atomic.Pointer[time.Time]
-	consumers       sync.Map // an *events.Consumer for each name
-	trimming        events.Schedule
+	warnings  sync.Map // the subjects of warnOnce
+	consumers sync.Map // an *events.Consumer for each name
+	trimming  events.Schedule
 }
 
 func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer string, err error) {
-	if _, err := participant.SchemaInfoOf(ctx, p.db); err != nil {
+	if _, err := participant.SchemaInfoOf(ctx, p.db); errors.As(err, new(participant.Outdated)) {
+		return "", participant.Later(participant.UnavailableDelay, err.Error())
+	} else if err != nil {
 		return "", p.beforeWork(c, err)
 	}
 	if c.Operation == shared.Abort {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
-	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 )
 
@@ -53,12 +52,6 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 	}
 	if err := p.protocol.db.CheckDatabase(ctx); err != nil {
 		return err
-	}
-	if !p.protocol.db.IsCurrent() && len(p.protocol.ReservationNames()) > 0 {
-		return errors.New("reservations need the SQL functions of version 0.5.0: " + participant.InstallAdvice)
-	}
-	if !p.protocol.db.IsCurrent() && p.options.Name != "" {
-		return participant.ErrOldJoin
 	}
 	return p.problemOfStore(ctx)
 }

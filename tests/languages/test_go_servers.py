@@ -61,10 +61,13 @@ def test_its_own_tests_pass(go, server):
         "CREATE TABLE seats (id int PRIMARY KEY)",
         "GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON hall.* TO limited",
     )
-    server.create_user("released", "EXECUTE")
+    for database in ("old_tables", "old_privileges"):
+        server.create_database(database)
+    server.apply_schema("old_privileges")
+    server.create_user("outdated", "EXECUTE")
     for table in ("concordat_inbox", "concordat_inbox_position"):
-        server.execute("hall", f"GRANT ALL ON {table} TO released")
+        server.execute("old_privileges", f"GRANT ALL ON {table} TO outdated")
     rest = f"{PASSWORD}@tcp(127.0.0.1:{server.port})/hall"
     with PostgresCluster(max_prepared_transactions=0, settings=UNSYNCED) as postgres:
         databases = {"MYSQL_DSN": f"{USER}:{rest}", "LIMITED_DSN": f"limited:{rest}", "DATABASE_URL": postgres.url()}
-        run_suite(go, "mysql", RELEASED_DSN=f"released:{rest}", **databases)
+        run_suite(go, "mysql", OUTDATED_DSN=f"outdated:{rest}", ROOT_URL=server.root_url("%s"), **databases)

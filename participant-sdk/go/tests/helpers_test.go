@@ -44,6 +44,32 @@ func insert(ctx context.Context, tx *sql.Tx, order Order) error {
 	return errorOf(tx.ExecContext(ctx, insertOrder, order.ID, order.Quantity))
 }
 
+// ownStore is a store as an application writes it.
+type ownStore struct{ db *sql.DB }
+
+func (s ownStore) Transaction(ctx context.Context, work func(*sql.Tx) error) error {
+	tx, err := s.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+func (s ownStore) Query(ctx context.Context, tx **sql.Tx, to any, statement string, values ...any) error {
+	exec, queryRow := s.db.ExecContext, s.db.QueryRowContext
+	if tx != nil {
+		exec, queryRow = (*tx).ExecContext, (*tx).QueryRowContext
+	}
+	if to == nil {
+		return errorOf(exec(ctx, statement))
+	}
+	return queryRow(ctx, statement, values...).Scan(to)
+}
+
 func errorOf[Value any](_ Value, err error) error { return err }
 
 func open(t *testing.T, url string) *sql.DB {

@@ -3,7 +3,6 @@ package tests
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"encoding/hex"
 	"encoding/json"
@@ -68,13 +67,8 @@ func onPostgres[Tx any](t *testing.T, url string, store concordat.Store[Tx]) {
 }
 
 func TestEventsWithSQL(t *testing.T) {
-	url, role := bareDatabase(t), "role_"+rand.Text()
-	db := open(t, url)
-	onPostgres(t, url, concordat.SQL(db))
-	db.SetMaxOpenConns(1)
-	const limit = "CREATE ROLE %s; GRANT ALL ON concordat_inbox, concordat_inbox_position TO %[1]s; SET ROLE %[1]s"
-	must(t, errorOf(db.Exec(fmt.Sprintf(limit, role))))
-	oldRightsWorkUnlessStrict(t, db)
+	url := bareDatabase(t)
+	onPostgres(t, url, concordat.SQL(open(t, url)))
 }
 
 func TestARecordWaitsAfterAJoinedAbortOnlyInAnOutage(t *testing.T) {
@@ -144,7 +138,6 @@ func TestEventsWithPgx(t *testing.T) {
 func TestServersEvents(t *testing.T) {
 	db := openMySQL(t, mysqlDSN(t))
 	eventCases[*sql.Tx]{concordat.SQL(db), db, "event_key", "part", "KILL CONNECTION_ID()"}.run(t)
-	oldRightsWorkUnlessStrict(t, openMySQL(t, mysqlLogin(t, "RELEASED_DSN")))
 }
 
 func (c eventCases[Tx]) run(t *testing.T) {
@@ -316,8 +309,8 @@ func (c eventCases[Tx]) retry(t *testing.T) {
 	equal(t, cursor.Offset, 5)
 	equal(t, column(t, c.db, "SELECT consumer FROM concordat_inbox_retry"), nil)
 
-	// An adapter of 0.6.0 never calls Retry, so its records must be read from Kafka again.
-	cursor = service.Cursor("released", "order", 0)
+	// An adapter that uses Resume never calls Retry, so its records must be read from Kafka again.
+	cursor = service.Cursor("resuming", "order", 0)
 	cursor.Offset, cursor.MaxAttempts = 4, 1
 	must(t, cursor.Resume(t.Context()))
 	must(t, cursor.Process(t.Context(), record, nil, nil, func(context.Context, Tx) error { panic("a bug") }))
@@ -424,16 +417,6 @@ func aReadOnlyConnectionIsDropped[Tx any](t *testing.T, store concordat.Store[Tx
 	must(t, store.Query(t.Context(), nil, nil, "SET default_transaction_read_only = on"))
 	contains(t, service.Once(t.Context(), "demoted", record, nil), "25006")
 	equal(t, isApplied(t, service, "demoted", record), true)
-}
-
-func oldRightsWorkUnlessStrict(t *testing.T, db *sql.DB) {
-	record := concordat.Record{Topic: "order", Time: time.Now()}
-	strict := newService(concordat.SQL(db), concordat.Options{Strict: true})
-	contains(t, strict.Once(t.Context(), "old", record, nil), "schema apply")
-	options, lines := logged()
-	service := newService(concordat.SQL(db), options)
-	equal(t, []bool{isApplied(t, service, "old", record), isApplied(t, service, "old", record)}, []bool{true, false})
-	equal(t, lines.count("schema apply"), 1)
 }
 
 func TestServersOnceNoticesAnIgnoredDeadlock(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
-	"example.org/concordat.git/participant-sdk/go/concordattest"
 	"gorm.io/gorm"
 )
 
@@ -85,42 +84,4 @@ func TestStartWarnsOnce(t *testing.T) {
 	equal(t, warnings(ownStore{db}), []int{1, 0, 1})
 	db.SetMaxOpenConns(4)
 	equal(t, warnings(concordat.SQL(db)), []int{1, 0, 0})
-}
-
-// Version 0.4.0 has the first 16 migrations. Another process upgrades the database.
-func TestTheFunctionsOfTheLastReleaseServeUntilAnUpgrade(t *testing.T) {
-	db := open(t, bareDatabase(t))
-	migrations, err := filepath.Glob("../../../migrations/participant/*.up.sql")
-	must(t, err)
-	for _, name := range migrations[:16] {
-		text, err := os.ReadFile(name)
-		must(t, err)
-		must(t, errorOf(db.Exec(string(text))))
-	}
-	must(t, errorOf(db.Exec(createOrders)))
-	options, log := logged()
-	outcomes := make(chan string, 2)
-	service := newService(concordat.SQL(db), options).
-		On("orders", concordat.Work(func(ctx context.Context, tx *sql.Tx, order Order) error {
-			concordat.CurrentBranch(ctx).AfterCommit(func(context.Context) error { outcomes <- order.ID; return nil })
-			return insert(ctx, tx, order)
-		})).Start()
-	defer service.Stop()
-	coordinator := concordattest.New(t, service)
-	branch, err := coordinator.Prepare("orders", order)
-	must(t, err)
-	must(t, branch.Commit(t.Context()))
-	equal(t, []int{len(outcomes), log.count("functions of version 0.4.0")}, []int{1, 1})
-	seats := newService(concordat.SQL(db), concordat.Options{}).
-		On("seats", concordat.Reserve(concordat.Reservation[*sql.Tx, Order]{Reserve: insert}))
-	contains(t, seats.Problem(t.Context()), "reservations need")
-	joining := newService(concordat.SQL(db), concordat.Options{Name: "old", Coordinators: node(t)})
-	contains(t, joining.Problem(t.Context()), "joined transactions need")
-	contains(t, joining.Transaction(t.Context(), defaults, place), "call Install")
-
-	must(t, errorOf(db.Exec(concordat.Schema())))
-	branch, err = concordattest.Prepare(t.Context(), service, "orders", Order{"A-2", 1})
-	must(t, err)
-	must(t, errorOf(db.Exec("COMMIT PREPARED 'concordat:"+branch.XID+":0'")))
-	eventually(t, "the hook hears of the commit at another replica", func() bool { return len(outcomes) == 2 })
 }

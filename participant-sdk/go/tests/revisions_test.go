@@ -25,11 +25,11 @@ func TestTheHighestRevisionIsCalledWithinAMinute(t *testing.T) {
 			return statement
 		}
 		equal(t, callOf("claim"), "CALL concordat_claim_1(?, ?)")
-		installed = `["concordat_claim_10", "concordat_claim_9", "concordat_claim_joined_12", "concordat_seen_old"]`
+		installed = `["concordat_claim_10", "concordat_claim_9", "concordat_claim_joined_12", "concordat_leave_old"]`
 		equal(t, callOf("claim"), "CALL concordat_claim_1(?, ?)")
 		<-time.After(time.Minute) // of synctest's clock
 		equal(t, callOf("claim"), "CALL concordat_claim_10(?, ?)")
-		equal(t, callOf("seen"), "CALL concordat_seen_1(?, ?)")
+		equal(t, callOf("leave"), "CALL concordat_leave_1(?, ?)")
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 // The application calls Stop first, and then closes its port and drains its requests.
 func TestACallerCommitsAfterStop(t *testing.T) {
 	db := database(t)
-	// With the database's id, which needs feature level 6, a branch votes without a call of the coordinator.
+	// With the database's id, a branch votes without a call of the coordinator.
 	needsNode(t)
 	node := concordattest.NewDevNode(t, concordattest.DevNodeOptions{Settings: map[string]string{"node.level": "6"}})
 	options, _ := logged()

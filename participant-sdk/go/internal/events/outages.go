@@ -27,20 +27,3 @@ func IsOutage(err error) bool {
 	found := shared.MySQLErrorOf(err)
 	return outageStates.MatchString(found.State) || slices.Contains(outageNumbers, found.Number)
 }
-
-// LacksFunction is true if the schema is older than the function that was called.
-func LacksFunction(err error) bool { return hasCode(err, "42883", shared.MySQLNoProcedure) }
-
-// IsOutdated is true if the schema or the grants are older than the function that was called.
-func IsOutdated(err error) bool {
-	return LacksFunction(err) ||
-		hasCode(err, "42501", shared.MySQLNoRightToExecute, shared.MySQLNoRightOnTable, shared.MySQLNoRightOnColumn)
-}
-
-func hasCode(err error, state string, numbers ...uint16) bool {
-	var server shared.ServerError
-	if errors.As(err, &server) {
-		return server.SQLState() == state
-	}
-	return slices.Contains(numbers, shared.MySQLErrorOf(err).Number)
-}

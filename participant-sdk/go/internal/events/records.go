@@ -15,13 +15,10 @@ import (
 // The headers of a retry topic or a dead-letter topic that name the first place of a record.
 const retryOrigin, deadOrigin = "kafka_original-", "kafka_dlt-original-"
 
-// Verdict is the result of concordat_receive().
-type Verdict string
-
+// Results of concordat_receive().
 const (
-	New      Verdict = "0"
-	Unknown  Verdict = "2"
-	Outdated Verdict = "" // the schema or the rights are too old, and the transaction is intact
+	New     = "0"
+	Unknown = "2"
 )
 
 // Record has the fields of the public Record, which converts to it.
@@ -38,8 +35,8 @@ func (r Record) ID() string { return cmp.Or(r.Headers["id"], r.Headers["ce_id"])
 
 func (r Record) TimeMS() int64 { return max(0, r.Time.UnixMilli()) }
 
-// CreatedMS returns the argument created_ms of concordat_seen().
-func (r Record) CreatedMS() *int64 {
+// createdMS returns the argument created_ms of concordat_receive().
+func (r Record) createdMS() *int64 {
 	if created, err := strconv.ParseInt(r.Headers["outbox-created-at"], 10, 64); err == nil {
 		return &created
 	}
@@ -57,7 +54,7 @@ func (r Record) ReceiveArguments(consumer string) []any {
 	}
 	return []any{
 		consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(), BytesOf(r.ID()), BytesOf(r.Headers["ce_source"]),
-		r.CreatedMS(), nil, originTopic, r.originNumber("partition", 4), r.originNumber("offset", 8),
+		r.createdMS(), nil, originTopic, r.originNumber("partition", 4), r.originNumber("offset", 8),
 		r.originNumber("timestamp", 8), nil, nil,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
@@ -18,6 +19,9 @@ const listMySQLTables = "SELECT 'TABLE', table_name FROM information_schema.tabl
 
 const listMySQLRoutines = "SELECT routine_type, routine_name FROM information_schema.routines " +
 	"WHERE routine_schema = DATABASE()"
+
+var errNotInstalled = errors.New("the database lacks Concordat's procedures (mysqldump needs --routines): " +
+	participant.InstallAdvice)
 
 var createdObject = regexp.MustCompile(`(?m)^CREATE (TABLE|PROCEDURE) IF NOT EXISTS (\w+)`)
 
@@ -49,13 +53,11 @@ func (db *Database) Refresh(ctx context.Context, pool adapters.QueryFunc) error 
 	return db.Decisions.procedures.Refresh(ctx, pool)
 }
 
-func (db *Database) IsCurrent() bool { return db.Known() != nil }
-
 func (db *Database) CheckDatabase(ctx context.Context) error {
 	var info participant.SchemaInfo
 	err := db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
 		info, err = decoded[participant.SchemaInfo](db.inspect(ctx, conn, "ready"))
-		if info.Problem != "" { // only a new session sees the remedy
+		if info.Problem != "" || !info.Identity || !db.Decisions.procedures.areCurrent() { // only a new session sees the remedy
 			adapters.Discard(conn)
 		}
 		return err
@@ -63,25 +65,47 @@ func (db *Database) CheckDatabase(ctx context.Context) error {
 	if err != nil {
 		return explainMySQL(err)
 	}
+	if !info.Identity || !db.Decisions.procedures.areCurrent() {
+		return db.Reject("")
+	}
 	if info.XA && db.Decisions.second == nil {
 		info.XA, info.Refusal, info.Problem = false, secondPoolAdvice, secondPoolAdvice
 	}
-	db.Info.Store(&info)
 	if info.Warning != "" {
 		db.warnOnce.Do(func() { db.Log.Warn("concordat: " + info.Warning) })
 	}
-	if info.Problem != "" {
-		return errors.New(info.Problem)
+	return db.Accept(&info)
+}
+
+// checkInbox follows Refresh. Its statements need a table and a privilege, but change nothing and fix no snapshot.
+func (db *Database) checkInbox(ctx context.Context, tx adapters.QueryFunc) error {
+	isCurrent := db.Decisions.procedures.areCurrent()
+	for _, table := range []string{"inbox", "inbox_id", "inbox_state", "inbox_retry"} {
+		err := tx(ctx, nil, "DELETE FROM concordat_"+table+" WHERE FALSE")
+		switch number := shared.MySQLErrorOf(err).Number; {
+		case number == shared.MySQLNoTable && table == "inbox":
+			return errNotInstalled
+		case number == shared.MySQLNoTable, number == shared.MySQLNoRightOnTable:
+			isCurrent = false
+		case err != nil:
+			return err
+		}
 	}
-	return nil
+	if isCurrent {
+		return nil
+	}
+	var name string // a session sees new privileges on its database only after USE
+	if tx(ctx, &name, "SELECT DATABASE()") == nil {
+		_ = tx(ctx, nil, "USE `"+strings.ReplaceAll(name, "`", "``")+"`") // the next check tries it again
+	}
+	return participant.Outdated{}
 }
 
 // explainMySQL says why concordat_ready_1() has failed.
 func explainMySQL(err error) error {
 	switch shared.MySQLErrorOf(err).Number {
 	case shared.MySQLNoProcedure:
-		return errors.New("the database lacks Concordat's procedures (mysqldump needs --routines): " +
-			participant.InstallAdvice)
+		return errNotInstalled
 	case shared.MySQLNoRightToExecute:
 		return errors.New("the user cannot call Concordat's procedures: GRANT EXECUTE on the database")
 	case shared.MySQLNoDatabase:

@@ -42,9 +42,7 @@ func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, a
 	}
 	part, err := decoded[*openedPart](
 		db.Decisions.procedures.callSince(ctx, partRevision, tx.Query, "open_part", []any{xid, name, access}))
-	if shared.MySQLErrorOf(err).Number == shared.MySQLNoProcedure {
-		return nil, participant.ErrOldJoin
-	} else if part == nil || err != nil {
+	if part == nil || err != nil {
 		return nil, err
 	}
 	tx.MySQL.Part, part.IsMySQL = part.Part, true

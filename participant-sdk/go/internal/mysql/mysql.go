@@ -32,7 +32,7 @@ type Database struct {
 	IgnoredTables []string
 	Log           *slog.Logger
 	warnOnce      sync.Once
-	mayReceive    atomic.Bool
+	mayConsume    atomic.Bool
 }
 
 func (db *Database) call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
@@ -262,35 +262,15 @@ func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event ev
 	return tx(ctx, nil, insert, event.Values()...)
 }
 
-// Receive sets a savepoint for its first call, because a procedure that lacks a right keeps its earlier writes.
-func (db *Database) Receive(
-	ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record,
-) (events.Verdict, error) {
-	isTrial := !db.mayReceive.Load()
-	if isTrial {
-		if err := tx(ctx, nil, "SAVEPOINT concordat_receive"); err != nil {
-			return events.Outdated, err
-		}
-	}
-	verdict, err := db.CallInbox(ctx, tx, "receive", r.ReceiveArguments(consumer)...)
-	db.mayReceive.Store(err == nil)
-	switch shared.MySQLErrorOf(err).Number {
-	case shared.MySQLNoProcedure, shared.MySQLNoRightToExecute, shared.MySQLNoRightOnTable, shared.MySQLNoRightOnColumn:
-		if isTrial {
-			return events.Outdated, tx(ctx, nil, "ROLLBACK TO SAVEPOINT concordat_receive")
-		}
-	}
-	return events.Verdict(verdict), err
-}
-
 func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {
-	return db.Decisions.procedures.callSince(ctx, inboxRevision, tx, name, values)
-}
-
-func (db *Database) Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error) {
-	seen, err := db.call(ctx, tx, "seen", consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(),
-		shared.NilIfEmpty(r.ID()), shared.NilIfEmpty(r.Headers["ce_source"]), r.CreatedMS(), nil)
-	return seen == "1", err
+	if !db.mayConsume.Load() {
+		if err := db.checkInbox(ctx, tx); err != nil {
+			return "", err
+		}
+	}
+	result, err := db.Decisions.procedures.callSince(ctx, inboxRevision, tx, name, values)
+	db.mayConsume.Store(err == nil) // a restore may have brought an older schema
+	return result, err
 }
 
 // IsFenceRaised does not read: that would fix the work's snapshot before the former holder has committed.

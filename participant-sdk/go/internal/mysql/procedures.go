@@ -13,7 +13,10 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 )
 
-const revisionsLifetime = 30 * time.Second
+const (
+	revisionsLifetime = 30 * time.Second
+	oldestSchema      = 25 // the last migration of version 0.9.0
+)
 
 const listRevisions = "SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines " +
 	"WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' " +
@@ -58,6 +61,19 @@ func (p *Procedures) Refresh(ctx context.Context, query adapters.QueryFunc) erro
 		return nil
 	}
 	return p.read(ctx, query)
+}
+
+// areCurrent is false if the last list lacks the oldest supported schema. Refresh then reads it again at once.
+func (p *Procedures) areCurrent() bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	for _, revision := range p.revisions {
+		if revision >= oldestSchema {
+			return true
+		}
+	}
+	p.readAt = time.Time{}
+	return false
 }
 
 func (p *Procedures) read(ctx context.Context, query adapters.QueryFunc) error {

@@ -46,7 +46,7 @@ func (c *CleanUp) Status() CleanUpStatus {
 
 // RunIfDue deletes batches until none is left or one fails. It does nothing before the SQL functions are installed.
 func (c *CleanUp) RunIfDue(ctx context.Context) {
-	for c.DB.Known() != nil && ctx.Err() == nil {
+	for c.DB.IsInstalled() && ctx.Err() == nil {
 		if !c.hasWarned && !c.behindSince.IsZero() && time.Since(c.behindSince) > cleanUpWarnAfter {
 			c.hasWarned = true
 			c.Log.Warn("concordat: clean_up_behind: clean-up has not finished for more than an hour")

@@ -85,12 +85,12 @@ func (t *Tracker) Size() int {
 	return len(t.prepared) + t.running
 }
 
-// Due lists the branches that are older than minAge. With withHooks it also lists younger ones that have hooks.
-func (t *Tracker) Due(minAge time.Duration, withHooks bool) (keys []BranchKey) {
+// Due lists the branches that are older than minAge, or have hooks.
+func (t *Tracker) Due(minAge time.Duration) (keys []BranchKey) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	for key, branch := range t.prepared {
-		if time.Since(branch.preparedAt) >= minAge || withHooks && !branch.IsEmpty() {
+		if time.Since(branch.preparedAt) >= minAge || !branch.IsEmpty() {
 			keys = append(keys, key)
 		}
 	}

@@ -2,7 +2,6 @@ package participant
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -22,8 +21,7 @@ var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 // Identity keeps the ids of the service's database, and rejects requests that are meant for another database.
 type Identity struct {
-	DB  Database
-	Log *slog.Logger
+	DB Database
 
 	mutex  sync.Mutex
 	ids    []string // nil until the database has answered
@@ -44,7 +42,7 @@ func (i *Identity) cached() []string {
 	return i.ids
 }
 
-// Header returns the value of the header. It is empty without ids.
+// Header returns the value of the header. It is empty until the ids are known.
 func (i *Identity) Header() (value string, isKnown bool) {
 	ids := i.cached()
 	return strings.Join(ids[:min(len(ids), mostIDsInHeader)], ","), ids != nil
@@ -67,7 +65,7 @@ func (i *Identity) Check(response http.ResponseWriter, request *http.Request) er
 	if wanted == "" || i.Has(wanted) {
 		return nil
 	}
-	theirs, own := "database "+wanted, "this database has no id"
+	theirs := "database " + wanted
 	if !validID.MatchString(wanted) {
 		theirs = "an invalid database id"
 	} else if wanted != probeID {
@@ -79,11 +77,10 @@ func (i *Identity) Check(response http.ResponseWriter, request *http.Request) er
 		return Later(UnavailableDelay, "the database is not available")
 	case i.Has(wanted):
 		return nil
-	case ids != "":
-		own = "this is database " + ids
 	}
 	NameDatabase(response.Header(), ids)
-	return HTTPError{Status: http.StatusMisdirectedRequest, Reason: "the call is for " + theirs + ", and " + own}
+	reason := "the call is for " + theirs + ", and this is database " + ids
+	return HTTPError{Status: http.StatusMisdirectedRequest, Reason: reason}
 }
 
 func (i *Identity) takeTurn(maxAge time.Duration) bool {
@@ -100,25 +97,16 @@ func (i *Identity) refresh(ctx context.Context, maxAge time.Duration) error {
 	if !i.takeTurn(maxAge) {
 		return nil
 	}
-	if info := i.DB.Known(); info == nil || !info.Identity { // a migration may have run
-		if _ = i.DB.CheckDatabase(ctx); i.DB.Known() == nil {
-			return nil // the start and readiness report the problem
-		}
+	if _, err := SchemaInfoOf(ctx, i.DB); err != nil {
+		return nil // the start and readiness report the problem
 	}
-	earlier, wasKnown := i.Header()
-	ids := []string{}
-	if i.DB.Known().Identity {
-		text, err := i.DB.Identify(ctx, earlier)
-		if text == "" {
-			return err
-		}
-		ids = strings.Split(text, ",")
-	} else if earlier != "" || !wasKnown {
-		i.Log.Warn("concordat: the database has no id, so coordinators cannot tell it from another: " +
-			InstallAdvice + ", and grant the rights on the new tables")
+	earlier, _ := i.Header()
+	text, err := i.DB.Identify(ctx, earlier)
+	if text == "" {
+		return err
 	}
 	i.mutex.Lock()
 	defer i.mutex.Unlock()
-	i.ids = ids
+	i.ids = strings.Split(text, ",")
 	return nil
 }

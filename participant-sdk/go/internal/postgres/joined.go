@@ -100,9 +100,7 @@ func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, a
 	s := &session{db: db, tx: tx, xid: xid, isReader: access == "read", original: map[string]string{}}
 	s.scope = newScope()
 	err := db.decode(ctx, tx.Query, &s.opened, "open_part", xid, name, access)
-	if shared.SQLState(err) == "42883" {
-		return nil, participant.ErrOldJoin
-	} else if err != nil || s.opened.Closing == "" {
+	if err != nil || s.opened.Closing == "" {
 		return nil, err
 	}
 	return s, nil

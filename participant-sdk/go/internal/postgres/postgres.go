@@ -7,12 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,12 +20,18 @@ import (
 )
 
 const (
-	currentVersion     = 2 // of the SQL functions
 	switchedOffRefusal = "this service has switched prepared transactions off: use a saga or a reservation"
 
-	readiness = "SELECT (concordat_ready($1)::jsonb || jsonb_build_object('hasBlockers', " +
-		"has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text"
+	// Version 0.9.0 has 35 migrations. Where PUBLIC may not call functions, a role may lack the later ones.
+	readiness = "SELECT (concordat_ready($1)::jsonb || jsonb_build_object('role', current_user, 'isCurrent', " +
+		"concordat_revision() >= 35 AND has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text"
+	inboxReadiness = "SELECT (%s() >= 35 AND %s() AND has_table_privilege(to_regclass($1), 'UPDATE') " +
+		"AND has_table_privilege(to_regclass($2), 'UPDATE')) IS TRUE"
+	roleAtTables = "SELECT CASE WHEN to_regclass($1) IS NOT NULL THEN current_user::text END"
 )
+
+var errNotInstalled = errors.New("the database lacks Concordat's functions, or search_path does not lead to them: " +
+	participant.InstallAdvice)
 
 // The prepared transaction does not exist, belongs to another database, or another replica is ending it.
 var notPreparedStates = []string{"42704", "0A000", "55000"}
@@ -40,9 +43,7 @@ type Database struct {
 	Decide      adapters.QueryFunc
 	Application adapters.QueryFunc // for clean-up, because decisions may have only one connection
 	MaxPrepares int                // 0 if prepared transactions are switched off
-	Log         *slog.Logger
-	warnOnce    sync.Once
-	mayReceive  atomic.Bool
+	mayConsume  atomic.Bool
 	catalog     keptCatalog
 }
 
@@ -51,28 +52,44 @@ func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error 
 }
 
 func (db *Database) CheckDatabase(ctx context.Context) error {
-	var info participant.SchemaInfo
-	var text string
-	if err := db.Decide(ctx, &text, readiness, db.MaxPrepares); err != nil {
-		return db.explain(ctx, err)
+	var found struct {
+		participant.SchemaInfo
+		Role      string
+		IsCurrent bool
 	}
-	if err := json.Unmarshal([]byte(text), &info); err != nil {
+	var text string
+	err := db.Decide(ctx, &text, readiness, db.MaxPrepares)
+	if lacksFunction(err) {
+		if found.Role, err = db.role(ctx, db.Decide); err != nil {
+			return err
+		}
+	} else if err != nil {
+		return db.explain(ctx, err)
+	} else if err := json.Unmarshal([]byte(text), &found); err != nil {
 		return err
 	}
+	if !found.IsCurrent || !found.Identity {
+		return db.Reject(found.Role)
+	}
 	if db.MaxPrepares == 0 {
-		info.Refusal = switchedOffRefusal
+		found.Refusal = switchedOffRefusal
 	}
-	db.Info.Store(&info)
-	if info.Version < currentVersion {
-		db.warnOnce.Do(func() {
-			db.Log.Warn("concordat: the database has the functions of version 0.4.0, so a commit in the work " +
-				"succeeds and no ballot starts: " + participant.InstallAdvice)
-		})
+	return db.Accept(&found.SchemaInfo)
+}
+
+// lacksFunction is true if a function is missing, or the role may not call it.
+func lacksFunction(err error) bool {
+	state := shared.SQLState(err)
+	return state == "42883" || state == "42501"
+}
+
+// role returns the current role. It fails if the database has no tables of Concordat.
+func (db *Database) role(ctx context.Context, query adapters.QueryFunc) (string, error) {
+	role, err := selectText(ctx, query, roleAtTables, []any{db.qualified("outcome")})
+	if role == "" && err == nil {
+		err = errNotInstalled
 	}
-	if info.Problem != "" {
-		return errors.New(info.Problem)
-	}
-	return nil
+	return role, err
 }
 
 // explain says why concordat_ready() has failed.
@@ -80,12 +97,7 @@ func (db *Database) explain(ctx context.Context, err error) error {
 	if shared.MySQLErrorOf(err).Number != 0 {
 		return errors.New("the database is MySQL, but the store does not show its driver: use concordat.MySQL(db)")
 	}
-	state := shared.SQLState(err)
-	if state == "42883" {
-		return errors.New("the database lacks Concordat's functions, or search_path does not lead to them: " +
-			participant.InstallAdvice)
-	}
-	if state == "" && !shared.IsConnectionLost(err) && adapters.Ping(ctx, db.Decide) == nil &&
+	if shared.SQLState(err) == "" && !shared.IsConnectionLost(err) && adapters.Ping(ctx, db.Decide) == nil &&
 		db.Decide(ctx, new(string), "SELECT current_setting('server_version')") != nil {
 		return fmt.Errorf("the database is not PostgreSQL: give the store a pool for PostgreSQL or MySQL (%w)", err)
 	}
@@ -95,11 +107,6 @@ func (db *Database) explain(ctx context.Context, err error) error {
 // Refresh has nothing to read, because a correction replaces its function.
 func (db *Database) Refresh(context.Context, adapters.QueryFunc) error { return nil }
 
-func (db *Database) IsCurrent() bool {
-	info := db.Info.Load()
-	return info != nil && info.Version >= currentVersion
-}
-
 func (db *Database) Identify(ctx context.Context, earlier string) (string, error) {
 	return db.text(ctx, db.Decide, "identify", earlier)
 }
@@ -108,14 +115,9 @@ func (db *Database) Facts(ctx context.Context) (string, error) {
 	return db.text(ctx, db.Decide, "facts")
 }
 
-// heeds is true if the call has the member, and the database has the functions for it.
-func (db *Database) heeds(c *participant.Call, member string) bool {
-	return c.Body[member] != nil && db.Known().Identity
-}
-
 // qualified names a function or a table. Once their schema is known, search_path does not matter.
 func (db *Database) qualified(name string) string {
-	if info := db.Info.Load(); info != nil {
+	if info := db.Known(); info != nil {
 		return info.Schema + ".concordat_" + name
 	}
 	return "concordat_" + name
@@ -184,9 +186,6 @@ func (db *Database) Enter(ctx context.Context, pool adapters.QueryFunc, c *parti
 func (db *Database) EnterAll(
 	ctx context.Context, pool adapters.QueryFunc, calls []*participant.Call,
 ) (entered []int, err error) {
-	if !db.IsCurrent() {
-		return nil, nil
-	}
 	arguments := make([][]any, len(calls))
 	for i, c := range calls {
 		arguments[i] = entryOf(c)
@@ -223,14 +222,14 @@ func (db *Database) Refuse(
 func (db *Database) answerWith(
 	ctx context.Context, operation string, c *participant.Call, reason *string, state string,
 ) (string, error) {
-	if db.heeds(c, "use") {
+	if c.Body["use"] != nil {
 		return db.text(ctx, db.Decide, "answer_call", operation, c.XID, c.Branch, reason, state, c.WithoutPayload())
 	}
 	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch, reason, state)
 }
 
 func (db *Database) CheckAbort(ctx context.Context, c *participant.Call) (string, error) {
-	if !db.heeds(c, "use") {
+	if c.Body["use"] == nil {
 		return "", nil
 	}
 	return db.text(ctx, db.Decide, "check_abort", c.XID, c.Branch, c.WithoutPayload())
@@ -263,13 +262,11 @@ func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, er
 }
 
 func (db *Database) Blockers(ctx context.Context) (found participant.Blockers, err error) {
-	if info := db.Known(); info == nil || !info.HasBlockers {
+	if !db.IsInstalled() {
 		return found, nil
 	}
 	found.IsExact = true
-	if err = db.decode(ctx, db.Decide, &found.XIDs, "blockers"); shared.SQLState(err) == "42883" {
-		_ = db.CheckDatabase(ctx) // a restore has brought an older schema
-	}
+	err = db.decode(ctx, db.Decide, &found.XIDs, "blockers")
 	return found, err
 }
 
@@ -280,22 +277,10 @@ func (db *Database) InDoubt(
 	return found, err
 }
 
-// Outcomes returns those of the prepared branches that have ended. With the functions of 0.4.0 their outcome is "".
+// Outcomes returns those of the prepared branches that have ended.
 func (db *Database) Outcomes(ctx context.Context, keys []participant.BranchKey) (ended []participant.Doubt, err error) {
-	if db.IsCurrent() {
-		err = db.decode(ctx, db.Decide, &ended, "outcomes", shared.MustJSON(keys))
-		return ended, err
-	}
-	prepared, err := db.InDoubt(ctx, 0, math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
-	for _, key := range keys {
-		if !slices.ContainsFunc(prepared, func(one participant.Doubt) bool { return one.BranchKey == key }) {
-			ended = append(ended, participant.Doubt{BranchKey: key})
-		}
-	}
-	return ended, nil
+	err = db.decode(ctx, db.Decide, &ended, "outcomes", shared.MustJSON(keys))
+	return ended, err
 }
 
 func (db *Database) Forget(ctx context.Context) (hasMore bool, err error) {
@@ -352,35 +337,31 @@ func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event ev
 	return tx(ctx, new(int), insert, event.Values()...)
 }
 
-func (db *Database) Receive(
-	ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record,
-) (events.Verdict, error) {
-	if mayReceive := db.mayReceive.Load(); !mayReceive {
-		err := tx(ctx, &mayReceive, "SELECT to_regproc($1) IS NOT NULL", db.qualified("receive"))
-		if err == nil && mayReceive {
-			err = db.call(ctx, tx, &mayReceive, "may_receive")
-		}
-		if err != nil || !mayReceive {
-			return events.Outdated, err
+func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {
+	if !db.mayConsume.Load() {
+		if err := db.checkInbox(ctx, tx); err != nil {
+			return "", err
 		}
 	}
-	verdict, err := db.CallInbox(ctx, tx, "receive", r.ReceiveArguments(consumer)...)
-	db.mayReceive.Store(err == nil) // a restore may have brought an older schema
-	return events.Verdict(verdict), err
-}
-
-func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {
 	var result sql.NullString
 	err := db.call(ctx, tx, &result, name, values...)
+	db.mayConsume.Store(err == nil) // a restore may have brought an older schema
 	return result.String, err
 }
 
-func (db *Database) Seen(
-	ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record,
-) (seen bool, err error) {
-	err = db.call(ctx, tx, &seen, "seen", consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(),
-		shared.NilIfEmpty(r.ID()), shared.NilIfEmpty(r.Headers["ce_source"]), r.CreatedMS())
-	return seen, err
+// checkInbox reads the role first, because a missing function ends the transaction.
+func (db *Database) checkInbox(ctx context.Context, tx adapters.QueryFunc) error {
+	role, err := db.role(ctx, tx)
+	if err != nil {
+		return err
+	}
+	var isCurrent bool
+	statement := fmt.Sprintf(inboxReadiness, db.qualified("revision"), db.qualified("may_receive"))
+	err = tx(ctx, &isCurrent, statement, db.qualified("inbox_state"), db.qualified("inbox_retry"))
+	if lacksFunction(err) || err == nil && !isCurrent {
+		return participant.Outdated{Role: role}
+	}
+	return err
 }
 
 func (db *Database) IsFenceRaised(

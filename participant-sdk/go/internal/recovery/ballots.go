@@ -10,9 +10,6 @@ import (
 
 // runBallot carries the messages of one ballot of three-phase commit. It returns "" if the ballot has no outcome.
 func (r *Recovery) runBallot(ctx context.Context, branch participant.Doubt) (string, error) {
-	if !r.db.IsCurrent() {
-		return "", nil
-	}
 	step, err := r.db.Propose(ctx, branch.BranchKey, branch.Age()-r.options.Grace)
 	if step.Ballot != "" {
 		r.metrics.Count(participant.BallotsMetric)

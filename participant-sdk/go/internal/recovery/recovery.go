@@ -103,10 +103,8 @@ func (r *Recovery) Register(
 
 func (r *Recovery) RecoverPrepared(ctx context.Context) {
 	defer clear(r.silentHosts)
-	if !r.db.IsCurrent() {
-		if _ = r.db.CheckDatabase(ctx); r.db.Known() == nil {
-			return // the start and readiness report the problem
-		}
+	if _, err := participant.SchemaInfoOf(ctx, r.db); err != nil {
+		return // the start and readiness report the problem
 	}
 	r.logOnce(ctx, "outcomes for hooks", r.SettleEnded(ctx, untrackAfter))
 	branches, err := r.db.InDoubt(ctx, r.options.Grace, DoubtsPerRound)
@@ -141,7 +139,7 @@ func (r *Recovery) fetchDecisions(ctx context.Context, minAge, maxAge time.Durat
 
 func (r *Recovery) RecoverReservations(ctx context.Context) {
 	defer clear(r.silentHosts)
-	if !r.db.IsCurrent() {
+	if !r.db.IsInstalled() {
 		return
 	}
 	branches, err := r.db.ReservationsInDoubt(ctx, r.ReservationNames(), r.options.Grace)

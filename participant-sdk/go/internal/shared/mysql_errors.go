@@ -9,7 +9,7 @@ const (
 	MySQLDuplicateKey     = 1062
 	MySQLSyntaxError      = 1064
 	MySQLNoRightOnTable   = 1142
-	MySQLNoRightOnColumn  = 1143
+	MySQLNoTable          = 1146
 	MySQLLockTimeout      = 1205
 	MySQLLockTableFull    = 1206
 	MySQLDeadlock         = 1213

@@ -9,7 +9,6 @@ import com.sun.net.httpserver.HttpServer;
 
 import concordat.Branch;
 import concordat.Callees;
-import concordat.ConcordatSchema;
 import concordat.Joining;
 import concordat.JoiningRehearsal;
 import concordat.OutgoingCall;
@@ -228,23 +227,10 @@ class PlainTest {
     }
 
     @Test
-    void olderFunctionsAndBadListsNameTheRemedy() throws SQLException {
-        DataSource old = Databases.empty();
-        ConcordatSchema.apply(old);
-        new JdbcTemplate(old).execute("DROP FUNCTION concordat_open_part, concordat_catalog");
-        try (Participants released = Participants.builder(old).coordinators(Peer.URL).build()) {
-            Joining joining = released.joining("account");
-            assertThat(released.problem()).isEmpty();
-            try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
-                assertThatThrownBy(() -> joining.transaction("old", none -> 1))
-                        .hasMessageContaining("concordat schema apply");
-            }
-        }
-        new JdbcTemplate(old).execute("DROP FUNCTION concordat_join");
-        try (Participants outdated = Participants.builder(old).coordinators(Peer.URL).build()) {
-            Joining joining = outdated.joining("account");
-            assertThat(outdated.problem().orElseThrow())
-                    .contains("newer functions", "schema apply");
+    void badListsNameTheRemedy() {
+        try (Participants service =
+                Participants.builder(Databases.shared()).coordinators(Peer.URL).build()) {
+            Joining joining = service.joining("account");
             for (String entry : List.of("debit", "post /debit", "/**/debit", "/{id:[0-9]+}", "")) {
                 assertThatThrownBy(() -> joining.endpoints(entry))
                         .hasMessageContaining("write it as");

@@ -61,9 +61,6 @@ interface EventCases {
     /** Returns a database with Concordat's schema and the table `note`. */
     DataSource database();
 
-    /** Returns a database whose user has only the inbox tables of version 0.5.0. */
-    DataSource withOldRights();
-
     default JdbcTemplate sql() {
         return new JdbcTemplate(database());
     }
@@ -218,30 +215,19 @@ interface EventCases {
         var record = recordOf(Json.parse("{\"time_ms\": " + System.currentTimeMillis() + "}"));
         record.headers().add("id", new byte[] {-1});
         try (Connection connection = database().getConnection()) {
+            // These write what a consumer of 0.5.0 has left: the id as text, and the position.
             String seen =
                     Database.isMysql(connection)
-                            ? "CALL concordat_seen_1"
-                            : "SELECT concordat_seen";
-            Database.query(
-                    connection,
-                    seen + "('upgraded', 'order', 0, 0, ?, ?, NULL, NULL, 8)",
-                    record.timestamp(),
-                    "\uFFFD");
+                            ? "CALL concordat_seen_1('upgraded', 'order', 0, 0, ?, ?, NULL, NULL, 8)"
+                            : """
+                            WITH record (ms, id) AS (VALUES (?::bigint, convert_to(?, 'UTF8'))),
+                                 moved AS (INSERT INTO concordat_inbox_position SELECT 'upgraded', 'order', 0, 1, ms FROM record)
+                            SELECT concordat_inbox_enter_legacy(concordat_inbox_legacy_row('upgraded', 'order', 0, 0, ms, id, NULL, NULL))
+                              FROM record
+                            """;
+            Database.query(connection, seen, record.timestamp(), "\uFFFD");
         }
         assertThat(events(false).once("upgraded", record, none -> {})).isFalse();
-    }
-
-    @Test
-    default void oldRightsWorkUnlessStrict() {
-        var options = Participants.builder(withOldRights());
-        Events events = options.build().events();
-        var record = new KafkaRecord("order", 0, 0, System.currentTimeMillis(), Map.of());
-        assertThatThrownBy(
-                        () -> options.strict(true).build().events().once("old", record, none -> {}))
-                .hasMessageContaining("schema apply")
-                .matches(Outages::isOutage);
-        assertThat(events.once("old", record, none -> {})).isTrue();
-        assertThat(events.once("old", record, none -> {})).isFalse();
     }
 
     @Test

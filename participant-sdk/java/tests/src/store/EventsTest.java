@@ -33,15 +33,4 @@ class EventsTest implements EventCases, WallCases {
                 + "user="
                 + DATABASE.getUser();
     }
-
-    @Override
-    public DataSource withOldRights() {
-        String role = DATABASE.getDatabaseName();
-        sql().execute("CREATE ROLE " + role);
-        sql().execute("GRANT ALL ON concordat_inbox, concordat_inbox_position TO " + role);
-        PGSimpleDataSource limited = Databases.shared();
-        limited.setDatabaseName(role);
-        limited.setOptions("-c role=" + role);
-        return limited;
-    }
 }

@@ -2,16 +2,14 @@ package store;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariDataSource;
 
-import concordat.Branch;
 import concordat.ConcordatSchema;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
-import concordat.Reservation;
+import concordat.Transactions;
 import concordat.spring.SpringTransactions;
 
 import liquibase.integration.spring.SpringLiquibase;
@@ -36,8 +34,6 @@ import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.stream.Stream;
 
 import javax.sql.DataSource;
 
@@ -65,52 +61,35 @@ class InstallationTest {
     }
 
     @Test
-    void theFunctionsOfTheLastReleaseServeUntilTheUpgrade() throws Exception {
-        PGSimpleDataSource database = Databases.empty();
+    void aStoreThatHidesItsRollbackGetsNoCommit() {
+        DataSource database = Databases.shared();
         JdbcTemplate sql = new JdbcTemplate(database);
-        try (Stream<Path> files = Files.list(Path.of("migrations/participant"))) {
-            for (Path file :
-                    files.filter(one -> one.toString().endsWith(".up.sql"))
-                            .sorted()
-                            .limit(16)
-                            .toList()) {
-                sql.execute(Files.readString(file));
-            }
-        }
-        AtomicBoolean hasRun = new AtomicBoolean();
-        try (Participants service = Participants.builder(database).build()) {
-            service.on(
-                    "old",
-                    Object.class,
-                    (connection, payload) -> {
-                        Branch.current().afterCommit(() -> hasRun.set(true));
-                        return null;
-                    });
-            service.start();
-            assertThat(service.problem()).isEmpty();
-            assertThat(Databases.send(service, "prepare", "java-old", "old").body())
-                    .contains("yes");
-            sql.execute("COMMIT PREPARED 'concordat:java-old:0'");
-            await().atMost(Duration.ofMinutes(1)).untilTrue(hasRun);
-
-            service.reservation("seats", Object.class, new Idle());
-            assertThat(service.problem().orElseThrow())
-                    .contains("reservations need newer functions");
-            ConcordatSchema.apply(database);
-            assertThat(service.problem()).isEmpty();
-            new Rehearsal(service).prepare("seats", 1).commit();
-        }
-    }
-
-    private static final class Idle implements Reservation<Object> {
-        @Override
-        public void reserve(Connection connection, Object payload) {}
-
-        @Override
-        public void confirm(Connection connection, Object payload) {}
-
-        @Override
-        public void release(Connection connection, Object payload) {}
+        sql.execute("CREATE TABLE hidden (quantity integer)");
+        Transactions silent =
+                (isPrepared, body) -> {
+                    try (Connection connection = database.getConnection()) {
+                        connection.setAutoCommit(false);
+                        body.run(connection, () -> {});
+                    } catch (RuntimeException e) {
+                        System.out.println("rolled back: " + e);
+                    }
+                };
+        Participants service = Participants.builder(database).transactions(silent).build();
+        service.on(
+                "hidden",
+                Integer.class,
+                (connection, quantity) -> {
+                    Databases.execute(connection, "INSERT INTO hidden VALUES (" + quantity + ")");
+                    if (quantity < 1) {
+                        throw new Refused("out of stock");
+                    }
+                    return null;
+                });
+        Rehearsal rehearsal = new Rehearsal(service);
+        assertThatThrownBy(() -> rehearsal.step("hidden", 0)).hasMessage("out of stock");
+        assertThatThrownBy(() -> rehearsal.prepare("hidden", 0)).hasMessage("out of stock");
+        assertThatThrownBy(() -> rehearsal.step("hidden", 1)).hasMessageContaining("500");
+        assertThat(sql.queryForList("SELECT * FROM hidden")).isEmpty();
     }
 
     @Test

@@ -42,12 +42,15 @@ import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 
 import javax.sql.DataSource;
 
@@ -101,11 +104,6 @@ class OnMysql implements EventCases, WallCases {
     @Override
     public String jdbcUrl() {
         return url("shop", "owner");
-    }
-
-    @Override
-    public DataSource withOldRights() {
-        return new DriverManagerDataSource(url("upgraded", "released"));
     }
 
     @BeforeAll
@@ -180,6 +178,28 @@ class OnMysql implements EventCases, WallCases {
         assertThat(problem(new DriverManagerDataSource(url("shop", "reader"))))
                 .contains("GRANT EXECUTE");
         assertThat(problem(SHOP)).contains("legacy");
+    }
+
+    @Test
+    void oldTablesAreRefusedUntilTheCommand() throws Exception {
+        DataSource database = new DriverManagerDataSource(url("old_tables", "owner"));
+        OutdatedTest.aListenerWithoutTablesDoesNotWait(database, "lacks Concordat's procedures");
+        String bundle = Files.readString(Path.of("migrations/participant-mysql.sql"));
+        Stream.of(bundle.split("-- statement-breakpoint"))
+                .takeWhile(statement -> !statement.contains("_25("))
+                .forEach(new JdbcTemplate(database)::execute);
+        OutdatedTest.refusesUntil(remedy("old_tables"), true, url("old_tables", "owner"));
+    }
+
+    @Test
+    void oldPrivilegesAreRefusedUntilTheCommand() throws Exception {
+        OutdatedTest.refusesUntil(
+                remedy("old_privileges"), true, url("old_privileges", "outdated"));
+    }
+
+    private static OutdatedTest.Remedy remedy(String database) {
+        return new OutdatedTest.Remedy(
+                System.getenv("ROOT_URL").formatted(database), "outdated", "ROLE");
     }
 
     @Test
@@ -367,20 +387,21 @@ class OnMysql implements EventCases, WallCases {
                         List.of(),
                         now::get);
         try (Connection connection = SHOP.getConnection()) {
+            Object[] values = InboxRecord.of(record).receiveArguments("shop", true);
             addReceive(99, 0);
             assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
             addReceive(100, 1);
             assertThat(Participants.builder(SHOP).build().events().once("shop", record, none -> {}))
                     .isFalse();
             assertThat(mysql.readRevisionsIfDue(connection)).isFalse();
-            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("0");
+            assertThat(mysql.callInbox(connection, "receive", values)).isEqualTo("0");
             now.addAndGet(Duration.ofMinutes(1).toNanos());
             assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
-            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("1");
+            assertThat(mysql.callInbox(connection, "receive", values)).isEqualTo("1");
             addReceive(101, 0);
             now.addAndGet(Duration.ofSeconds(30).toNanos());
             mysql.pollRevisions();
-            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("0");
+            assertThat(mysql.callInbox(connection, "receive", values)).isEqualTo("0");
         } finally {
             for (int revision : List.of(99, 100, 101)) {
                 new JdbcTemplate(SHOP)

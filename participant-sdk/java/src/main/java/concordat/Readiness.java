@@ -39,21 +39,11 @@ final class Readiness {
     }
 
     Optional<String> problem() {
-        return secrets.problem()
-                .or(dialects::check)
-                .or(() -> dialects.installed().flatMap(this::versionProblem))
-                .or(this::storeProblem);
+        return secrets.problem().or(dialects::check).or(this::storeProblem);
     }
 
     boolean sharesPooler() {
         return sharesPooler;
-    }
-
-    private Optional<String> versionProblem(Dialect database) {
-        if (!database.isCurrent() && !functions.reservationNames().isEmpty()) {
-            return Optional.of("reservations need newer functions: " + Postgres.INSTALL);
-        }
-        return functions.joins() ? database.joiningProblem() : Optional.empty();
     }
 
     /** Begins one empty transaction. Later checks do not need the application's pool. */

@@ -93,21 +93,6 @@ public record InboxRecord(
         };
     }
 
-    /** Returns the arguments of concordat_seen(). */
-    public Object[] seenArguments(String consumer) {
-        return new Object[] {
-            consumer,
-            topic,
-            partition,
-            offset,
-            timestamp,
-            text(id()),
-            text(source()),
-            createdAt(),
-            8
-        };
-    }
-
     private Long createdAt() {
         String time = text(headers.get(CREATED_AT));
         return time != null && time.matches("[0-9]{1,14}") ? Long.valueOf(time) : null;

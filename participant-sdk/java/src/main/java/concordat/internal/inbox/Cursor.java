@@ -13,7 +13,6 @@ import concordat.internal.shared.Log;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 
 import java.lang.System.Logger.Level;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
@@ -80,9 +79,9 @@ public final class Cursor {
 
     private void ask(Long offset, String checkpoint, Long first, Long end, Integer latest)
             throws Exception {
-        Optional<String> answer =
-                inbox.upkeep()
-                        .askIfInstalled(
+        JsonNode found =
+                Json.parse(
+                        inbox.ask(
                                 "inbox_locate",
                                 consumer,
                                 topic,
@@ -91,33 +90,10 @@ public final class Cursor {
                                 checkpoint,
                                 first,
                                 end,
-                                latest);
-        if (answer.isEmpty()) {
-            resumeOnOldSchema(offset == null && latest == null ? first : offset, checkpoint, end);
-            return;
-        }
-        JsonNode found = Json.parse(answer.get());
+                                latest));
         position = new Position(found.get("offset").asLong(), found.get("checkpoint").asText());
         hasRetries = found.get("has_retries").asBoolean();
         report(found.get("reason").asText(), found.get("message").textValue());
-    }
-
-    private void resumeOnOldSchema(Long offset, String checkpoint, Long end) throws Exception {
-        String answer = inbox.ask("inbox_resume", consumer, topic, partition, offset, checkpoint);
-        if (answer == null) {
-            answer = inbox.ask("inbox_resume", consumer, topic, partition, end, null);
-        }
-        String[] words = answer.split(" ", 3);
-        long next = Long.parseLong(words[1]);
-        if (position != null && position.offset < next) {
-            report(
-                    "deleted",
-                    "cannot read offsets %d to %d: Kafka has deleted them"
-                            .formatted(position.offset, next - 1));
-        } else if (!words[0].equals("same")) {
-            report(words[0], "reads from offset " + next + ", for the reason '" + words[0] + "'");
-        }
-        position = new Position(next, words[2]);
     }
 
     private void report(String reason, String message) {

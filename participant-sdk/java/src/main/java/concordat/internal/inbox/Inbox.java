@@ -14,26 +14,15 @@ import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
-import concordat.internal.shared.Log;
 
-import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
-import java.time.Duration;
-import java.util.Optional;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 
 /** Runs the effect of a record in one transaction with its entry in the inbox. Thread-safe. */
 public final class Inbox {
-    private static final long RECHECK_NANOS = Duration.ofSeconds(30).toNanos();
-    private static final String OUTDATED =
-            "the inbox has the schema or the rights of version 0.5.0, so it can repeat or skip "
-                    + "records: run concordat schema apply --database URL, and grant rights on the new tables";
-
     /** Runs a body in some transaction. */
     public interface Scope {
         void run(Transactions.Body body) throws Exception;
@@ -44,8 +33,6 @@ public final class Inbox {
     final Metrics metrics;
     private final Doubts doubts;
     private final Upkeep upkeep = new Upkeep(this);
-    private final Set<String> warnings = ConcurrentHashMap.newKeySet();
-    private volatile long recheckAt = System.nanoTime();
 
     public Inbox(Dialects dialects, Transactions store, Metrics metrics, Doubts doubts) {
         this.dialects = dialects;
@@ -60,7 +47,7 @@ public final class Inbox {
 
     /** Expires ids if that is due. Another thread does it if this one is in a transaction. */
     public void trimIfDue(boolean isInTransaction) {
-        if (!upkeep.claimTrim() || System.nanoTime() - recheckAt < 0) {
+        if (!upkeep.claimTrim()) {
             return;
         }
         if (isInTransaction) {
@@ -176,12 +163,6 @@ public final class Inbox {
         return answer.get();
     }
 
-    void warnOnce(String text) {
-        if (warnings.add(text)) {
-            Log.LOG.log(Level.WARNING, text);
-        }
-    }
-
     /** One attempt at a record, and how far its effect has come. */
     private final class Delivery implements Transactions.Body {
         private final String consumer;
@@ -216,20 +197,12 @@ public final class Inbox {
         }
 
         private boolean isNew(Dialect dialect, Connection connection) throws SQLException {
-            if (isStrict || System.nanoTime() - recheckAt >= 0) {
-                Optional<String> verdict = dialect.receive(connection, consumer, record);
-                if (verdict.isPresent()) {
-                    if (verdict.get().equals("2")) {
-                        reportUnknown();
-                    }
-                    return verdict.get().equals("0");
-                } else if (isStrict) {
-                    throw new IllegalStateException(OUTDATED);
-                }
-                recheckAt = System.nanoTime() + RECHECK_NANOS;
-                warnOnce(OUTDATED);
+            Object[] values = record.receiveArguments(consumer, Database.isMysql(connection));
+            String verdict = dialect.callInbox(connection, "receive", values);
+            if (verdict.equals("2")) {
+                reportUnknown();
             }
-            return !dialect.seen(connection, consumer, record);
+            return verdict.equals("0");
         }
 
         private void reportUnknown() {

@@ -96,8 +96,6 @@ public final class ListenerState {
                 Database.isMysql(connection)
                         ? END_FAILURES.formatted("part", "UTC_TIMESTAMP(6)")
                         : END_FAILURES.formatted("partition", "now()");
-        if (!inbox.upkeep().hasOldSchema()) {
-            SilenceLimit.run(connection, () -> Database.queryAll(connection, sql, consumer));
-        }
+        SilenceLimit.run(connection, () -> Database.queryAll(connection, sql, consumer));
     }
 }

@@ -87,7 +87,7 @@ public record Parking(
             values.add(size > room ? null : part);
         }
         values.add(reasonOf(thrown));
-        if (headers == null || inbox.upkeep().hasOldSchema()) {
+        if (headers == null) {
             inbox.call(connection, "inbox_park", values.toArray());
         } else {
             values.add(isAppendTime ? 1 : 0);

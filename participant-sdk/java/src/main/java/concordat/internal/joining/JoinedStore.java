@@ -204,7 +204,7 @@ public final class JoinedStore {
             throw unavailable(Failure.of(e).reason());
         }
         WorkTransaction transaction = database.newTransaction();
-        Optional<String> problem = refusal(transaction).or(database::joiningProblem);
+        Optional<String> problem = refusal(transaction);
         if (problem.isPresent()) {
             throw unavailable(problem.get());
         }

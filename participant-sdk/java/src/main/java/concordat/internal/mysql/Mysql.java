@@ -5,7 +5,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 
 import concordat.Events;
 import concordat.TryLater;
-import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.participant.Blockers;
 import concordat.internal.participant.Database;
@@ -24,7 +24,6 @@ import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.Savepoint;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.HashSet;
@@ -45,7 +44,10 @@ public final class Mysql implements Dialect {
     private static final int DOES_NOT_EXIST = 1305;
     private static final Duration KEEP_REVISIONS = Duration.ofMinutes(1);
     private static final int INBOX_REVISION = 19;
-    private static final Set<Integer> MISSING_OR_DENIED = Set.of(DOES_NOT_EXIST, 1142, 1143, 1370);
+    private static final int NO_TABLE = 1146;
+    private static final Set<Integer> MISSING_OR_DENIED =
+            Set.of(DOES_NOT_EXIST, NO_TABLE, 1142, 1370);
+    private static final String OUTDATED = Dialect.outdated("ROLE");
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
                     + "VALUES (?, ?, ?, ?, ?, ?)";
@@ -79,8 +81,8 @@ public final class Mysql implements Dialect {
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private final AtomicBoolean needsRollback = new AtomicBoolean();
     private volatile Installation installation;
-    private volatile boolean hasIdentity;
-    private volatile boolean mayReceive;
+    private volatile boolean isOutdated; // `installation` stays for the calls that are running
+    private volatile boolean mayConsume;
 
     public Mysql(
             Database application,
@@ -98,6 +100,11 @@ public final class Mysql implements Dialect {
     @Override
     public Optional<String> refresh() throws Exception {
         JsonNode ready = ready();
+        if (!ready.path("identity").asBoolean() || !decisions.use(this::hasProcedures)) {
+            isOutdated = true;
+            decisions.closeIdle();
+            return Optional.of(OUTDATED);
+        }
         if (ready.hasNonNull("warning") && !hasWarned.getAndSet(true)) {
             Log.LOG.log(Level.WARNING, ready.path("warning").asText());
         }
@@ -113,8 +120,8 @@ public final class Mysql implements Dialect {
         if (found.hasXa && !decisions.keepApart()) {
             found = new Installation(found.tag, false, NEEDS_SECOND_POOL, NEEDS_SECOND_POOL);
         }
-        hasIdentity = ready.path("identity").asBoolean();
         installation = found;
+        isOutdated = false;
         return Optional.ofNullable(found.problem);
     }
 
@@ -160,23 +167,13 @@ public final class Mysql implements Dialect {
 
     @Override
     public boolean isInstalled() {
-        return installation != null;
-    }
-
-    @Override
-    public boolean isCurrent() {
-        return true;
+        return installation != null && !isOutdated;
     }
 
     @Override
     public boolean awaitsRepair() {
         Installation known = installation;
         return known.problem != null && known.problem.equals(known.refusal);
-    }
-
-    @Override
-    public boolean hasIdentity() {
-        return hasIdentity;
     }
 
     @Override
@@ -187,11 +184,6 @@ public final class Mysql implements Dialect {
     @Override
     public boolean needsConfirmation() {
         return false;
-    }
-
-    @Override
-    public Optional<String> joiningProblem() {
-        return Optional.empty();
     }
 
     @Override
@@ -393,38 +385,52 @@ public final class Mysql implements Dialect {
         }
     }
 
-    /**
-     * A procedure that lacks a right keeps its earlier writes, so the first call has a savepoint.
-     */
-    @Override
-    public Optional<String> receive(Connection connection, String consumer, InboxRecord record)
-            throws SQLException {
-        Savepoint trial = mayReceive ? null : connection.setSavepoint();
-        try {
-            String verdict =
-                    callInbox(connection, "receive", record.receiveArguments(consumer, true));
-            mayReceive = true;
-            return Optional.of(verdict);
-        } catch (SQLException e) {
-            mayReceive = false;
-            if (trial == null || !MISSING_OR_DENIED.contains(e.getErrorCode())) {
-                throw e;
-            }
-            connection.rollback(trial);
-            return Optional.empty();
-        }
-    }
-
-    @Override
-    public boolean seen(Connection connection, String consumer, InboxRecord record)
-            throws SQLException {
-        return "1".equals(procedures.call(connection, "seen", record.seenArguments(consumer)));
-    }
-
     @Override
     public String callInbox(Connection connection, String function, Object... values)
             throws SQLException {
-        return procedures.callSince(INBOX_REVISION, connection, function, values);
+        if (!mayConsume) {
+            checkInbox(connection);
+            mayConsume = true;
+        }
+        try {
+            return procedures.callSince(INBOX_REVISION, connection, function, values);
+        } catch (SQLException e) {
+            mayConsume = false; // a restore may have brought an older schema
+            throw e;
+        }
+    }
+
+    private void checkInbox(Connection connection) throws SQLException {
+        boolean isCurrent = hasProcedures(connection);
+        for (String table : List.of("inbox", "inbox_id", "inbox_state", "inbox_retry")) {
+            try { // It needs the table and a privilege, but changes nothing and fixes no snapshot.
+                Database.execute(connection, "DELETE FROM concordat_" + table + " WHERE FALSE");
+            } catch (SQLException e) {
+                if (e.getErrorCode() == NO_TABLE && table.equals("inbox")) {
+                    throw new Failure.Explained(REMEDIES.get(DOES_NOT_EXIST));
+                } else if (!MISSING_OR_DENIED.contains(e.getErrorCode())) {
+                    throw e;
+                }
+                isCurrent = false;
+            }
+        }
+        if (!isCurrent) {
+            // A session sees new privileges on its database only after USE.
+            String name = (String) Database.query(connection, "SELECT DATABASE()");
+            Database.execute(connection, "USE `" + name.replace("`", "``") + "`");
+            throw Outages.mark(new Failure.Explained(OUTDATED));
+        }
+    }
+
+    private boolean hasProcedures(Connection connection) throws SQLException {
+        try {
+            return procedures.areCurrent(connection);
+        } catch (SQLException e) {
+            if (!MISSING_OR_DENIED.contains(e.getErrorCode())) {
+                throw e;
+            }
+            return false;
+        }
     }
 
     /**

@@ -28,6 +28,7 @@ import java.util.regex.Pattern;
 /** Calls the highest revision of each stored procedure that one database has. Thread-safe. */
 final class MysqlProcedures {
     private static final int MOST_CALLS = 8;
+    private static final int OLDEST_SCHEMA = 25; // the last migration of version 0.9.0
     private static final Pattern NAME = Pattern.compile("concordat_(\\w+)_([1-9][0-9]{0,8})");
     private static final String LATER_REVISIONS =
             """
@@ -35,6 +36,9 @@ final class MysqlProcedures {
              WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
                AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'
             """;
+
+    /** It exists from the oldest supported schema on, and reads no table of InnoDB. */
+    private static final String PROBE = "CALL concordat_status_25('', @concordat_setting)";
 
     private record Revisions(Map<String, Integer> byName, long readAt) {}
 
@@ -46,7 +50,24 @@ final class MysqlProcedures {
     }
 
     boolean isOlderThan(Duration age) {
-        return revisions == null || nanoTime.getAsLong() - revisions.readAt >= age.toNanos();
+        Revisions known = revisions;
+        return known == null || nanoTime.getAsLong() - known.readAt >= age.toNanos();
+    }
+
+    /**
+     * Returns false if the last list lacks the oldest supported schema, and drops that list.
+     * Without a list it calls a procedure, which may throw: the query for the list would fix the
+     * snapshot of a caller's transaction.
+     */
+    boolean areCurrent(Connection connection) throws SQLException {
+        Revisions known = revisions;
+        if (known == null) {
+            Database.execute(connection, PROBE);
+        } else if (known.byName.values().stream().allMatch(one -> one < OLDEST_SCHEMA)) {
+            revisions = null;
+            return false;
+        }
+        return true;
     }
 
     Void readRevisions(Connection connection) throws SQLException {
@@ -71,7 +92,8 @@ final class MysqlProcedures {
     String callSince(int first, Connection connection, String name, Object... values)
             throws SQLException {
         String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
-        int revision = revisions == null ? first : revisions.byName.getOrDefault(name, first);
+        Revisions known = revisions;
+        int revision = known == null ? first : known.byName.getOrDefault(name, first);
         String sql = "CALL concordat_" + name + "_" + revision + "(" + parameters + ")";
         try (PreparedStatement statement = Database.own(connection).prepareStatement(sql)) {
             Database.bind(statement, values);

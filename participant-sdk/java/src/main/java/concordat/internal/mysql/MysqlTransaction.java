@@ -33,7 +33,6 @@ import java.util.stream.Stream;
 final class MysqlTransaction implements WorkTransaction {
     private static final int DUPLICATE_KEY = 1062;
     private static final int DUPLICATE_XID = 1440;
-    private static final int DOES_NOT_EXIST = 1305;
     private static final int READ_ONLY = 1290;
     private static final int OUT_OF_RANGE = 1690;
     private static final int OPEN_PART_REVISION = 20;
@@ -244,11 +243,6 @@ final class MysqlTransaction implements WorkTransaction {
                             call.participant(),
                             access.word());
         } catch (SQLException e) {
-            if (e.getErrorCode() == DOES_NOT_EXIST) {
-                throw new PartFailure(
-                        PartFailure.Code.UNAVAILABLE,
-                        "joined transactions need newer procedures: run concordat schema apply --database URL");
-            }
             throw noted(e);
         }
         if (answer == null) {

@@ -4,7 +4,6 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
 import concordat.Events;
-import concordat.internal.events.InboxRecord;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
@@ -18,6 +17,13 @@ import java.util.Set;
 
 /** The SQL for one kind of database. Answers are the JSON bodies of responses. Thread-safe. */
 public interface Dialect {
+    /** Returns the refusal of a service or consumer that needs a migration or a grant. */
+    static String outdated(String role) {
+        return "Concordat's tables or this role's privileges are older than version 0.9.0. As the tables' "
+                + "owner, run: concordat schema apply --grant service="
+                + role;
+    }
+
     /** Reads the state of the installation. Returns its problem, with the remedy. */
     Optional<String> refresh() throws Exception;
 
@@ -25,21 +31,18 @@ public interface Dialect {
     default void pollRevisions() throws Exception {}
 
     /**
-     * Does the same for {@link #seen}, because a consumer may have no recovery. Returns true if it
-     * has sent a query.
+     * Does the same for {@link #callInbox}, because a consumer may have no recovery. Returns true
+     * if it has sent a query.
      */
     default boolean readRevisionsIfDue(Connection connection) throws SQLException {
         return false;
     }
 
-    /** Returns true once {@link #refresh} has succeeded. Only events work before that. */
+    /**
+     * Returns true once {@link #refresh} has succeeded, unless its last problem was {@link
+     * #outdated}. Only events work without that.
+     */
     boolean isInstalled();
-
-    /** Returns false if the installation is too old for ballots and reservations. */
-    boolean isCurrent();
-
-    /** Returns true if the database keeps ids and uses. */
-    boolean hasIdentity();
 
     /**
      * Returns the ids, joined by commas. An empty table gets the first earlier one, or a new one.
@@ -50,13 +53,12 @@ public interface Dialect {
     String facts() throws Exception;
 
     /** Returns true while a repair of the database would enable more features. */
-    boolean awaitsRepair();
+    default boolean awaitsRepair() {
+        return false;
+    }
 
     /** Returns true if the server has a synchronous standby, for which {@link #answer} waits. */
     boolean needsConfirmation();
-
-    /** Returns what the installation lacks for joined work, with the remedy. */
-    Optional<String> joiningProblem();
 
     WorkTransaction newTransaction();
 
@@ -139,16 +141,9 @@ public interface Dialect {
     void publish(Connection connection, OutboxRow row) throws SQLException;
 
     /**
-     * Returns the verdict of concordat_receive(). If the schema or the rights are too old, the
-     * result is empty and the transaction is intact.
+     * Calls a function of the inbox, and returns its text or null. The first call, and the first
+     * after an error, checks the tables and the privileges. {@link #outdated} counts as an outage.
      */
-    Optional<String> receive(Connection connection, String consumer, InboxRecord record)
-            throws SQLException;
-
-    /** Takes the place of `receive` in an older schema. Returns true for a repeat. */
-    boolean seen(Connection connection, String consumer, InboxRecord record) throws SQLException;
-
-    /** Calls a function that is as new as concordat_receive(). Returns its text, or null. */
     String callInbox(Connection connection, String function, Object... values) throws SQLException;
 
     /** Runs the effect, and throws if it has caught an error that cost it its transaction. */

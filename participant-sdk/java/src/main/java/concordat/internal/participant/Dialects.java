@@ -1,5 +1,6 @@
 package concordat.internal.participant;
 
+import concordat.TryLater;
 import concordat.internal.shared.Failure;
 
 import java.sql.Connection;
@@ -31,10 +32,17 @@ public final class Dialects {
         return chosen;
     }
 
-    /** Returns the dialect. It reads the state of the installation unless that is known. */
+    /**
+     * Returns the dialect. It reads the state of the installation unless that is known.
+     *
+     * @throws TryLater the tables or the privileges are outdated
+     */
     public Dialect connect() throws Exception {
         if (!choose().isInstalled()) {
-            chosen.refresh();
+            Optional<String> problem = chosen.refresh();
+            if (problem.isPresent() && !chosen.isInstalled()) {
+                throw new TryLater(Failure.SOON, problem.get());
+            }
         }
         return chosen;
     }

@@ -23,9 +23,6 @@ public final class Identity {
     private static final Duration POLL_PAUSE = Duration.ofSeconds(4);
     private static final Duration MISS_PAUSE = Duration.ofSeconds(1);
     private static final Pattern VALID = Pattern.compile("[0-9a-f]{16}");
-    private static final String NO_IDS =
-            "the database has no id, so coordinators cannot tell it from another: run concordat "
-                    + "schema apply --database URL --grant service=ROLE";
 
     /** No database has this id, so the leader asks for the ids with it. */
     private static final String PROBE = "f".repeat(16);
@@ -48,7 +45,7 @@ public final class Identity {
         return ids != null;
     }
 
-    /** Returns the value of the header. It is empty without ids. */
+    /** Returns the value of the header. It is empty until the ids are known. */
     public String text() {
         return isKnown() ? String.join(",", ids.stream().limit(MOST_IN_HEADER).toList()) : "";
     }
@@ -84,8 +81,9 @@ public final class Identity {
         }
         hasRejected = true;
         String theirs = isValid ? "database " + wanted : "an invalid database id";
-        String own = ids.isEmpty() ? "this database has no id" : "this is database " + text();
-        return Optional.of(Replies.refusal(421, "the call is for " + theirs + ", and " + own));
+        return Optional.of(
+                Replies.refusal(
+                        421, "the call is for " + theirs + ", and this is database " + text()));
     }
 
     private synchronized boolean takeTurn(Duration pause) {
@@ -100,18 +98,15 @@ public final class Identity {
         if (!takeTurn(pause)) {
             return;
         }
-        if (dialects.installed().filter(Dialect::hasIdentity).isEmpty()) {
-            dialects.check(); // a migration may have run
+        if (dialects.installed().isEmpty()) {
+            dialects.check(); // the start and readiness report the problem
         }
         Optional<Dialect> database = dialects.installed();
-        if (database.filter(Dialect::hasIdentity).isPresent()) {
+        if (database.isPresent()) {
             String found = database.get().identify(text());
             if (!found.isEmpty()) {
                 ids = List.of(found.split(","));
             }
-        } else if (database.isPresent() && !List.of().equals(ids)) {
-            ids = List.of();
-            Log.LOG.log(Level.WARNING, NO_IDS);
         }
     }
 }

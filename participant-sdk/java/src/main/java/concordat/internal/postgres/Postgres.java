@@ -6,7 +6,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import concordat.Events;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
-import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.participant.Blockers;
 import concordat.internal.participant.Database;
@@ -30,17 +30,18 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * The SQL for PostgreSQL. The functions in the service's database decide what a call means;
  * docs/reference/contract.md describes them. Thread-safe.
  */
 public final class Postgres implements Dialect {
-    public static final String INSTALL =
-            "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
-    static final String UNDEFINED_FUNCTION = "42883";
-    private static final int NEWEST_VERSION = 2;
+    private static final String NOT_INSTALLED =
+            "the database lacks Concordat's functions, or search_path does not lead to them: "
+                    + "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
+
+    /** A function is missing, or the role may not call it. */
+    private static final Set<String> LACKS_FUNCTION = Set.of("42883", "42501");
 
     /**
      * There is no such prepared transaction, it is another database's, or another replica is ending
@@ -48,33 +49,37 @@ public final class Postgres implements Dialect {
      */
     private static final Set<String> NOT_HERE = Set.of("42704", "0A000", "55000");
 
-    /** Takes the place of concordat_outcomes() in version 1 of the functions. */
-    private static final String OUTCOMES_OF_VERSION_1 =
+    /**
+     * Version 0.9.0 has 35 migrations. Where PUBLIC may not call functions, a role may lack the
+     * later ones.
+     */
+    private static final String READINESS =
             """
-            SELECT coalesce(jsonb_agg(jsonb_build_object('xid', b.xid, 'branch', b.branch, 'outcome',
-                       CASE s.state WHEN 'committed' THEN s.state ELSE 'aborted' END)), '[]')::text
-              FROM jsonb_to_recordset(?::jsonb) AS b (xid text, branch integer),
-                   concordat_state(b.xid, b.branch) AS s
-             WHERE s.state <> 'prepared'
+            SELECT (concordat_ready(?)::jsonb || jsonb_build_object('role', current_user, 'is_current',
+                       concordat_revision() >= 35
+                       AND has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text
             """;
 
-    private static final String MAY_CALL =
-            "SELECT has_function_privilege(to_regproc(?)::oid, 'EXECUTE') IS TRUE";
+    private static final String INBOX_READINESS =
+            """
+            SELECT (%s() >= 35 AND %s() AND has_table_privilege(to_regclass(?), 'UPDATE')
+                    AND has_table_privilege(to_regclass(?), 'UPDATE')) IS TRUE
+            """;
+
+    private static final String ROLE_AT_TABLES =
+            "SELECT current_user::text WHERE to_regclass(?) IS NOT NULL";
 
     /** The result of concordat_ready(). */
-    private record SchemaInfo(
-            int version, String schema, String prefix, boolean confirm, boolean identity) {}
+    private record SchemaInfo(String schema, String prefix, boolean confirm) {}
 
     private final Database application;
     private final DecisionConnections decisions;
     private final int maxPrepares; // 0 without prepared transactions
-    private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile SchemaInfo info;
-    private volatile boolean canJoin;
+    private volatile boolean isOutdated; // `info` stays for the calls that are running
     private volatile Catalog catalog; // or null
-    private volatile boolean mayReceive;
+    private volatile boolean mayConsume;
     private volatile Boolean mayChain; // null before the first claim
-    private volatile Boolean knowsBlockers; // null until it is asked after a refresh
 
     public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
         this.application = application;
@@ -94,25 +99,21 @@ public final class Postgres implements Dialect {
 
     @Override
     public Optional<String> refresh() throws Exception {
-        JsonNode ready = Json.parse(decisions.use(this::ready));
+        JsonNode ready = decisions.use(this::ready);
+        if (!ready.path("is_current").asBoolean() || !ready.path("identity").asBoolean()) {
+            isOutdated = true;
+            return Optional.of(Dialect.outdated(ready.path("role").asText()));
+        }
         info =
                 new SchemaInfo(
-                        ready.path("version").asInt(),
                         ready.path("schema").asText(),
                         ready.path("prefix").asText(),
-                        ready.path("confirm").asBoolean(),
-                        ready.path("identity").asBoolean());
-        knowsBlockers = null;
-        if (!isCurrent() && !hasWarned.getAndSet(true)) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "Concordat's functions are of version 0.4.0, so no ballot starts and there are no reservations: "
-                            + INSTALL);
-        }
+                        ready.path("confirm").asBoolean());
+        isOutdated = false;
         return Optional.ofNullable(ready.path("problem").asText(null));
     }
 
-    private String ready(Connection connection) throws SQLException {
+    private JsonNode ready(Connection connection) throws SQLException {
         String product = connection.getMetaData().getDatabaseProductName();
         if (!product.equals("PostgreSQL")) {
             throw new Failure.Explained(
@@ -121,20 +122,22 @@ public final class Postgres implements Dialect {
                             + ": pass the DataSource of such a database");
         }
         try {
-            return (String) Database.query(connection, "SELECT concordat_ready(?)", maxPrepares);
+            return Json.parse((String) Database.query(connection, READINESS, maxPrepares));
         } catch (SQLException e) {
-            if (UNDEFINED_FUNCTION.equals(e.getSQLState())) {
-                throw new Failure.Explained(
-                        "the database lacks Concordat's functions, or search_path does not lead to them: "
-                                + INSTALL);
+            if (!LACKS_FUNCTION.contains(String.valueOf(e.getSQLState()))) {
+                throw e;
             }
-            throw e;
+            return Json.object().put("role", role(connection));
         }
     }
 
-    @Override
-    public boolean awaitsRepair() {
-        return !isCurrent();
+    /** Returns the current role. It throws if the database has no tables of Concordat. */
+    private String role(Connection connection) throws SQLException {
+        Object role = Database.query(connection, ROLE_AT_TABLES, qualified("outcome"));
+        if (role == null) {
+            throw new Failure.Explained(NOT_INSTALLED);
+        }
+        return (String) role;
     }
 
     @Override
@@ -159,17 +162,7 @@ public final class Postgres implements Dialect {
 
     @Override
     public boolean isInstalled() {
-        return info != null;
-    }
-
-    @Override
-    public boolean isCurrent() {
-        return info != null && info.version >= NEWEST_VERSION;
-    }
-
-    @Override
-    public boolean hasIdentity() {
-        return info.identity;
+        return info != null && !isOutdated;
     }
 
     @Override
@@ -216,9 +209,6 @@ public final class Postgres implements Dialect {
 
     @Override
     public Set<Integer> enterAll(List<Call> calls) throws Exception {
-        if (!isCurrent()) {
-            return Set.of();
-        }
         ArrayNode listed = Json.MAPPER.createArrayNode();
         for (Call call : calls) {
             ArrayNode arguments = listed.addArray().add(call.xid()).add(call.branch());
@@ -257,27 +247,6 @@ public final class Postgres implements Dialect {
         return (String) application.useBeforeWork(connection -> call(connection, function, values));
     }
 
-    @Override
-    public Optional<String> joiningProblem() {
-        try {
-            if (!canJoin) {
-                canJoin =
-                        (Boolean)
-                                decisions.use(
-                                        connection ->
-                                                Database.query(
-                                                        connection,
-                                                        "SELECT to_regproc(?) IS NOT NULL",
-                                                        info.schema + ".concordat_join"));
-            }
-        } catch (Exception e) {
-            return Optional.of(Failure.of(e).reason());
-        }
-        return canJoin
-                ? Optional.empty()
-                : Optional.of("joined transactions need newer functions: " + INSTALL);
-    }
-
     /** The work's own connection may have a role that cannot call the function. */
     Catalog catalog() throws SQLException {
         Catalog known = catalog;
@@ -285,11 +254,7 @@ public final class Postgres implements Dialect {
             try {
                 known = Catalog.parse(decide("catalog"));
             } catch (Exception e) {
-                if (Failure.of(e).state().equals(UNDEFINED_FUNCTION)) {
-                    known = Catalog.parse("{}");
-                } else {
-                    throw new SQLException(Failure.of(e).reason(), "08000", e);
-                }
+                throw new SQLException(Failure.of(e).reason(), "08000", e);
             }
             catalog = known;
         }
@@ -324,20 +289,16 @@ public final class Postgres implements Dialect {
 
     private String answer(String operation, Call call, String reason, String state)
             throws Exception {
-        if (hasUse(call)) {
+        if (call.body().has("use")) {
             String body = call.body().toString();
             return decide("answer_call", operation, call.xid(), call.branch(), reason, state, body);
         }
         return decide("answer", operation, call.xid(), call.branch(), reason, state);
     }
 
-    private boolean hasUse(Call call) {
-        return hasIdentity() && call.body().has("use");
-    }
-
     @Override
     public Optional<String> checkAbort(Call call) throws Exception {
-        if (!hasUse(call)) {
+        if (!call.body().has("use")) {
             return Optional.empty();
         }
         return Optional.ofNullable(
@@ -416,23 +377,9 @@ public final class Postgres implements Dialect {
 
     @Override
     public Blockers.Answer blockers() throws Exception {
-        Boolean isKnown = knowsBlockers;
-        if (isKnown == null) {
-            String name = qualified("blockers");
-            isKnown = (Boolean) decisions.use(own -> Database.query(own, MAY_CALL, name));
-            knowsBlockers = isKnown;
-        }
-        if (!isKnown) {
-            return Blockers.Answer.UNKNOWN;
-        }
-        try {
-            Set<String> xids = new HashSet<>();
-            Json.parse(decide("blockers")).forEach(xid -> xids.add(xid.asText()));
-            return new Blockers.Answer(xids, true);
-        } catch (SQLException e) {
-            knowsBlockers = null; // a restore may have brought an older schema
-            throw e;
-        }
+        Set<String> xids = new HashSet<>();
+        Json.parse(decide("blockers")).forEach(xid -> xids.add(xid.asText()));
+        return new Blockers.Answer(xids, true);
     }
 
     @Override
@@ -451,17 +398,7 @@ public final class Postgres implements Dialect {
 
     @Override
     public JsonNode outcomes(ArrayNode branches) throws Exception {
-        if (isCurrent()) {
-            return Json.parse(decide("outcomes", branches.toString()));
-        }
-        return Json.parse(
-                (String)
-                        decisions.use(
-                                connection ->
-                                        Database.query(
-                                                connection,
-                                                OUTCOMES_OF_VERSION_1,
-                                                branches.toString())));
+        return Json.parse(decide("outcomes", branches.toString()));
     }
 
     @Override
@@ -513,34 +450,35 @@ public final class Postgres implements Dialect {
     }
 
     @Override
-    public Optional<String> receive(Connection connection, String consumer, InboxRecord record)
+    public String callInbox(Connection connection, String function, Object... values)
             throws SQLException {
-        if (!mayReceive) {
-            if (Database.query(connection, "SELECT to_regproc(?)::text", qualified("receive"))
-                            == null
-                    || !(Boolean) call(connection, "may_receive")) {
-                return Optional.empty();
-            }
-            mayReceive = true;
+        if (!mayConsume) {
+            checkInbox(connection);
+            mayConsume = true;
         }
         try {
-            return Optional.of(
-                    callInbox(connection, "receive", record.receiveArguments(consumer, false)));
+            return Objects.toString(call(connection, function, values), null);
         } catch (SQLException e) {
-            mayReceive = false; // a restore may have brought an older schema
+            mayConsume = false; // a restore may have brought an older schema
             throw e;
         }
     }
 
-    @Override
-    public boolean seen(Connection connection, String consumer, InboxRecord record)
-            throws SQLException {
-        return (Boolean) call(connection, "seen", record.seenArguments(consumer));
-    }
-
-    @Override
-    public String callInbox(Connection connection, String function, Object... values)
-            throws SQLException {
-        return Objects.toString(call(connection, function, values), null);
+    /** It reads the role first, because a missing function ends the transaction. */
+    private void checkInbox(Connection connection) throws SQLException {
+        String role = role(connection);
+        String sql = INBOX_READINESS.formatted(qualified("revision"), qualified("may_receive"));
+        try {
+            if ((Boolean)
+                    Database.query(
+                            connection, sql, qualified("inbox_state"), qualified("inbox_retry"))) {
+                return;
+            }
+        } catch (SQLException e) {
+            if (!LACKS_FUNCTION.contains(String.valueOf(e.getSQLState()))) {
+                throw e;
+            }
+        }
+        throw Outages.mark(new Failure.Explained(Dialect.outdated(role)));
     }
 }

@@ -10,7 +10,6 @@ import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Part;
-import concordat.internal.shared.PartFailure;
 
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -27,7 +26,6 @@ final class PostgresTransaction implements WorkTransaction {
 
     private final Postgres database;
     private final boolean mayPrepare;
-    private final boolean hasIdentity;
     private String ending;
     private boolean mayBePrepared;
     private boolean hasStandby;
@@ -36,7 +34,6 @@ final class PostgresTransaction implements WorkTransaction {
     PostgresTransaction(Postgres database, boolean mayPrepare) {
         this.database = database;
         this.mayPrepare = mayPrepare;
-        this.hasIdentity = database.hasIdentity();
     }
 
     @Override
@@ -76,7 +73,7 @@ final class PostgresTransaction implements WorkTransaction {
     }
 
     private boolean passesBody(Call call) {
-        return hasIdentity && (call.body().has("use") || call.body().has("undoes"));
+        return call.body().has("use") || call.body().has("undoes");
     }
 
     private String claimSql(Call call) {
@@ -171,20 +168,11 @@ final class PostgresTransaction implements WorkTransaction {
 
     @Override
     public JsonNode join(Connection connection, Call call, Part.Access access) throws SQLException {
-        try {
-            Object text =
-                    database.call(
-                            connection, "open_part", call.xid(), call.participant(), access.word());
-            opened = text == null ? null : Json.parse((String) text);
-            return opened;
-        } catch (SQLException e) {
-            if (Postgres.UNDEFINED_FUNCTION.equals(e.getSQLState())) {
-                throw new PartFailure(
-                        PartFailure.Code.UNAVAILABLE,
-                        "joined transactions need newer functions: " + Postgres.INSTALL);
-            }
-            throw e;
-        }
+        Object text =
+                database.call(
+                        connection, "open_part", call.xid(), call.participant(), access.word());
+        opened = text == null ? null : Json.parse((String) text);
+        return opened;
     }
 
     /** A rollback would drop a notification silently, and the prepare refuses it. */

@@ -199,9 +199,6 @@ final class Inquiries {
      */
     private String ballot(Call call, long ageMs) throws Exception {
         Dialect database = dialects.connect();
-        if (!database.isCurrent()) {
-            return "";
-        }
         long overdueMs = ageMs - settings.grace().toMillis();
         JsonNode round = database.propose(call, (int) Math.min(overdueMs, Integer.MAX_VALUE));
         if (round.has("requests")) {

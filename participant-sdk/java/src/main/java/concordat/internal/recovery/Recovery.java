@@ -262,7 +262,7 @@ public final class Recovery {
         List<JsonNode> branches = new ArrayList<>();
         database.inDoubt(settings.grace).forEach(branches::add);
         int prepared = branches.size();
-        if (isRegistering && database.isCurrent() && !functions.reservationNames().isEmpty()) {
+        if (isRegistering && !functions.reservationNames().isEmpty()) {
             database.reservationsInDoubt(functions.reservationNames(), settings.grace)
                     .forEach(branches::add);
         }
