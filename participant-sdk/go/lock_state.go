@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"net/http"
-	"strconv"
 
 	"example.org/concordat.git/participant-sdk/go/internal/locks"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -21,7 +20,7 @@ type LockState struct {
 	Holders []LockHolder
 	// Waiting counts the claims in the queue.
 	Waiting int
-	// Version changes with the holders and their metadata. Nodes before 0.4.0 leave it empty.
+	// Version changes with the holders and their metadata.
 	Version string
 }
 
@@ -67,12 +66,7 @@ func (l *Locks) Follow(ctx context.Context, name string) iter.Seq2[LockState, er
 }
 
 // unlessQuery makes a node hold its answer back while the lock has this state.
-func (s LockState) unlessQuery() string {
-	if s.Version == "" {
-		return "?unless_token=" + strconv.FormatInt(s.Token, 10)
-	}
-	return "?unless_version=" + s.Version
-}
+func (s LockState) unlessQuery() string { return "?unless_version=" + s.Version }
 
 func (l *Locks) readState(ctx context.Context, name, unlessQuery string) (LockState, error) {
 	request := l.nodes.NewRequest(http.MethodGet, locks.Path(name)+unlessQuery, nil)

@@ -130,10 +130,10 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 	}
 	return nil, &TransactionError{
 		XID: xid, Reason: d.AbortReason(), kind: ErrAborted,
-		isConflict: d.IsConflict(), isForgotten: d.IsReasonForgotten(),
+		isConflict: d.Conflict, isForgotten: d.IsReasonForgotten(),
 	}
 }
 
 func statusOf(d *client.Document, xid string) *Status {
-	return &Status{xid, d.State, d.Outcome, d.AbortReason(), d.IsConflict(), d.IsComplete(), d.Results(), d.Text}
+	return &Status{xid, d.State, d.Outcome, d.AbortReason(), d.Conflict, d.IsComplete(), d.Results(), d.Text}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -20,7 +19,7 @@ func HasOutcome(d *Document) bool {
 type Document struct {
 	State, Outcome, Reason, Detail string
 	CreatedAt                      string `json:"created_at"`
-	Conflict                       *bool
+	Conflict                       bool
 	Branches                       []struct {
 		Step   string
 		Result json.RawMessage
@@ -58,15 +57,6 @@ func (d *Document) Rejection() string {
 }
 
 func (d *Document) IsComplete() bool { return d.State == shared.Committed || d.State == shared.Aborted }
-
-func (d *Document) IsConflict() bool {
-	if d.Conflict != nil {
-		return *d.Conflict
-	}
-	// Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
-	_, refusal, _ := strings.Cut(d.Detail, ": ")
-	return d.Reason == "participant_refused" && strings.HasPrefix(refusal, shared.ConflictMark)
-}
 
 func (d *Document) AbortReason() string {
 	if d.Detail != "" || d.Outcome != shared.Aborted {

@@ -26,7 +26,7 @@ var WarnUnreserved = sync.OnceFunc(func() {
 
 // IsReasonForgotten is true if the group remembers only that a participant has refused.
 func (d *Document) IsReasonForgotten() bool {
-	return d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.IsConflict()
+	return d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.Conflict
 }
 
 // NextXID returns the xid of the run that may follow this one, or "".
@@ -34,7 +34,7 @@ func (d *Document) NextXID(xid string) string {
 	suffix := RunNumber.FindString(xid)
 	run, _ := strconv.Atoi(strings.TrimPrefix(suffix, "."))
 	next := strings.TrimSuffix(xid, suffix) + "." + strconv.Itoa(max(run, 1)+1)
-	if (d.IsConflict() || d.IsReasonForgotten()) && shared.ValidXID.MatchString(next) {
+	if (d.Conflict || d.IsReasonForgotten()) && shared.ValidXID.MatchString(next) {
 		return next
 	}
 	return ""

@@ -165,10 +165,10 @@ final class LockSession {
             try {
                 return claim(body.deepCopy().put("under", outer.get().claim()), wait);
             } catch (LockException e) {
-                if (!e.code().equals("claim-ended") && !e.code().equals("invalid-request")) {
+                if (!e.code().equals("claim-ended")) {
                     throw e;
                 }
-                // The outer hold has ended in the meantime, or the nodes are too old to know of it.
+                // The outer hold has ended in the meantime.
             }
         }
         return claim(body, wait);

@@ -154,8 +154,7 @@ public final class Locks implements AutoCloseable {
                                 pathOf(name) + query,
                                 "token",
                                 query.isEmpty() ? 0 : LockCalls.LONGEST_HOLD_SECONDS);
-                String member = lock.has("version") ? "version" : "token";
-                query = "?unless_" + member + "=" + encode(lock.path(member).asText());
+                query = "?unless_version=" + encode(lock.path("version").asText());
                 List<LockHolder> holders = LockHolder.allOf(lock);
                 if (!holders.equals(known)) {
                     known = holders;

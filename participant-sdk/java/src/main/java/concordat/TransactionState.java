@@ -35,14 +35,7 @@ public record TransactionState(String xid, JsonNode answer) {
      * Returns true if the transaction is aborted, and the same work may succeed under a new xid.
      */
     public boolean conflict() {
-        if (answer.path("conflict").isBoolean()) {
-            return answer.path("conflict").booleanValue();
-        }
-        // Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
-        String[] nameAndRefusal = answer.path("detail").asText().split(": ", 2);
-        return answer.path("reason").asText().equals("participant_refused")
-                && nameAndRefusal.length == 2
-                && nameAndRefusal[1].startsWith("retryable: ");
+        return answer.path("conflict").booleanValue();
     }
 
     /** Returns why the transaction was decided, or an empty text. */

@@ -70,13 +70,9 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
             throw Outages.mark(owners.apply(xid).exceptions().notBegun().apply(xid, e.reason()));
         }
         if (response.status() != 201) {
-            String hint =
-                    response.status() == 400
-                            ? " (joined transactions need coordinators of version 0.5.0)"
-                            : "";
             throw Outages.markBy(
                     response,
-                    owners.apply(xid).exceptions().notBegun().apply(xid, response.detail() + hint));
+                    owners.apply(xid).exceptions().notBegun().apply(xid, response.detail()));
         }
     }
 
