@@ -29,8 +29,6 @@ type Group struct {
 	Name string
 	// Coordinators has the base URLs of the group's nodes, separated by commas.
 	Coordinators string
-	// Adding is true while requests that the group would get may have gone to another group.
-	Adding bool
 }
 
 // groupList has the rules by which an xid belongs to a group.
@@ -39,8 +37,6 @@ type groupList []Group
 func (l groupList) check() error {
 	if len(l) == 0 {
 		return errors.New("the list needs at least one group")
-	} else if l[0].Adding {
-		return errors.New("the first group keeps the locks, so it cannot be new: add groups at the end of the list")
 	}
 	owners := map[string]int{}
 	for index, group := range l {
@@ -66,11 +62,6 @@ func (l groupList) ranked(key string) groupList {
 		first, second := sha256.Sum256([]byte(one.Name+":"+key)), sha256.Sum256([]byte(other.Name+":"+key))
 		return bytes.Compare(second[:], first[:])
 	})
-}
-
-// establishedOwner returns the owner of the key among the groups that are not being added.
-func (l groupList) establishedOwner(key string) Group {
-	return slices.DeleteFunc(l.ranked(key), func(group Group) bool { return group.Adding })[0]
 }
 
 // placed returns the xid under which the group runs a request.

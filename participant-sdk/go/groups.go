@@ -8,12 +8,9 @@ import (
 	"net/http"
 	"slices"
 
-	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
-
-const movedTo = "moved_to_group"
 
 // Groups spreads transactions over several groups of coordinators. Any goroutine may use it.
 //
@@ -67,35 +64,13 @@ func (g *Groups) Submit(ctx context.Context, xid, key string, submission Submiss
 	return route.Client.Submit(ctx, route.XID, submission)
 }
 
-// Route returns the client and the xid with which to begin or repeat a transaction. For a group that is being added,
-// it first claims the xid at the previous owner. The error is a [*TransactionError] of the kind [ErrNotBegun].
-func (g *Groups) Route(ctx context.Context, xid, key string) (Route, error) {
+// Route returns the client and the xid with which to begin or repeat a transaction. It sends nothing.
+// The error is a [*TransactionError] of the kind [ErrNotBegun].
+func (g *Groups) Route(_ context.Context, xid, key string) (Route, error) {
 	if fixed, err := g.fixed(xid); err != nil || fixed.Client != nil {
 		return fixed, err
 	}
-	owner := g.list.ranked(cmp.Or(key, xid))[0]
-	if !owner.Adding {
-		return g.in(owner, xid), nil
-	}
-	previous := g.list.establishedOwner(cmp.Or(key, xid))
-	old := g.in(previous, xid)
-	// An empty transaction that aborts at once. Its rare protocol identifies it after the group has dropped its metadata.
-	claim := shared.MustJSON(map[string]any{
-		"protocol": "3pc", "mode": "interactive", "timeout": "1ms", "metadata": map[string]string{movedTo: owner.Name},
-	})
-	found, err := old.Client.nodes.NewExchange(http.MethodPut, old.XID, "", []byte(claim)).Fetch(ctx, client.HasState)
-	isOutage := err != nil
-	if err == nil && found.IsRejection() && found.Code != "xid-reused" && found.Code != "xid-closed" {
-		err, isOutage = errors.New(found.Rejection()), found.IsOutage()
-	}
-	switch {
-	case err != nil:
-		reason := "the group " + previous.Name + " has not released the xid: " + err.Error()
-		return Route{}, &TransactionError{XID: xid, Reason: reason, kind: ErrNotBegun, isOutage: isOutage}
-	case isClaim(found.Text): // a group that has aborted the xid after an inquiry answers any body with that abort
-		return g.in(owner, xid), nil
-	}
-	return old, nil
+	return g.in(g.list.ranked(cmp.Or(key, xid))[0], xid), nil
 }
 
 // Find returns the route of an existing transaction. It only reads. The errors are those of [Client.Status].
@@ -159,7 +134,7 @@ func (g *Groups) fixed(xid string) (Route, error) {
 
 func (g *Groups) newJoinedXID() string {
 	xid := shared.RandomID()
-	return g.list.placed(g.list.establishedOwner(xid), xid)
+	return g.list.placed(g.list.ranked(xid)[0], xid)
 }
 
 func (g *Groups) joinedOwner(xid string) *Client {
@@ -169,6 +144,7 @@ func (g *Groups) joinedOwner(xid string) *Client {
 // asGroups lets a client serve joined transactions, as the only group.
 func (c *Client) asGroups() *Groups { return &Groups{groupList{{}}, map[string]*Client{"": c}} }
 
+// isClaim is true for the empty transaction with which a client up to 0.9.0 has moved an xid. Nodes keep those.
 func isClaim(answer json.RawMessage) bool {
 	var found struct {
 		Protocol, Mode, Outcome string
@@ -178,5 +154,5 @@ func isClaim(answer json.RawMessage) bool {
 	if json.Unmarshal(answer, &found) != nil || found.Protocol != "3pc" || found.Mode != "interactive" {
 		return false
 	}
-	return found.Outcome == shared.Aborted && len(found.Branches) == 0 || found.Metadata[movedTo] != ""
+	return found.Outcome == shared.Aborted && len(found.Branches) == 0 || found.Metadata["moved_to_group"] != ""
 }

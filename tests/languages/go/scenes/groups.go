@@ -16,13 +16,12 @@ var keptNodes sync.Map
 type groupList []struct {
 	Name         string
 	Coordinators []string
-	Adding       bool
 }
 
 func (l groupList) groups() (groups []concordat.Group) {
 	for _, one := range l {
 		urls := strings.Join(one.Coordinators, ",")
-		groups = append(groups, concordat.Group{Name: one.Name, Coordinators: urls, Adding: one.Adding})
+		groups = append(groups, concordat.Group{Name: one.Name, Coordinators: urls})
 	}
 	return groups
 }

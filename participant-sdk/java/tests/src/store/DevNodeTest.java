@@ -18,7 +18,8 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 class DevNodeTest {
     @Test
     void springBindsTheGroupsToClientsAndJoinedTransactions() {
-        try (DevNode node = DevNode.start()) {
+        try (DevNode node = DevNode.start();
+                DevNode second = DevNode.start()) {
             assertThat(node.client().status("order-17")).isEmpty();
             new ApplicationContextRunner()
                     .withConfiguration(
@@ -28,15 +29,11 @@ class DevNodeTest {
                             "concordat.groups[0].name=a",
                             "concordat.groups[0].coordinators=" + node.url(),
                             "concordat.groups[1].name=b",
-                            "concordat.groups[1].coordinators=http://127.0.0.1:1,http://127.0.0.1:2",
-                            "concordat.groups[1].adding=true")
+                            "concordat.groups[1].coordinators=http://127.0.0.1:1," + second.url())
                     .run(
                             context -> {
                                 Groups groups = context.getBean(Groups.class);
                                 assertThat(groups.route("order-2").xid()).isEqualTo("order-2._b");
-                                assertThat(node.client().status("order-2"))
-                                        .as("the claim")
-                                        .isPresent();
                                 String xid =
                                         context.getBean(Joining.class)
                                                 .transaction(
@@ -44,7 +41,8 @@ class DevNodeTest {
                                                         none ->
                                                                 TransactionContext.xid()
                                                                         .orElseThrow());
-                                assertThat(node.client().status(xid).orElseThrow().committed())
+                                DevNode owner = xid.endsWith("._b") ? second : node;
+                                assertThat(owner.client().status(xid).orElseThrow().committed())
                                         .isTrue();
                             });
         }

@@ -11,9 +11,8 @@ import java.util.List;
  * @param name matches `[a-z0-9-]{1,16}`. It decides which keys the group gets, so it must never
  *     change
  * @param coordinators the base URLs of the group's nodes
- * @param adding true while requests that the group would get may have gone to another group
  */
-public record Group(String name, List<String> coordinators, boolean adding) {
+public record Group(String name, List<String> coordinators) {
 
     /**
      * Checks the name and the URLs.
@@ -33,13 +32,8 @@ public record Group(String name, List<String> coordinators, boolean adding) {
         }
     }
 
-    /** Returns an established group. */
+    /** Returns a group with these nodes. */
     public static Group of(String name, String... coordinators) {
-        return new Group(name, List.of(coordinators), false);
-    }
-
-    /** Returns a group that is being added. */
-    public static Group beingAdded(String name, String... coordinators) {
-        return new Group(name, List.of(coordinators), true);
+        return new Group(name, List.of(coordinators));
     }
 }

@@ -1,20 +1,14 @@
 package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.internal.client.Exchange;
-import concordat.internal.client.Exchange.Message;
 import concordat.internal.client.GroupList;
-import concordat.internal.events.Outages;
-import concordat.internal.shared.Json;
-import concordat.internal.shared.Requests.Response;
 
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.UnaryOperator;
 
 /**
@@ -25,9 +19,6 @@ import java.util.function.UnaryOperator;
  * <p>Sharding is beta: see docs/reference/stability.md.
  */
 public final class Groups {
-    private static final String MOVED_TO = "moved_to_group";
-    private static final Set<String> TAKEN = Set.of("xid-reused", "xid-closed");
-
     /** The client of a transaction's group, and the xid to pass to that client. */
     public record Route(Client client, String xid) {}
 
@@ -89,13 +80,12 @@ public final class Groups {
     }
 
     /**
-     * Returns the client and the xid with which to begin or repeat a transaction. For a group that
-     * is being added, it first claims the xid at the previous owner, and blocks meanwhile.
+     * Returns the client and the xid with which to begin or repeat a transaction. It sends nothing.
      *
-     * @throws NotBegun the xid is invalid, or the previous owner has not answered
+     * @throws NotBegun the xid is invalid
      */
     public Route route(String xid, String key) {
-        return fixed(xid).orElseGet(() -> choose(xid, keyOf(xid, key)));
+        return fixed(xid).orElseGet(() -> in(list.ranked(keyOf(xid, key)).get(0), xid));
     }
 
     /** Runs {@link #find(String, String)} with the xid as the key. */
@@ -154,48 +144,13 @@ public final class Groups {
         return group.map(one -> new Route(clients.get(one), xid));
     }
 
-    private Route choose(String xid, String key) {
-        Group owner = list.ranked(key).get(0);
-        if (!owner.adding()) {
-            return in(owner, xid);
-        }
-        Group previous = list.establishedOwner(key);
-        Route old = in(previous, xid);
-        String failure = "the group " + previous.name() + " has not released the xid: ";
-        Response response;
-        try {
-            Message claim = new Message("PUT", old.xid, "", claimFor(owner), 0);
-            response = nodes.get(previous).exchange().request(claim, Exchange::isAccepted);
-        } catch (TransactionException e) {
-            throw Outages.mark(new NotBegun(xid, failure + e.reason()));
-        }
-        if (response.isRejection() && !TAKEN.contains(response.code())) {
-            throw Outages.markBy(response, new NotBegun(xid, failure + response.detail()));
-        }
-        // A group that has aborted the xid after an inquiry answers any body with that abort.
-        return isClaim(response.body()) ? in(owner, xid) : old;
-    }
-
-    /**
-     * Returns an empty transaction that aborts at once. Its rare protocol identifies it after the
-     * group has dropped its metadata.
-     */
-    private static String claimFor(Group owner) {
-        ObjectNode claim =
-                Json.object()
-                        .put("protocol", "3pc")
-                        .put("mode", "interactive")
-                        .put("timeout", "1ms");
-        claim.putObject("metadata").put(MOVED_TO, owner.name());
-        return claim.toString();
-    }
-
+    /** A client up to 0.9.0 has moved an xid with such an empty transaction. Nodes keep those. */
     private static boolean isClaim(JsonNode transaction) {
         boolean isEmptyAbort =
                 transaction.path("outcome").asText().equals("aborted")
                         && transaction.path("branches").isEmpty();
         return transaction.path("protocol").asText().equals("3pc")
                 && transaction.path("mode").asText().equals("interactive")
-                && (isEmptyAbort || transaction.path("metadata").has(MOVED_TO));
+                && (isEmptyAbort || transaction.path("metadata").has("moved_to_group"));
     }
 }

@@ -29,9 +29,6 @@ public record GroupList(List<Group> all) {
         all = List.copyOf(all);
         if (all.isEmpty()) {
             throw new IllegalArgumentException("the list needs at least one group");
-        } else if (all.get(0).adding()) {
-            throw new IllegalArgumentException(
-                    "the first group keeps the locks, so it cannot be new: add groups at the end of the list");
         }
         Set<String> seen = new HashSet<>();
         for (Group group : all) {
@@ -56,11 +53,6 @@ public record GroupList(List<Group> all) {
                 .sorted(Map.Entry.comparingByKey(Comparator.reverseOrder()))
                 .map(Map.Entry::getValue)
                 .toList();
-    }
-
-    /** Returns the owner of the key among the groups that are not being added. */
-    public Group establishedOwner(String key) {
-        return ranked(key).stream().filter(group -> !group.adding()).findFirst().orElseThrow();
     }
 
     /**
@@ -96,7 +88,7 @@ public record GroupList(List<Group> all) {
                 xid -> nodes.get(namedBy(xid).orElse(first())),
                 () -> {
                     String xid = Ids.randomId();
-                    return placed(establishedOwner(xid), xid);
+                    return placed(ranked(xid).get(0), xid);
                 });
     }
 
