@@ -127,10 +127,6 @@ ExitCode check_guarantees(const Settings& given, const std::vector<std::string>&
     });
     const auto answer = fetch_report(session, request);
     surveyor.join();
-    if (!answer && answer.error() == ExitCode::not_found) {
-        fmt::print(stderr, "concordat: a check needs nodes of version 0.6.0\n");
-        return ExitCode::outcome_unknown;
-    }
     if (const std::string split = describe_other_groups(survey); !split.empty()) {
         fmt::print(stderr, "concordat: {}\n", split);
         return ExitCode::unhealthy;

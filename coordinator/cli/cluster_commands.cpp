@@ -17,23 +17,6 @@
 namespace concordat::cli {
 namespace {
 
-constexpr std::uint64_t level_of_stamps = 6;
-
-void add_waits_and_level(GroupFindings& findings, const Settings& settings) {
-    const auto view = parse(findings.best->body);
-    if (!view || number_in(*view, "newest_level") < level_of_stamps) {
-        return; // a node before 0.6.0
-    }
-    add_waits_to(findings, settings, findings.best->url);
-    if (!view->contains("stamp") && !view->contains("is_dev")) {
-        findings.notes.push_back(
-            fmt::format("below feature level {}, the cluster cannot tell its branches from those "
-                        "of a lost cluster. When the upgrade of all nodes is final, run concordat "
-                        "cluster raise-level --reason TEXT --yes",
-                        level_of_stamps));
-    }
-}
-
 ExitCode show_cluster(Session& session) {
     if (session.settings().curl) {
         const auto printed = session.send({.target = "/v1/cluster"});
@@ -54,7 +37,7 @@ ExitCode show_cluster(Session& session) {
     print_cluster(json ? shown->body : combined_view(survey, *shown), json, versions);
     GroupFindings findings = findings_of(survey);
     if (findings.decides) {
-        add_waits_and_level(findings, session.settings());
+        add_waits_to(findings, session.settings(), findings.best->url);
     }
     print_findings(findings);
     return findings.decides && findings.troubles.empty() ? ExitCode::ok : ExitCode::unhealthy;
@@ -90,22 +73,17 @@ void add_transfer(CommandLine& line, CLI::App& group) {
 void add_raise_level(CommandLine& line, CLI::App& group) {
     auto consent = std::make_shared<Consent>();
     CLI::App& command = *group.add_subcommand(
-        "raise-level", "Finalize an upgrade by raising the feature level. This rules out a "
-                       "downgrade. Save a backup afterwards");
+        "raise-level", "Do nothing, because a leader raises the feature level itself");
     add_consent(command, *consent);
     line.on(command, [consent](Session& session) {
-        if (auto missing =
-                missing_consent(*consent, "ends the way back to versions before 0.6.0")) {
+        if (auto missing = missing_consent(*consent, "asks for feature level 6")) {
             return *missing;
         }
-        const std::string level = std::to_string(level_of_stamps);
         return carry_out(session,
                          {.method = "PUT",
                           .target = "/v1/cluster/level",
-                          .body = reason_body(consent->reason, {{"level", level}})},
-                         "the group has level " + level +
-                             ", and no node can go back to a version before 0.6.0. Save a backup "
-                             "now: concordat cluster save FILE");
+                          .body = reason_body(consent->reason, {{"level", "6"}})},
+                         "the cluster has feature level 6 or above");
     });
 }
 

@@ -272,7 +272,7 @@ std::string answer_body(const AnswerArguments& arguments) {
                            {"undo", Json(arguments.undo).dump()},
                            {"done", Json(arguments.is_done).dump()},
                            {"result", arguments.result.empty() ? "null" : arguments.result}});
-    if (arguments.call != 0) { // nodes before 0.6.0 reject the member
+    if (arguments.call != 0) {
         body.insert(1, fmt::format(R"("call":{},)", arguments.call));
     }
     return body;
@@ -319,7 +319,6 @@ std::optional<ClusterFacts> cluster_facts(const std::string& body) {
     }
     ClusterFacts facts{cell(*document, "role"),
                        !cell(*document, "leader_id").empty(),
-                       flag(*document, "replayed"),
                        flag(*document, "draining"),
                        cell(*document, "refuses"),
                        {},

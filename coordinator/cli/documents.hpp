@@ -89,7 +89,6 @@ struct TransactionFacts {
 struct ClusterFacts {
     std::string role;
     bool has_leader = false;
-    bool replayed = false;
     bool draining = false;
     std::string refuses;             ///< why new transactions are refused; empty: they are not
     std::set<std::uint64_t> members; ///< those with a vote

@@ -30,42 +30,18 @@ std::string name_nodes(const Ids& ids) {
                                          fmt::join(ids.begin(), ids.end() - 1, ", "), ids.back());
 }
 
-bool have_other_group_ids(const GroupView& one, const GroupView& other) {
-    return !one.group_id.empty() && !other.group_id.empty() && one.group_id != other.group_id;
-}
-
-/// Two groups may both be led by their node 1. During an election one group may name two leaders.
-bool have_one_leader(const GroupView& one, const GroupView& other) {
-    const ListedNode* const leader = one.find(one.leader);
-    const ListedNode* const same = other.find(one.leader);
-    return leader != nullptr && same != nullptr && other.leader != 0 &&
-           (leader->peer_address == same->peer_address || leader->api_url == same->api_url) &&
-           (one.leader == other.leader || (one.term != other.term && same->connected));
-}
-
 /// Two followers may never have met, but both know the disk of a third member.
 bool are_of_one_group(const GroupView& one, const GroupView& other) {
-    if (one.disk().empty() || other.disk().empty()) {
-        return !have_other_group_ids(one, other) &&
-               (have_one_leader(one, other) || have_one_leader(other, one));
-    }
     return std::ranges::any_of(one.nodes, [&other](const ListedNode& node) {
         const ListedNode* const same = other.find(node.id);
         return same != nullptr && !node.disk.empty() && node.disk == same->disk;
     });
 }
 
-/// For nodes that nothing links. An older node without a leader proves nothing.
-bool are_comparable(const GroupView& one, const GroupView& other) {
-    return (!one.disk().empty() && !other.disk().empty()) ||
-           (one.leader != 0 && other.leader != 0) || have_other_group_ids(one, other);
-}
-
-bool holds_for_a_pair(const Group& one, const Group& other,
-                      bool (*test)(const GroupView&, const GroupView&)) {
+bool are_linked(const Group& one, const Group& other) {
     return std::ranges::any_of(one, [&](const Witness& left) {
         return std::ranges::any_of(
-            other, [&](const Witness& right) { return test(*left.view, *right.view); });
+            other, [&](const Witness& right) { return are_of_one_group(*left.view, *right.view); });
     });
 }
 
@@ -78,7 +54,7 @@ std::vector<Group> groups_named(const Survey& survey, const std::string& cluster
         }
         Group joined{{&answer, &*answer.view}};
         for (auto group = linked.begin(); group != linked.end();) {
-            if (holds_for_a_pair(*group, joined, are_of_one_group)) {
+            if (are_linked(*group, joined)) {
                 joined.insert(joined.end(), group->begin(), group->end());
                 group = linked.erase(group);
             } else {
@@ -87,18 +63,7 @@ std::vector<Group> groups_named(const Survey& survey, const std::string& cluster
         }
         linked.push_back(std::move(joined));
     }
-    std::vector<Group> groups;
-    for (Group& group : linked) {
-        const auto possible = std::ranges::find_if(groups, [&group](const Group& other) {
-            return !holds_for_a_pair(group, other, are_comparable);
-        });
-        if (possible == groups.end()) {
-            groups.push_back(std::move(group));
-        } else {
-            possible->insert(possible->end(), group.begin(), group.end());
-        }
-    }
-    return groups;
+    return linked;
 }
 
 /// The group of `shown`. A node that is no member belongs with the only group of its name.

@@ -4,7 +4,7 @@
 // decides, which members are out, and which nodes bring it back.
 //
 // Why disks: a restored group keeps its group id, and an upgraded group has none. Nodes of one
-// group know each other's disks. Nodes before 0.5.0 name none; their group ids and leaders count.
+// group know each other's disks.
 //
 // Threading: pure functions, except print_findings(), which writes to stderr.
 

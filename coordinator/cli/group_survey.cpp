@@ -107,11 +107,6 @@ const ListedNode* GroupView::find(std::uint64_t node) const {
     return found == nodes.end() ? nullptr : &*found;
 }
 
-std::string GroupView::disk() const {
-    const ListedNode* const self = find(id);
-    return self == nullptr ? std::string() : self->disk;
-}
-
 std::optional<GroupView> read_group_view(const std::string& body) {
     const auto document = parse(body);
     if (!document || number_in(*document, "node_id") == 0) {
@@ -119,7 +114,6 @@ std::optional<GroupView> read_group_view(const std::string& body) {
     }
     GroupView view;
     view.cluster = cell(*document, "cluster");
-    view.group_id = cell(*document, "group_id");
     view.version = cell(*document, "version");
     view.refuses = cell(*document, "refuses");
     view.trouble = cell(*document, "trouble");
@@ -140,15 +134,11 @@ std::optional<GroupView> read_group_view(const std::string& body) {
             view.newcomers.push_back(newcomer.get<std::uint64_t>());
         }
     }
-    const bool names_voters = !view.voters.empty(); // not before 0.5.0
     for (const Json& node : items(*document, "nodes")) {
         const std::uint64_t id = number_in(node, "id");
         view.nodes.push_back({id, cell(node, "api_url"), cell(node, "peer_address"),
                               cell(node, "disk"), cell(node, "trouble"),
                               id == view.id || cell(node, "connected") == "true"});
-        if (!names_voters && cell(node, "votes") != "false") {
-            view.voters.push_back(id);
-        }
     }
     return view;
 }

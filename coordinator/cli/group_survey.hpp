@@ -24,7 +24,7 @@ struct ListedNode {
     std::uint64_t id = 0;
     std::string api_url;
     std::string peer_address;
-    std::string disk; ///< empty: never met, or the answering node is older than 0.5.0
+    std::string disk; ///< empty: never met
     std::string trouble;
     bool connected = false; ///< true for the answering node
 };
@@ -32,7 +32,6 @@ struct ListedNode {
 /// What one node says.
 struct GroupView {
     std::string cluster;
-    std::string group_id;
     std::string version;
     std::string refuses;
     std::string trouble;
@@ -48,8 +47,6 @@ struct GroupView {
     std::vector<std::uint64_t> newcomers; ///< nodes with an empty disk that call this one
 
     [[nodiscard]] const ListedNode* find(std::uint64_t node) const;
-    /// Of the answering node; empty before 0.5.0.
-    [[nodiscard]] std::string disk() const;
     [[nodiscard]] bool is_member() const { return !is_new && !has_left; }
 };
 [[nodiscard]] std::optional<GroupView> read_group_view(const std::string& body);

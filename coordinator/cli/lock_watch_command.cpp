@@ -34,12 +34,6 @@ std::string text_of_holders(const Json& lock) {
     return text.empty() ? "(free)" : wire::plain_text(text, std::string::npos);
 }
 
-/// The query to which the answer comes when it is another one. Nodes before 0.4.0 have no versions.
-std::string query_unless(const Json& lock) {
-    const std::string version = cell(lock, "version");
-    return version.empty() ? "?unless_token=" + cell(lock, "token") : "?unless_version=" + version;
-}
-
 ExitCode watch_lock(Session& session, const std::string& lock) {
     const std::string path = "/v1/locks/" + transport::percent_encode(lock);
     std::string seen;
@@ -51,7 +45,7 @@ ExitCode watch_lock(Session& session, const std::string& lock) {
     for (std::string query;;) {
         const auto document = answer ? parse(answer->body) : std::nullopt;
         if (document) {
-            query = query_unless(*document);
+            query = "?unless_version=" + cell(*document, "version");
         }
         if (document && query != seen) {
             seen = query;
@@ -63,7 +57,6 @@ ExitCode watch_lock(Session& session, const std::string& lock) {
         } else if (!document) {
             fmt::print(stderr, "concordat: waiting: {}\n", answer ? answer->body : answer.error());
             std::this_thread::sleep_for(between_questions);
-            query.clear(); // the next leader may be older, and know no versions
         }
         answer = ask_any(session, {.target = path + query,
                                    .headers = {{"Prefer", query.empty() ? "wait=0" : "wait=30"}}});

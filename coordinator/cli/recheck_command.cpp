@@ -50,13 +50,6 @@ void print_lost_commits(const Json& recheck) {
     }
 }
 
-/// Of a finished recheck. Nodes before 0.6.0 do not say it.
-bool reaches_back(const Json& recheck) {
-    return recheck.contains("reaches_back")
-               ? cell(recheck, "reaches_back") == "true"
-               : number_in(recheck, "checked") > number_in(recheck, "lost_count");
-}
-
 /// Says how far the list can be trusted. Only a finished recheck that reaches back far enough and
 /// has no losses is a success.
 ExitCode summarize_recheck(const Json& recheck, const std::string& name) {
@@ -88,7 +81,7 @@ ExitCode summarize_recheck(const Json& recheck, const std::string& name) {
             "concordat: only {} are listed. The participant's table concordat_alarm has all\n",
             listed);
     }
-    if (!reaches_back(recheck)) {
+    if (cell(recheck, "reaches_back") != "true") {
         fmt::print(stderr,
                    "concordat: older commits may be lost too. The check reaches back only to {}, "
                    "and finds no commit of that age in the database.\n"
@@ -120,22 +113,14 @@ ExitCode follow_recheck(Session& session, const RecheckArguments& arguments) {
     }
     std::string last_error;
     Json recheck = parse(answer->body).value_or(Json::object());
-    // Below level 6 a new leader has no recheck. It is started again, but only once, because an
-    // operator may have cleared it.
-    for (bool has_restarted = false;
-         cell(recheck, "state") != "finished" && std::chrono::steady_clock::now() < deadline;) {
-        const bool is_gone = cell(recheck, "state") != "running";
-        if (is_gone && has_restarted) {
-            break;
-        }
+    while (cell(recheck, "state") == "running" && std::chrono::steady_clock::now() < deadline) {
         if (std::string error = cell(recheck, "last_error");
             !error.empty() && error != last_error) {
             fmt::print(stderr, "concordat: a call of {} has failed: {}\n", arguments.name, error);
             last_error = std::move(error);
         }
         std::this_thread::sleep_for(std::chrono::milliseconds{250});
-        if (auto next = session.send(is_gone ? start : read)) {
-            has_restarted = has_restarted || is_gone;
+        if (auto next = session.send(read)) {
             answer = std::move(next);
             recheck = parse(answer->body).value_or(Json::object());
         } else if (!is_passing_failure(next.error())) {

@@ -3,7 +3,6 @@
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/dated_backups.hpp"
 #include "coordinator/cli/documents.hpp"
-#include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/written_file.hpp"
 #include "coordinator/log/backup_file.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -11,14 +10,10 @@
 #include <fmt/format.h>
 
 #include <cerrno>
-#include <chrono>
-#include <cstdint>
 #include <cstring>
 #include <expected>
 #include <memory>
-#include <random>
 #include <string>
-#include <thread>
 #include <utility>
 
 namespace concordat::cli {
@@ -39,78 +34,16 @@ struct NoBackup {
     std::string reason;
 };
 
-/// An answer with a status below 400, or with the status `also`.
-std::expected<ApiAnswer, NoBackup> get_from(Session& session, const std::string& server,
-                                            const std::string& target, int also = 0) {
-    auto answer = session.ask(server, {.target = target});
+std::expected<ApiAnswer, NoBackup> fetch_state(Session& session, const std::string& server,
+                                               const SaveArguments& arguments) {
+    auto answer = session.ask(server, {.target = arguments.target()});
     if (!answer) {
         return std::unexpected(NoBackup{ExitCode::unreachable, std::move(answer.error())});
     }
-    if (answer->status >= 400 && answer->status != also) {
+    if (answer->status >= 400) {
         return std::unexpected(NoBackup{exit_code_for(answer->status), describe_problem(*answer)});
     }
     return std::move(*answer);
-}
-
-std::uint64_t applied_index_in(const ApiAnswer& cluster) {
-    return parse(cluster.body).value_or(Json::object()).value("applied_index", std::uint64_t{0});
-}
-
-/// Does for a node before 0.5.0 what newer nodes do themselves. A linearizable read makes the
-/// leader commit an entry, and the node must get beyond the position that the leader had before.
-std::expected<void, NoBackup> confirm_older_node(Session& session, const std::string& server,
-                                                 bool stale) {
-    auto own = get_from(session, server, "/v1/cluster");
-    if (!own) {
-        return std::unexpected(own.error());
-    }
-    const ClusterFacts facts = cluster_facts(own->body).value_or(ClusterFacts{});
-    if (!facts.replayed) {
-        return std::unexpected(NoBackup{
-            .reason = "this node has not replayed its log. To rescue its state, stop it and run "
-                      "concordatd --save FILE with its usual settings"});
-    }
-    if (stale) {
-        return {};
-    }
-    if (!facts.has_leader) {
-        return std::unexpected(NoBackup{.reason = "this node knows no leader, so its state may be "
-                                                  "old. --stale saves it without confirmation"});
-    }
-    // Nodes before 0.4.0 do not know this parameter.
-    const auto leaders = get_from(session, server, "/v1/cluster?consistency=leader");
-    const std::uint64_t before = applied_index_in(leaders ? *leaders : *own);
-    std::random_device device;
-    const auto read = get_from(
-        session, server, fmt::format("/v1/transactions/backup-{}-{}", device(), device()), 404);
-    if (!read) {
-        return std::unexpected(read.error());
-    }
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{10};
-    while (own && applied_index_in(*own) <= before) {
-        if (std::chrono::steady_clock::now() > deadline) {
-            return std::unexpected(NoBackup{.reason = "this node does not follow the leader"});
-        }
-        std::this_thread::sleep_for(std::chrono::milliseconds{50});
-        own = get_from(session, server, "/v1/cluster");
-    }
-    if (!own) {
-        return std::unexpected(own.error());
-    }
-    return {};
-}
-
-std::expected<ApiAnswer, NoBackup> fetch_state(Session& session, const std::string& server,
-                                               const SaveArguments& arguments) {
-    constexpr int unknown_parameter = 400; // of nodes before 0.5.0
-    auto answer = get_from(session, server, arguments.target(), unknown_parameter);
-    if (!answer || answer->status != unknown_parameter) {
-        return answer;
-    }
-    if (const auto confirmed = confirm_older_node(session, server, arguments.stale); !confirmed) {
-        return std::unexpected(confirmed.error());
-    }
-    return get_from(session, server, "/v1/node/state");
 }
 
 ExitCode store_state(const ApiAnswer& state, const log::BackupFacts& facts,

@@ -50,10 +50,6 @@ std::expected<ApiAnswer, ExitCode> ask_for_list(Session& session, ListParameters
                 return *answer;
             }
             stale = *answer;
-        } else if (answer && !has_chosen &&
-                   describe_problem(*answer).contains("order is not a known parameter")) {
-            parameters.erase("order"); // the leader runs a version before 0.4.0
-            break;
         }
     }
     if (stale) {

@@ -263,10 +263,8 @@ void add_waits_to(GroupFindings& findings, Settings settings, const std::string&
     const auto answer = session.ask(url, {.target = "/v1/waits"});
     const auto list = parse_waits(answer && answer->status == 200 ? answer->body : "");
     if (!list) {
-        const bool is_older_node = answer && answer->status == 404;
-        (is_older_node ? findings.notes : findings.troubles)
-            .push_back("the waits could not be listed: " +
-                       (answer ? describe_problem(*answer) : answer.error()));
+        findings.troubles.push_back("the waits could not be listed: " +
+                                    (answer ? describe_problem(*answer) : answer.error()));
         return;
     }
     std::vector<Json> waits = items(*list, "items"); // those that need attention come first

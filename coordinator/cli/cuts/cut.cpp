@@ -32,8 +32,6 @@ CutFailure refusal_of_cut(const ApiAnswer& answer) {
     } else if (answer.status == 401 || answer.status == 403) {
         failure.remedy =
             "A snapshot needs the role cut or operator, and a restore point needs operator";
-    } else if (answer.status == 404) {
-        failure.remedy = "Consistent snapshots need coordinators of version 0.5.0 or later";
     }
     return failure;
 }

@@ -159,8 +159,6 @@ CutFailure unknown_owner(const std::string& name, const RegisteredParticipant& p
     std::string remedy = "Compare the URL with the service's, and add --unchecked " + name;
     if (!participant.database.empty() && !identity.grant.empty()) {
         remedy = "As the owner, run: " + identity.grant;
-    } else if (!participant.is_plain) {
-        remedy += ". Ids need feature level 6, and a library and tables of version 0.6.0";
     }
     return database_failure(ExitCode::refused, name,
                             "no id shows that it belongs to this participant", std::move(remedy));

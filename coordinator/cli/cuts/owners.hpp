@@ -1,7 +1,7 @@
 #pragma once
 
 // Which participants use the databases of a cut. The registry has the id of each participant's
-// database from level 6, and the database has it in concordat_identity.
+// database, and the database has it in concordat_identity.
 //
 // Snapshots and restore points cover a whole database, so the tables of all its schemas count.
 //

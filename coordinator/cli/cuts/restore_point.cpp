@@ -255,17 +255,17 @@ Json databases_of(const log::RestorePoint& point) {
     return databases;
 }
 
-/// The point is usable without this record, which older groups cannot store.
+/// The point is usable without this record.
 void record_point(Session& session, const log::RestorePoint& point) {
     const Json body{
         {"name", point.name}, {"databases", databases_of(point)}, {"without", point.without}};
     const auto answer =
         ask_any(session, {.method = "PUT", .target = "/v1/restore-point", .body = body.dump()});
     if (!answer) {
-        fmt::print(stderr,
-                   "concordat: note: the point is complete, but the cluster has not recorded it, "
-                   "which needs feature level 6: {}\n",
-                   answer.error());
+        fmt::print(
+            stderr,
+            "concordat: note: the point is complete, but the cluster has not recorded it: {}\n",
+            answer.error());
     }
 }
 

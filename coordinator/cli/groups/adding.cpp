@@ -20,10 +20,8 @@ std::unexpected<ExitCode> refuse_to_add(const std::string& why) {
     return std::unexpected(ExitCode::refused);
 }
 
-std::string needs_level(const std::string& name) {
-    return fmt::format("shard {} runs with --dev, or is below feature level 6. Start it without "
-                       "--dev, or run concordat cluster raise-level --reason TEXT --yes there",
-                       name);
+std::string runs_with_dev(const std::string& name) {
+    return fmt::format("shard {} runs with --dev. Start it without that option", name);
 }
 
 bool begins_with(const std::vector<ListedGroup>& list, const std::vector<ListedGroup>& start) {
@@ -90,7 +88,7 @@ private:
             return {};
         }
         if (view->id.empty()) {
-            return refuse_to_add(needs_level(wanted_.first));
+            return refuse_to_add(runs_with_dev(wanted_.first));
         }
         if (wanted_.name == wanted_.first) {
             return refuse_to_add("the shard at --server is called " + wanted_.first +
@@ -122,7 +120,7 @@ private:
             return std::unexpected(view.error());
         }
         if (view->id.empty()) {
-            return refuse_to_add(needs_level(wanted_.name));
+            return refuse_to_add(runs_with_dev(wanted_.name));
         }
         for (const std::string& url : wanted_.urls) {
             const auto answer = session.ask(url, {.target = "/v1/groups"});

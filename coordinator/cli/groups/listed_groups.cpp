@@ -26,9 +26,6 @@ GroupsView groups_in(const std::string& body) {
 std::expected<GroupsView, ExitCode> read_groups(Session& session) {
     const auto answer = session.send({.target = "/v1/groups"});
     if (!answer) {
-        if (answer.error() == ExitCode::not_found) {
-            fmt::print(stderr, "concordat: that is not the base URL of a node of 0.6.0 or later\n");
-        }
         return std::unexpected(answer.error());
     }
     if (!parse(answer->body).value_or(Json::object()).contains("groups")) {

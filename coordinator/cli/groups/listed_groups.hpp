@@ -25,7 +25,7 @@ struct ListedGroup {
 
 /// What one group says.
 struct GroupsView {
-    std::string id; ///< its own; empty below level 6
+    std::string id; ///< its own; empty with --dev
     std::uint64_t xid_number = 0;
     std::vector<ListedGroup> groups{}; ///< empty: it is alone
 };

@@ -14,8 +14,7 @@ constexpr std::string_view letters_and_digits =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 constexpr const char* last_run = ".999999";
 
-/// The name belongs to its lock. One that begins with it is taken as it is, as version 0.3.0 does
-/// with all names: so machines of both versions do a job once.
+/// Returns the xid of a stored note. A name that begins with its lock is the xid itself.
 std::string transaction_for(const std::string& lock, const std::string& name) {
     if (name.size() > lock.size() && name.starts_with(lock) &&
         std::string_view(".-_").contains(name[lock.size()]) && Xid::parse(name + last_run)) {
@@ -42,10 +41,7 @@ bool DoneOnce::is_valid(const std::string& name) {
 
 ClientResult<bool> DoneOnce::is_done() {
     const auto known = locks_.was_done(lock_, name_);
-    if (!known && known.error().code != "route-not-found") {
-        return std::unexpected(known.error());
-    }
-    return known && *known ? known : is_committed();
+    return !known || *known ? known : is_committed();
 }
 
 ClientResult<bool> DoneOnce::is_committed() {
@@ -64,17 +60,7 @@ ClientResult<bool> DoneOnce::is_committed() {
 }
 
 ClientResult<void> DoneOnce::note() {
-    const auto known = locks_.note_done(lock_, name_);
-    const bool is_new_to_them =
-        !known && (known.error().code == "route-not-found" || known.error().code == "not-ready");
-    if (!is_new_to_them && (!known || transaction_ != name_)) {
-        return known;
-    }
-    auto noted = client_.begin({.xid = xid()});
-    if (noted) {
-        noted = client_.commit(xid());
-    }
-    return noted ? ClientResult<void>{} : std::unexpected(noted.error());
+    return locks_.note_done(lock_, name_);
 }
 
 Xid DoneOnce::xid() const {

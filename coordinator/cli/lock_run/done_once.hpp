@@ -2,8 +2,8 @@
 
 // `--once`: the coordinators remember what was done under a lock (concordat::Locks::was_done).
 //
-// Version 0.3.0 remembers it by transactions without branches. So names that such a machine may use
-// as well are noted both ways, and all of them where a coordinator is older than 0.4.0.
+// A log may also hold notes as transactions without branches, which version 0.3.0 wrote. They are
+// still read, because their jobs would otherwise run twice.
 
 #include <concordat/client.hpp>
 #include <concordat/locks.hpp>

@@ -54,7 +54,7 @@ void print_troubles(const Json& status) {
     if (troubles == status.end() || !troubles->is_object() || troubles->empty()) {
         return;
     }
-    // Relays before 0.9.0 do not tell their name.
+    // A relay that has not answered is known only by its URL.
     const char* const name = status.contains("instance") ? "instance" : "url";
     std::vector<Row> rows{{"TROUBLE", status.contains(name) ? "of " + cell(status, name) : ""}};
     for (const auto& [subject, text] : troubles->items()) {

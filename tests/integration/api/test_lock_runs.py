@@ -201,6 +201,18 @@ def test_once_belongs_to_its_lock(job, cluster, tmp_path):
     assert job.lines() == ["reports", "invoices"]
 
 
+def test_a_job_that_an_old_log_notes_as_a_transaction_does_not_run_again(job, cluster):
+    """Version 0.3.0 committed a transaction without branches, and numbered the attempts after an aborted one."""
+    transactions, lock = f"{cluster.nodes[0].url}/v1/transactions", f"report{uuid.uuid4().hex}"
+    for xid, ending in (("monday", "commit"), ("tuesday", "abort"), ("tuesday.2", "commit"), ("friday", "abort")):
+        assert call("PUT", f"{transactions}/{lock}-{xid}", {"mode": "interactive"}).status == 201
+        assert call("POST", f"{transactions}/{lock}-{xid}/{ending}", {}).status == 200
+    for day in ("monday", "tuesday", "friday", "sunday"):
+        assert job(f"echo {day} >> out", "--once", f"{lock}-{day}", lock=lock).wait(30) == 0
+    assert job.lines() == ["friday", "sunday"]
+    assert call("GET", f"{transactions}/{lock}-sunday").status == 404
+
+
 def test_a_node_that_never_answers(job, tmp_path):
     """It accepts connections and stands still. The others renew the lock in time."""
     (tmp_path / "group").mkdir()

@@ -325,13 +325,11 @@ def test_an_unknown_level_stops_the_start():
     assert "node.level" in done.stderr
 
 
-def test_the_status_fails_without_the_waits_unless_the_node_is_older(api):
+def test_the_status_fails_without_the_waits(api):
     view = api("GET", "/v1/cluster").json
     view["nodes"][0].pop("api_url", None)
     with Stub(lambda _, path, *__: (200, view if path == "/v1/cluster" else {})) as node:
         assert "waits could not be listed" in concordat(node, "cluster", "status", code=UNHEALTHY).stderr
-        del view["newest_level"], view["stamp"]
-        assert concordat(node, "cluster", "status").stderr == ""
 
 
 def test_resolving_all_fails_if_the_list_is_incomplete():

@@ -10,7 +10,7 @@ namespace concordat::cli {
 namespace {
 
 /// Node `id` of a group with the members 1, 2, …, whose disks are the letters of `disks`; '?' is a
-/// disk that the node has not met, and all of them are for a node before 0.5.0.
+/// disk that the node has not met.
 NodeAnswer member(std::uint64_t id, std::uint64_t leader, const std::string& disks,
                   const std::string& site = "a") {
     GroupView view;
@@ -77,18 +77,6 @@ TEST(GroupFindings, take_no_outsider_for_a_group) {
         is_split({member(1, 1, "abc"), with(alone, [](auto& view) { view.has_left = true; })}));
     EXPECT_FALSE(
         is_split({member(1, 1, "abc"), with(alone, [](auto& view) { view.cluster = "bank"; })}));
-}
-
-TEST(GroupFindings, compare_older_nodes_by_group_id_and_leader) {
-    EXPECT_FALSE(is_split({member(1, 1, "???"), member(2, 1, "abc"), member(3, 0, "???")}));
-    EXPECT_FALSE(is_split({member(1, 1, "???"), member(2, 0, "abc")}));
-    EXPECT_FALSE(
-        is_split({member(1, 1, "???"), with(member(2, 2, "???"), [](auto& view) { ++view.term; })}))
-        << "an election";
-    EXPECT_TRUE(is_split({member(3, 0, "???"), member(1, 1, "???"), member(2, 2, "???")}));
-    EXPECT_TRUE(is_split({member(1, 1, "???"), member(1, 1, "???", "b")}));
-    EXPECT_TRUE(is_split({with(member(1, 1, "???"), [](auto& view) { view.group_id = "1"; }),
-                          with(member(2, 0, "???"), [](auto& view) { view.group_id = "2"; })}));
 }
 
 TEST(GroupFindings, tell_a_node_that_is_cut_off_from_a_group_that_stands_still) {
