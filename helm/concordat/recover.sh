@@ -151,7 +151,7 @@ done
 name=$1 action=$2 first=$3
 shift 3
 
-resize=$(from_chart resize) || fail "$name is no group of a chart from 0.6.0 on. Check the namespace, or upgrade the chart"
+resize=$(from_chart resize) || fail "$name is no cluster of this chart. Check the namespace, or upgrade the chart"
 [[ -n $replicas ]] || replicas=$(kube get statefulset "$name" --output 'jsonpath={.spec.replicas}')
 ((replicas > 0)) || replicas=$(kube get statefulset "$name" --output 'jsonpath={.metadata.annotations.concordat/resume}')
 [[ $replicas == [1-5] ]] || fail "the group is paused. Say with --replicas how many nodes shall start"

@@ -7,7 +7,7 @@ group:
 image:
   # An image with concordatd, concordat and concordat-relay in /usr/bin, such as the one that the Dockerfile builds.
   repository: concordat
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. The chart needs 0.9.0 or later.
   tag: ""
   # "sha256:…", used instead of the tag.
   digest: ""
@@ -26,7 +26,7 @@ commonLabels: {}
 commonAnnotations: {}
 # The name of the Concordat cluster. Nodes reject peers with a different name. The default is the release's name.
 clusterName: ""
-# Set it to 6 to finalize an upgrade by raising the feature level. You cannot downgrade afterwards. It needs an image from 0.6.0 on.
+# Ignored, because a leader raises the feature level itself.
 level: ""
 
 # TLS certificates, which must cover localhost and the nodes' six Services. By default they come from access.generate or access.initSecret.

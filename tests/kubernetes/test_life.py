@@ -130,7 +130,6 @@ def test_tls_is_switched_on_while_orders_come(start):
 
 
 def test_an_earlier_release_is_upgraded_with_its_own_values(start, earlier):
-    """And follows the number of pods from then on."""
     chart, image = earlier
     release = start(PLAIN, chart, image, has_certificates=False)
     before = release.order("before")

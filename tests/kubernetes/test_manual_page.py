@@ -9,7 +9,6 @@ from pathlib import Path
 
 import manual
 import pytest
-import released
 from cluster import CHART, IMAGE
 from installed_shop import EXAMPLES_IMAGE
 from stack import wait_until
@@ -55,17 +54,15 @@ def test_the_files_of_init_serve_nodes_and_services(tmp_path):
         terminal.remove()
 
 
-@pytest.mark.parametrize("earlier", released.since("0.7.0"), ids=released.VERSIONS.get, indirect=True)
 def test_an_earlier_release_keeps_its_credentials_and_its_service(tmp_path, earlier):
     terminal = Terminal(tmp_path)
     terminal.chart, terminal.image = earlier
-    ordered = "--set config.transactions.prepare_in_order=true"  # 0.7.0 does not have this setting
     try:
-        terminal.follow(manual.block(PAGE, "access.generate").replace(ordered, ""))
+        terminal.follow(manual.block(PAGE, "access.generate"))
         check_with_a_service(terminal)
         before = terminal.credentials()
         terminal.chart, terminal.image = CHART, IMAGE
-        terminal.follow(f"{UPGRADE} --set image.repository=REGISTRY/concordat {ordered}")
+        terminal.follow(f"{UPGRADE} --set image.repository=REGISTRY/concordat")
         images = "kubectl get pods shop-1 shop-2 shop-3 --output jsonpath='{.items[*].spec.containers[0].image}'"
         assert terminal.follow(images).split() == [IMAGE] * 3
         assert terminal.credentials() == before

@@ -166,6 +166,16 @@ def test_a_project_of_version_0_3_finds_what_it_took_for_granted(installed, tmp_
         assert re.search(f"Boost: .*{expected}", told), told
 
 
+@pytest.mark.parametrize(("wanted", "is_found"), [("0.9", "1"), ("0.10", "1"), ("100.0", "0")])
+def test_the_version_of_the_package_compares_as_numbers(wanted, is_found, tmp_path):
+    shutil.copy(BUILD / "concordat-config-version.cmake", tmp_path)
+    (tmp_path / "concordat-config.cmake").touch()
+    (tmp_path / "find.cmake").write_text(
+        f'find_package(concordat {wanted} CONFIG QUIET PATHS . NO_DEFAULT_PATH)\nmessage(STATUS "${{concordat_FOUND}}")\n',
+        encoding="utf-8")
+    assert run("cmake", "-P", "find.cmake", cwd=tmp_path) == f"-- {is_found}\n"
+
+
 def test_another_project_takes_the_client_alone(tmp_path):
     """By FetchContent: without the libraries of the coordinator, the databases and the tests, and in the language that it needs."""
     (tmp_path / "CMakeLists.txt").write_text(

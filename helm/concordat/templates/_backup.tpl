@@ -29,11 +29,6 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- toYaml $spec -}}
 {{- end -}}
 
-{{/* "true" if the values pin an image that was released before `cluster save --keep` and recover.sh. */}}
-{{- define "concordat.lacksRecovery" -}}
-{{- include "concordat.isImageBefore" (dict "root" . "version" "0.6.0") -}}
-{{- end -}}
-
 {{/* If other containers follow, an init container saves the state, so that they find the new file. */}}
 {{- define "concordat.backupPod" -}}
 {{- $memory := dict "resources" (dict "limits" (dict "memory" .Values.backup.memoryLimit)) -}}
@@ -53,10 +48,7 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- end -}}
 {{- $others = append $others $own -}}
 {{- end -}}
-{{- $arguments := list "cluster" "save" (printf "/backups/%s-latest.state" (include "concordat.name" .)) -}}
-{{- if not (include "concordat.lacksRecovery" .) -}}
-{{- $arguments = concat $arguments (list "--keep" (toString (int .Values.backup.keep))) -}}
-{{- end -}}
+{{- $arguments := list "cluster" "save" (printf "/backups/%s-latest.state" (include "concordat.name" .)) "--keep" (toString (int .Values.backup.keep)) -}}
 {{- $_ := set $save "args" $arguments -}}
 {{- if $others -}}
 {{- $_ = set $spec "initContainers" (append ($spec.initContainers | default list) $save) -}}

@@ -1,5 +1,8 @@
 {{- /* Values that contradict each other: one sentence each, which names the value to change. */}}
 {{- define "concordat.checks" -}}
+{{- if include "concordat.isImageBefore" (dict "root" . "version" "0.9.0") -}}
+{{- fail (printf "image.tag is %q, but this chart needs an image of 0.9.0 or later: set image.tag to %q" .Values.image.tag .Chart.AppVersion) -}}
+{{- end -}}
 {{- include "concordat.checkAccess" . -}}
 {{- include "concordat.checkRelays" . -}}
 {{- if include "concordat.hasGroup" . }}{{ include "concordat.checkGroup" . }}{{ else }}{{ include "concordat.checkWithoutGroup" . }}{{ end -}}
@@ -16,7 +19,6 @@
 {{- fail "`helm test` needs an operator's token: name a Secret with the folder `operator` in access.operatorTokenSecret, or set test.check to false" -}}
 {{- end -}}
 {{- include "concordat.checkRestore" . -}}
-{{- include "concordat.checkVersion" . -}}
 {{- if and .Values.resize.enabled (include "concordat.lacksOperator" .) (include "concordat.usesJobs" .) (include "concordat.changesMembers" .) -}}
 {{- fail (printf "This upgrade changes the members of the group to %d, and nodes take that only from an operator: name the secret of an operator's token in access.operatorTokenSecret" (int .Values.replicas)) -}}
 {{- end -}}
@@ -77,15 +79,12 @@
 
 {{- define "concordat.checkBackup" -}}
 {{- if (.Values.backup).enabled -}}
-{{- $tag := include "concordat.pinnedVersion" . -}}
 {{- if not (and .Values.backup.schedule .Values.backup.keep .Values.backup.image) -}}
 {{- fail "backup.schedule, backup.keep or backup.image is empty: set it, or upgrade with --reset-then-reuse-values to get the defaults" -}}
 {{- else if include "concordat.lacksOperator" . -}}
 {{- fail "backup.enabled is true, and only an operator may save the group's state: name the secret of an operator's token in access.operatorTokenSecret" -}}
 {{- else if and .Values.backup.existingClaim .Values.backup.storageClassName -}}
 {{- fail "backup.existingClaim already has its storage class: remove backup.storageClassName" -}}
-{{- else if and $tag (semverCompare "<0.5.0" $tag) -}}
-{{- fail (printf "image.tag is %q, and that version may replace a good backup by an empty one: set image.tag to %q" $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -133,16 +132,6 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- else if $down -}}
 {{- fail (printf "Pod %s is not ready, and this upgrade would stop another one: wait until it is ready. If the upgrade repairs it, set updateStrategy.type to \"OnDelete\" and delete that pod (docs/operating/kubernetes-operations.md)" $down) -}}
 {{- end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-
-{{/* Nodes of an earlier version would not start with settings that they do not know. */}}
-{{- define "concordat.checkVersion" -}}
-{{- $tag := include "concordat.pinnedVersion" . -}}
-{{- if and (include "concordat.followsPods" .) $tag -}}
-{{- if semverCompare "<0.4.0" $tag -}}
-{{- fail (printf "image.tag is %q, and nodes of that version do not follow the number of pods: set image.tag to %q, or resize.by to \"jobs\"" $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -24,7 +24,6 @@
 {{- define "concordat.config" -}}
 {{- $node := dict "cluster_name" (.Values.clusterName | default .Release.Name) "data_directory" "/var/lib/concordat" "drain_notice" .Values.drainNotice -}}
 {{- $_ := set $node "members" (include "concordat.members" . | fromYamlArray) -}}
-{{- with .Values.level }}{{ $_ = set $node "level" (int .) }}{{ end -}}
 {{- $log := dict "peer_listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.peer)) -}}
 {{- $api := dict "listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.api)) "insecure" .Values.acceptUnencryptedTraffic -}}
 {{- if (include "concordat.access" . | fromYaml).existingSecret -}}
@@ -45,23 +44,15 @@
 {{- $_ = set $usual "api" (dict "enforce_owners" true) -}}
 {{- $_ = set $usual "participants" (dict "protect_names" true) -}}
 {{- end -}}
-{{- /* Nodes that do not ask Kubernetes also return with kept volumes. An image that may be older than the setting does not get it. */}}
-{{- $version := .Values.image.tag | default (ternary "" .Chart.AppVersion (not (not .Values.image.digest))) -}}
-{{- if and (not (include "concordat.followsPods" .)) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $version) (semverCompare ">=0.5.0" $version) -}}
+{{- /* Nodes that do not ask Kubernetes also return with kept volumes. */}}
+{{- if not (include "concordat.followsPods" .) -}}
 {{- $_ = set $usual.node "rejoin" true -}}
 {{- end -}}
 {{- $own := dict "node" $node "api" $api "log" $log "tls" $tls "participants" $participants -}}
 {{- if include "concordat.followsPods" . -}}
 {{- $_ = set $own "kubernetes" (dict "stateful_set" (printf "%s/%s" .Release.Namespace (include "concordat.name" .))) -}}
 {{- end -}}
-{{- $all := mergeOverwrite $usual (deepCopy .Values.config) $own -}}
-{{- /* An earlier image, as in a rollback, would not start with this setting. */}}
-{{- if include "concordat.isImageBefore" (dict "root" . "version" "0.7.0") }}{{ $_ = unset $all.participants "protect_names" }}{{ end -}}
-{{- if and $all.transactions (include "concordat.isImageBefore" (dict "root" . "version" "0.8.0")) -}}
-{{- $_ = unset $all.transactions "prepare_in_order" -}}
-{{- if not $all.transactions }}{{ $_ = unset $all "transactions" }}{{ end -}}
-{{- end -}}
-{{- toYaml $all -}}
+{{- toYaml (mergeOverwrite $usual (deepCopy .Values.config) $own) -}}
 {{- end -}}
 
 {{/* A node that stops has this long: what the values say, and never less than it needs to drain. */}}

@@ -31,16 +31,10 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
 {{- end -}}
 
-{{/* Prints image.tag if it is a version, and no digest replaces it. */}}
-{{- define "concordat.pinnedVersion" -}}
-{{- if not .Values.image.digest }}{{ regexFind "^v?[0-9]+[.][0-9]+[.][0-9]+$" (.Values.image.tag | default "") }}{{ end -}}
-{{- end -}}
-
-{{/* Prints "true" if the values pin an image that is older than both `version` and the chart. Also takes root. */}}
+{{/* Prints "true" if image.tag is a version before `version`, and no digest replaces it. Also takes root. */}}
 {{- define "concordat.isImageBefore" -}}
-{{- with include "concordat.pinnedVersion" .root -}}
-{{- if and (semverCompare (print "<" $.version) .) (semverCompare (print "<" $.root.Chart.AppVersion) .) }}true{{ end -}}
-{{- end -}}
+{{- $tag := regexFind "^v?[0-9]+[.][0-9]+[.][0-9]+$" (.root.Values.image.tag | default "") -}}
+{{- if and $tag (not .root.Values.image.digest) }}{{ if semverCompare (print "<" .version) $tag }}true{{ end }}{{ end -}}
 {{- end -}}
 
 {{/* Host name of the node with this ordinal; ordinals start at 1 and are the node ids. */}}

@@ -69,10 +69,9 @@ def test_containers_for_backups_run_only_there_and_only_ours_gets_the_token():
     assert [variable["name"] for variable in point["env"]] == ["TZ", "ORDERS"]
 
 
-def test_the_command_prunes_unless_the_image_is_too_old():
-    for tag, keep in (("", ["--keep", "24"]), ("0.5.0", [])):
-        [save] = backup_pod(render({**BACKUP, "image": {"tag": tag}}))["containers"]
-        assert save["args"] == ["cluster", "save", "/backups/shop-latest.state", *keep]
+def test_the_command_prunes():
+    [save] = backup_pod(render(BACKUP))["containers"]
+    assert save["args"] == ["cluster", "save", "/backups/shop-latest.state", "--keep", "24"]
 
 
 def test_backups_outlive_the_release():

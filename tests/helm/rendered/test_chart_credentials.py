@@ -52,16 +52,11 @@ def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> Non
     assert needed_secrets(generated) <= set(secrets(generated))
 
 
-def test_prepares_are_ordered_only_on_request_and_not_with_an_earlier_image(generated: list[dict]) -> None:
+def test_prepares_are_ordered_only_on_request(generated: list[dict]) -> None:
     assert "transactions" not in settings_of(generated)
     assert "transactions" not in settings_of(render(FROM_INIT))
     ordered = {**FROM_INIT, "config": {"transactions": {"prepare_in_order": True}}}
     assert settings_of(render(ordered))["transactions"] == {"prepare_in_order": True}
-    assert "transactions" not in settings_of(render({**ordered, "image": {"tag": "0.7.0"}}))
-
-
-def test_an_earlier_image_gets_no_protected_names() -> None:
-    assert "protect_names" not in settings_of(render({**FROM_INIT, "image": {"tag": "0.5.0"}}))["participants"]
 
 
 def test_explicit_values_win() -> None:
@@ -196,7 +191,6 @@ def test_cert_manager_replaces_only_the_certificates() -> None:
     [
         ({}, ["check"]),
         ({"backup": {"enabled": True}}, ["check", "--accept", "no-backup"]),
-        ({"backup": {"enabled": True}, "image": {"tag": "0.5.0"}}, ["check"]),
         ({"replicas": 1, "test": {"accept": ["no-standby"]}}, ["check", "--accept", "no-standby,no-spare-node"]),
     ],
 )

@@ -23,7 +23,6 @@ ALONE = {"group": {"enabled": False}, "relay": RELAY}
     pytest.param({**PLAIN, "ingress": {"enabled": True, "tlsSecret": "way-in"}}, "ingress.host", id="ingress without host"),
     pytest.param({**PLAIN, "httpRoute": {"enabled": True}}, "httpRoute.parentRefs", id="route without gateway"),
     pytest.param({**PLAIN, "ports": {"peer": 8700}}, "ports.peer", id="one port for two"),
-    pytest.param({**PLAIN, "image": {"tag": "0.3.0"}}, "image.tag", id="nodes that do not follow the pods"),
     pytest.param({**PLAIN, "relay": {"enabled": True}}, "relay.config.kafka.bootstrap_servers", id="relay without broker"),
     pytest.param({**PLAIN, "relays": {"stock": {}}}, "relays.stock.config.kafka.bootstrap_servers", id="second relay without broker"),
     pytest.param({**PLAIN, "relays": {"stock": {"config": {"kafka": RELAY["config"]["kafka"]}}}},
@@ -35,7 +34,6 @@ ALONE = {"group": {"enabled": False}, "relay": RELAY}
     pytest.param({**ALONE, "restore": {"file": "shop-latest.state"}}, "group.enabled", id="restore without group"),
     pytest.param({**ALONE, "ingress": {"enabled": True}}, "group.enabled", id="ingress without group"),
     pytest.param({**BACKUP, "access": {"existingSecret": "callers"}}, "access.operatorTokenSecret", id="backup without token"),
-    pytest.param({**BACKUP, "image": {"tag": "0.4.0"}}, "image.tag", id="backup by an old image"),
     pytest.param({**PLAIN, "backup": {"enabled": True, "schedule": ""}}, "backup.schedule", id="backup without schedule"),
     pytest.param({**PLAIN, "backup": {"enabled": True, "existingClaim": "own", "storageClassName": "fast"}},
                  "backup.storageClassName", id="own claim with a class"),
@@ -44,6 +42,20 @@ def test_a_contradiction_names_the_value(values, named):
     said = [line for line in refusal(values).splitlines() if "Error: " in line]
     assert len(said) == 1
     assert named in said[0]
+
+
+@pytest.mark.parametrize("values", [PLAIN, ALONE], ids=["nodes", "relays alone"])
+@pytest.mark.parametrize("tag", ["0.8.0", "v0.8.12", "0.1.0"])
+def test_an_image_before_0_9_0_is_refused(values, tag):
+    assert "this chart needs an image of 0.9.0 or later" in refusal({**values, "image": {"tag": tag}})
+
+
+@pytest.mark.parametrize("image", [
+    {"tag": "0.9.0"}, {"tag": "0.10.0"}, {"tag": "v0.11.2"}, {"tag": "1.0.0"}, {"tag": "stable"},
+    {"tag": "0.8.0", "digest": "sha256:" + "0" * 64},
+])
+def test_the_version_of_an_image_compares_as_numbers(image):
+    assert render({**PLAIN, "image": image})
 
 
 def test_settings_of_the_relay_may_come_from_its_environment():

@@ -135,7 +135,7 @@ def test_tables_are_not_made_before_the_objects_that_their_job_needs():
     assert set(hooks(own)) == {"", "post-install,post-upgrade"}
     assert set(hooks(own, "--is-upgrade")) == {"", "post-install,post-upgrade"}
     assert set(hooks(ALL, "--is-upgrade")) == {"", "pre-install,post-upgrade"}
-    assert hooks(own)[""] != hooks({**own, "image": {"tag": "0.5.1"}})[""]
+    assert hooks(own)[""] != hooks({**own, "image": {"tag": "0.10.1"}})[""]
 
 
 def test_a_slow_node_or_relay_is_not_killed():

@@ -1,4 +1,4 @@
-"""Values of released charts give the same release as before, and Kubernetes takes what they change."""
+"""Values of the last released chart give the same release as before, and Kubernetes takes what they change."""
 
 from __future__ import annotations
 
@@ -7,14 +7,13 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-import matrix
 import needs
 import pytest
 import released
 import yaml
 from rendering import CHART, SOURCE, of_kind, render, run, settings_of
 
-RELEASED = {version: commit for commit, version in released.VERSIONS.items()}
+LAST = released.RELEASES[-1].commit
 CHANGEABLE = {"replicas", "template", "updateStrategy", "persistentVolumeClaimRetentionPolicy", "minReadySeconds", "ordinals"}
 
 
@@ -35,11 +34,11 @@ class Upgrade:
     after: list[dict]
 
 
-@pytest.fixture(scope="module", params=matrix.draw("values of released charts", RELEASED, 2))
-def upgrades(request, tmp_path_factory) -> dict[str, Upgrade]:
-    needs.history(RELEASED[request.param])
+@pytest.fixture(scope="module")
+def upgrades(tmp_path_factory) -> dict[str, Upgrade]:
+    needs.history(LAST)
     folder = tmp_path_factory.mktemp("released")
-    archive = subprocess.run(["git", "-C", SOURCE, "archive", RELEASED[request.param], "helm/concordat"], capture_output=True, check=True)
+    archive = subprocess.run(["git", "-C", SOURCE, "archive", LAST, "helm/concordat"], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     chart = folder / "helm/concordat"
     return {name: Upgrade(chart, values, render(values, chart=chart), render(values, "--is-upgrade"))
@@ -89,14 +88,14 @@ def test_old_values_keep_the_settings_of_nodes(upgrades):
         assert after["node"]["cluster_name"] == before["node"]["cluster_name"]
 
 
-@pytest.mark.parametrize("version", [version for version in RELEASED if version >= "0.3.0"])
-@pytest.mark.sampled("version", keep=4)
-def test_values_that_are_reused_do_not_need_those_of_this_version(version, tmp_path):
-    """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones."""
-    needs.history(RELEASED[version])
+@pytest.mark.parametrize("commit", released.since("0.3.0"), ids=released.VERSIONS.get)
+@pytest.mark.sampled("commit", keep=4)
+def test_values_that_are_reused_do_not_need_those_of_this_version(commit, tmp_path):
+    """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones. So a release can store those of any chart."""
+    needs.history(commit)
     chart = tmp_path / "concordat"
     run("cp", "--recursive", CHART, chart)
-    old = run("git", "-C", SOURCE, "show", f"{RELEASED[version]}:helm/concordat/values.yaml")
+    old = run("git", "-C", SOURCE, "show", f"{commit}:helm/concordat/values.yaml")
     (chart / "values.yaml").write_text(old, encoding="utf-8")
     for example in sorted((CHART / "ci").glob("*-nodes.yaml")):
         assert of_kind(render(example, "--is-upgrade", chart=chart), "StatefulSet")

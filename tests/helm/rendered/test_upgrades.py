@@ -55,7 +55,7 @@ def test_a_step_waits_for_the_one_before(cluster):
     cluster.install(with_phase("accept"))
     cluster.answers["/apis/apps/v1/namespaces/shop/statefulsets/shop"]["status"]["updatedReplicas"] = 1
     assert "kubectl rollout status" in cluster.refusal(with_phase("prefer"))
-    assert cluster.upgrade({**with_phase("accept"), "image": {"tag": "0.4.1"}})
+    assert cluster.upgrade({**with_phase("accept"), "image": {"tag": "0.10.1"}})
     assert cluster.upgrade(PLAIN)
 
 
@@ -87,7 +87,7 @@ def test_another_number_of_pods_changes_nothing_else(cluster):
 
 def test_an_upgrade_stops_no_pod_while_another_is_down(cluster):
     values = by_nodes(PLAIN)
-    newer = {**values, "image": {"tag": "0.5.1"}}
+    newer = {**values, "image": {"tag": "0.10.1"}}
     cluster.install(values)
     cluster.lose(1)
     assert "Pod shop-1 is not ready" in cluster.refusal(newer)
@@ -103,7 +103,7 @@ def test_an_upgrade_stops_no_pod_while_another_is_down(cluster):
 def test_an_upgrade_may_repair_pods_that_are_down(cluster, down):
     cluster.install(by_nodes(PLAIN))
     cluster.lose(*down)
-    assert cluster.upgrade({**by_nodes(PLAIN), "image": {"tag": "0.5.1"}})
+    assert cluster.upgrade({**by_nodes(PLAIN), "image": {"tag": "0.10.1"}})
 
 
 def test_nodes_that_do_not_follow_the_pods_yet_are_resized_by_jobs(cluster):
@@ -154,13 +154,9 @@ def test_scaling_never_deletes_volumes(cluster, by, asked):
         assert kept == {"whenDeleted": "Retain", "whenScaled": "Retain"}
 
 
-@pytest.mark.parametrize(("image", "rejoins"), [
-    ({}, True), ({"tag": "v0.6.1"}, True), ({"tag": "0.4.0"}, False), ({"tag": "stable"}, False),
-    ({"digest": "sha256:" + "0" * 64}, False),
-])
-def test_nodes_that_jobs_resize_rejoin_with_kept_volumes(image, rejoins):
-    """An earlier version would refuse the setting."""
-    assert settings_of(render({**PLAIN, "image": image}))["node"].get("rejoin", False) == rejoins
+@pytest.mark.parametrize("image", [{}, {"tag": "0.9.0"}, {"tag": "stable"}, {"digest": "sha256:" + "0" * 64}])
+def test_nodes_that_jobs_resize_rejoin_with_kept_volumes(image):
+    assert settings_of(render({**PLAIN, "image": image}))["node"]["rejoin"] is True
 
 
 def test_an_upgrade_that_adds_pods_asks_no_node_before(cluster):
@@ -186,7 +182,7 @@ CALLERS = {"tls": TLS, "access": {"existingSecret": "callers"}, **BY_JOBS}
 
 def test_an_upgrade_that_changes_no_members_needs_no_token(cluster):
     cluster.install(CALLERS)
-    assert not of_kind(cluster.upgrade({**CALLERS, "image": {"tag": "0.4.1"}}), "Job")
+    assert not of_kind(cluster.upgrade({**CALLERS, "image": {"tag": "0.10.1"}}), "Job")
 
 
 def test_another_number_of_nodes_asks_for_the_token_by_name(cluster):
@@ -217,7 +213,5 @@ def test_a_statefulset_that_was_taken_away_comes_back_with_larger_volumes(cluste
     assert claim["spec"]["resources"]["requests"]["storage"] == "20Gi"
 
 
-def test_nodes_get_a_level_only_if_it_is_set():
-    """Older images do not know the setting, and would not start."""
-    assert "level" not in settings_of(render(PLAIN))["node"]
-    assert settings_of(render(PLAIN, "--set", "level=6"))["node"]["level"] == 6
+def test_a_stored_level_is_accepted_and_changes_no_setting():
+    assert settings_of(render(PLAIN, "--set", "level=6")) == settings_of(render(PLAIN))

@@ -6,10 +6,8 @@ see the whole group. */}}
 {{- $accepted := (.Values.test).accept | default list }}
 {{- /* The values ask for a single node, and the notes say what that costs. */}}
 {{- if eq (int .Values.replicas) 1 }}{{ $accepted = append $accepted "no-spare-node" }}{{ end }}
-{{- /* The CronJob may not have run since the nodes started. Its failures have their own alert. Earlier nodes do not know this condition. */}}
-{{- if and (.Values.backup).enabled (not (include "concordat.isImageBefore" (dict "root" . "version" "0.7.0"))) }}
-{{- $accepted = append $accepted "no-backup" }}
-{{- end }}
+{{- /* The CronJob may not have run since the nodes started. Its failures have their own alert. */}}
+{{- if (.Values.backup).enabled }}{{ $accepted = append $accepted "no-backup" }}{{ end }}
 {{- $commands = append $commands (ternary (list "check") (list "check" "--accept" (join "," $accepted)) (empty $accepted)) }}
 {{- end }}
 {{- range $weight, $arguments := $commands }}
