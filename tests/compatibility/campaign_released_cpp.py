@@ -1,4 +1,4 @@
-"""The C++ programs of a release build unchanged with today's SDK, even if its major version is the next one."""
+"""The C++ programs of the last release build unchanged with today's SDK, even if its major version is the next one."""
 
 import re
 import shutil
@@ -8,9 +8,8 @@ import manual
 import pytest
 import released
 from library_build import files_of_commit
+from released_manual import LAST
 from stack import SOURCE
-
-pytestmark = pytest.mark.parametrize("commit", released.since("0.7.0"), ids=released.VERSIONS.get)
 
 EXAMPLES = "participant-sdk/examples"
 COMPONENTS = ("service", "mysql", "mysql_inbox", "outbox", "inbox")
@@ -59,15 +58,17 @@ def build(files, installed, folder):
     run("cmake", "--build", "build", "--parallel", "2", cwd=folder)
 
 
-def test_the_first_program_of_the_manual_builds(commit, installed, tmp_path):
-    first = {block.language: block.text for block in reversed(manual.parse(released.text(commit, "docs/sdk/cpp.md")))}
+def test_the_first_program_of_the_manual_builds(installed, tmp_path):
+    first = {
+        block.language: block.text for block in reversed(manual.parse(released.text(LAST.commit, "docs/sdk/cpp.md")))
+    }
     assert "find_package(concordat 0." in first["cmake"]
     build({"main.cpp": first["cpp"], "CMakeLists.txt": first["cmake"]}, installed, tmp_path)
     assert "--database" in run("build/inventory", "--help", cwd=tmp_path)
 
 
-def test_the_examples_build(commit, installed, tmp_path):
-    examples = files_of_commit(commit, [EXAMPLES])
+def test_the_examples_build(installed, tmp_path):
+    examples = files_of_commit(LAST.commit, [EXAMPLES])
     files = {name: content.decode() for name, content in examples.items() if name.endswith((".cpp", ".hpp"))}
     targets = {}
     for name in files:

@@ -1,15 +1,10 @@
-"""The tests of a release pass with today's product, except those that accepted_failures.toml explains."""
-
-import os
+"""The tests of the last release pass with today's product, except those that accepted_failures.toml explains."""
 
 import pytest
-import released
 import released_tests
 from language import LANGUAGES
+from released_manual import LAST
 
-VERSIONS = os.environ.get("CONCORDAT_RELEASES", "").split() or [
-    released.VERSIONS[one] for one in released.since("0.7.0")
-]
 # The arguments of pytest in the release's tree. Python has its tests for MySQL among the others.
 SUITES = {
     **{name: [f"tests/languages/test_languages.py::test_its_own_tests_pass[{name}]"] for name in LANGUAGES},
@@ -20,26 +15,21 @@ SUITES = {
 }
 
 
-@pytest.fixture(scope="module", params=VERSIONS)
-def version(request):
-    return request.param
-
-
 @pytest.fixture(scope="module")
-def tree(version, tmp_path_factory):
+def tree(tmp_path_factory):
     folder = tmp_path_factory.mktemp("release")
-    released_tests.check_out(released.commit_of(version), folder)
+    released_tests.check_out(LAST.commit, folder)
     return folder
 
 
 @pytest.mark.parametrize("suite", SUITES)
-def test_only_the_accepted_tests_fail(version, suite, tree, tmp_path):
+def test_only_the_accepted_tests_fail(suite, tree, tmp_path):
     result = released_tests.run(tree, SUITES[suite], tmp_path)
-    print(f"\n{version}, {suite}: {result.passed} passed, {result.failed} failed", *result.problems, sep="\n  ")
-    accepted = [one for one in released_tests.ACCEPTED if one["suite"] == suite and version in one["releases"]]
+    print(f"\n{LAST.version}, {suite}: {result.passed} passed, {result.failed} failed", *result.problems, sep="\n  ")
+    accepted = [one for one in released_tests.ACCEPTED if one["suite"] == suite]
     unexplained, not_failing = released_tests.compare(result.problems, accepted)
     assert not unexplained, "a program of that release may be broken"
     assert not not_failing, "remove these from accepted_failures.toml"
     assert result.passed and not result.missing
     if accepted:  # Its exit code cannot show then whether the suite has stopped halfway.
-        assert result.passed + result.failed == released_tests.COUNTS[version][suite]
+        assert result.passed + result.failed == released_tests.COUNTS[suite]

@@ -15,7 +15,7 @@ from runner import results
 from stack import SOURCE
 
 _EXPECTED = tomllib.loads(Path(__file__).with_name("accepted_failures.toml").read_text(encoding="utf-8"))
-ACCEPTED, COUNTS = _EXPECTED["failure"], _EXPECTED["counts"]
+ACCEPTED, COUNTS = _EXPECTED.get("failure", []), _EXPECTED["counts"]
 
 _PRODUCT = [*(f"participant-sdk/{name}" for name in LANGUAGES), "migrations", "package.json"]
 # Go refuses to build unless all modules require the same version of the library.

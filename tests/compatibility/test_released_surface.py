@@ -1,9 +1,7 @@
-"""Today's product keeps the public surface of each release. The same reader derives both sides from the code."""
+"""Today's product keeps what the last release's manual shows. The same reader derives both sides from the code."""
 
 import re
 import subprocess
-import tomllib
-from pathlib import Path
 
 import needs
 import pytest
@@ -13,47 +11,40 @@ import surface_metrics
 import surface_programs
 import surface_schemas
 import surface_sql
-from deliberate_changes import complaints
+from deliberate_changes import ENTRIES, require_entries
+from language import LANGUAGES
 from mysql_server import MysqlServer
 from postgres import UNSYNCED, PostgresCluster
+from released_manual import LAST, shown
 from stack import SOURCE, Cluster, build_directory, call
 from surface import breaks
 
-DELIBERATE = tomllib.loads(Path(__file__).with_name("deliberate_changes.toml").read_text(encoding="utf-8"))
-COMPARED = [commit for commit in released.since("0.8.0") if commit in released.runnable()]
-
-
-@pytest.fixture(scope="module", params=COMPARED, ids=released.VERSIONS.get)
-def commit(request):
-    needs.history(request.param)
-    return request.param
+# The other parts are a part of the manual themselves, or have a complete page in it.
+PARTLY_SHOWN = ("cpp", "postgresql", "mysql")
 
 
 @pytest.fixture(scope="module")
-def sources(commit, tmp_path_factory):
+def sources(tmp_path_factory):
+    needs.history(LAST.commit)
     folder = tmp_path_factory.mktemp("released")
-    archive = subprocess.check_output(["git", "-C", SOURCE, "archive", commit, ":!tests", ":!docs"])
+    archive = subprocess.check_output(["git", "-C", SOURCE, "archive", LAST.commit, ":!tests", ":!docs"])
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     return folder, SOURCE
 
 
 @pytest.fixture(scope="module")
-def programs(commit):
-    return released.build(commit, *surface_programs.PROGRAMS), build_directory() / "bin"
+def programs():
+    return released.build(LAST.commit, *surface_programs.PROGRAMS), build_directory() / "bin"
 
 
 @pytest.fixture
-def compare(commit, request):
+def compare(request):
     def check(surfaces, *known):
-        """`known` are offers of each release. A reader that finds nothing would otherwise pass."""
+        """`known` are offers of the release. A reader that finds nothing would otherwise pass."""
         old, new = surfaces
         assert [line for line in known if line not in old.offers] == []
-        entries = [entry for entry in DELIBERATE.values() if f"test_{entry['part']}" == request.node.originalname]
-        versions = [released.VERSIONS[one] for one in released.since(released.VERSIONS[commit])]
-        changelog = (SOURCE / "CHANGELOG.md").read_text(encoding="utf-8")
-        if found := complaints(breaks(old, new), entries, versions, changelog):
-            heading = f"Programs of {versions[0]} can break; see tests/compatibility/README.md."
-            pytest.fail("\n".join([heading, *found]), pytrace=False)
+        part, found = request.node.name.removeprefix("test_"), breaks(old, new)
+        require_entries(part, shown(found) if part in PARTLY_SHOWN else found)
 
     return check
 
@@ -117,6 +108,11 @@ def test_mysql(compare, sources):
             "concordat_reason_1(INOUT mediumtext, IN int(11))",
             "concordat_outbox",
         )
+
+
+def test_each_entry_names_only_parts_that_are_compared():
+    parts = {name.removeprefix("test_") for name in globals()} | set(LANGUAGES)
+    assert [name for name, entry in ENTRIES.items() if not set() < entry["breaks"].keys() <= parts] == []
 
 
 def test_the_reader_of_metrics_finds_all_that_the_manual_lists():

@@ -13,6 +13,7 @@ import surface_schemas
 import surface_sql
 from deliberate_changes import complaints
 from postgres import UNSYNCED, PostgresCluster
+from released_manual import own_name, shown
 from surface import Surface, breaks
 
 
@@ -206,17 +207,43 @@ def test_functions():
     ("changed", "passes"),
     [
         ({}, True),
-        ({"after": "1.1.0", "upgrade_step": "Set b"}, True),
-        ({"after": "0.9.0", "upgrade_step": "Set d"}, False),
-        ({"reason": ""}, False),
+        ({"upgrade_step": "Set b"}, False),
+        ({"gain": ""}, False),
         ({"upgrade_step": ""}, False),
         ({"upgrade_step": "Set c"}, False),
         ({"breaks": []}, False),
         ({"breaks": ["lost: a", "lost: b"]}, False),
     ],
 )
-def test_a_deliberate_change_needs_its_reason_and_upgrade_step(changed, passes):
-    changelog = "### Upgrading from 1.1.0\nSet b\n### Upgrading from 1.0.0\nSet a\n### Added\nSet c\n"
-    changelog += "### Upgrading from 0.9.0\nSet d\n"
-    entry = {"after": "1.0.0", "breaks": ["lost: a"], "reason": "It lost data.", "upgrade_step": "Set a"} | changed
-    assert (complaints(["lost: a"], [entry], ["1.0.0", "1.1.0"], changelog) == []) == passes
+def test_a_deliberate_change_needs_its_gain_and_upgrade_step(changed, passes):
+    changelog = "### Upgrading from 1.0.0\nSet a\n### Added\nSet c\n### Upgrading from 0.9.0\nSet b\n"
+    entry = {"breaks": ["lost: a"], "gain": "No data is lost.", "upgrade_step": "Set a"} | changed
+    assert (complaints(["lost: a"], [entry], "1.0.0", changelog) == []) == passes
+
+
+@pytest.mark.parametrize(
+    ("subject", "name"),
+    [
+        ("concordat::Store::read(concordat::Key) const returns int", "read"),
+        ("concordat::Store::~Store() is noexcept", "Store"),
+        ("concordat::Store::operator==(Store) const", "Store"),
+        ("concordat_publish(topic text) returns uuid", "concordat_publish"),
+        ("concordat_sdk.saga.Saga.stop(self, reason: str) -> NoReturn", "stop"),
+        ("concordat_sdk.saga.Saga.__init__(self) -> None", "Saga"),
+        ("concordat.Rehearsal$Step: final class concordat.Rehearsal$Step", "Step"),
+        ("concordat.Client.Status pointer method func(context.Context)", "Status"),
+        ("concordat-sdk Lock > readonly token: number", "token"),
+        ("concordat-sdk/kafka Consumer > constructor(store: Store<Tx>)", "Consumer"),
+        ("concordat-sdk/pg PgStore: class", "PgStore"),
+    ],
+)
+def test_a_subject_has_an_own_name(subject, name):
+    assert own_name(subject) == name
+
+
+def test_only_the_names_of_the_released_manual_are_guarded():
+    """Only the internals name `concordat_seen`."""
+    of_the_manual = ["lost: concordat_publish(topic text)", "new: concordat::Service is final"]
+    assert (
+        shown([*of_the_manual, "lost: concordat_seen(text)", "lost: concordat::Service::unheard_of"]) == of_the_manual
+    )
