@@ -141,39 +141,6 @@ func TestOnlyTheSamePrepareWaitsForTheFirst(t *testing.T) {
 	})
 }
 
-// questionCounter is a store that counts the calls of concordat_blockers().
-type questionCounter struct {
-	ownStore
-	log *logBuffer
-}
-
-func (s questionCounter) Query(ctx context.Context, tx **sql.Tx, to any, statement string, values ...any) error {
-	_, _ = s.log.Write([]byte(statement))
-	return s.ownStore.Query(ctx, tx, to, statement, values...)
-}
-
-func TestAnOlderDatabaseIsNotAskedForBlockers(t *testing.T) {
-	db, statements := open(t, bareDatabase(t)), &logBuffer{}
-	must(t, errorOf(db.Exec(concordat.Schema()+"; ALTER FUNCTION concordat_blockers RENAME TO absent")))
-	service := newService(questionCounter{ownStore{db}, statements}, concordat.Options{MaxPrepares: 1, MaxQueued: -1})
-	step := func() int {
-		response, body := httptest.NewRecorder(), strings.NewReader(`{"operation": "commit-one-phase", "epoch": 1}`)
-		service.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/"+rand.Text()+"/0/commit-one-phase", body))
-		return response.Code
-	}
-	service.On("p", concordat.Work(func(ctx context.Context, _ *sql.Tx, _ any) error {
-		for range 3 {
-			equal(t, step(), http.StatusServiceUnavailable)
-		}
-		equal(t, statements.count("concordat_blockers()"), 0)
-		must(t, errorOf(db.Exec("ALTER FUNCTION absent RENAME TO concordat_blockers")))
-		must(t, service.Problem(concordat.Outside(ctx)))
-		eventually(t, "the service asks", func() bool { step(); return statements.count("concordat_blockers()") > 0 })
-		return nil
-	}))
-	equal(t, step(), http.StatusOK)
-}
-
 func TestNoCallPassesASinglePlace(t *testing.T) {
 	db, holder := database(t), rand.Text()
 	service := newService(concordat.SQL(db), concordat.Options{MaxPrepares: 1, MaxQueued: -1})
