@@ -198,7 +198,7 @@ _PARTS = (
         needs=("mysql-tools", *(need for job in _ON_MYSQL for need in job.needs)),
     ),
     _part("mysql-relay", _tests("integration/mysql/test_mysql_relay_kills.py", RELAY_EVENTS=100_000, RELAY_KILLS=100)),
-    _part("upgrades", _tests("integration/upgrades", UPGRADE_FROM="all", UPGRADES=20)),
+    _part("upgrades", _tests("integration/upgrades", UPGRADES=20)),
     _part("packages", shell("tests/package/on_bare_debian")),
     _part("archive", _tests("package/campaign_archive.py")),
     _part("libraft", _tests("package/campaign_libraft.py"), build=None, targets=(), needs=("pytest", "gtest")),

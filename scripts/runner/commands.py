@@ -222,7 +222,7 @@ def fetch_broker(console: Console) -> Result:
 
 
 def build_released(console: Console) -> Result:
-    """Builds the programs of released versions into the user's cache."""
+    """Builds the programs of the last release into the user's cache."""
     try:
         needs.history()
     except needs.Missing:

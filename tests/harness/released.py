@@ -1,13 +1,10 @@
-"""The table of releases, and their files and programs: old nodes, services, relays and inboxes beside new ones.
+"""The table of releases: the files of each, and the programs of the last one, which run beside today's.
 
-    released.since("0.5.0")                 # the commits of that release and of all later ones
-    commit = released.commit_of("0.2.0")
-    released.program(commit, "concordatd")  # a path; a test skips where the clone does not have that history
+    released.since("0.5.0")                      # the commits of that release and of all later ones
+    released.program(released.LAST, "concordatd")  # a path; a test skips where the clone does not have that history
 
 Each program is built once and kept in the user's cache (XDG_CACHE_HOME), for all clones of a machine. From any process; one
-builds, the others wait. As a program, this file builds what the job `upgrades` needs, or the programs that are named:
-
-    PYTHONPATH=scripts tests/harness/released.py [0.2.0 concordatd order-service]
+builds, the others wait. As a program, this file builds what the jobs `upgrades` and `compatibility` need.
 """
 
 from __future__ import annotations
@@ -16,7 +13,6 @@ import fcntl
 import os
 import shutil
 import subprocess
-import sys
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -32,9 +28,6 @@ class Release:
     commit: str
     last_migration: int  # for PostgreSQL
     last_mysql_migration: int  # 0 if it has none
-    programs: tuple[str, ...] = PROGRAMS  # what the jobs `upgrades` and `compatibility` build and run of it
-    options: tuple[str, ...] = ("-DCONCORDAT_TOGETHER=16",)  # tell its CMake files to compile sources together
-    alone: tuple[str, ...] = ()  # sources with a name that another one of their folder has, too
 
     @property
     def last_migrations(self) -> dict[str, int]:
@@ -43,36 +36,27 @@ class Release:
         return {folder: number for folder, number in numbers.items() if number}
 
 
-_ALONE_IN_0_1 = (
-    "coordinator/app/logging.cpp", "coordinator/cli/cluster_commands.cpp", "coordinator/cli/documents.cpp",
-    "coordinator/cli/inbox_commands.cpp", "coordinator/cli/transaction_commands.cpp", "coordinator/http/operation_handlers.cpp",
-    "coordinator/http/participant_caller.cpp", "coordinator/http/reply_rendering.cpp", "coordinator/http/request_headers.cpp",
-    "coordinator/log/command_codec.cpp", "participant-sdk/relay/engine.cpp", "participant-sdk/src/postgres/branch_store.cpp",
-    "participant-sdk/src/postgres/reservation_resource.cpp", "participant-sdk/src/transport/server_connection.cpp")
-_UNITY_BUILD = ("-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=40")
-
 # All releases, the oldest first. Every list of releases in the tests comes from this table.
 RELEASES = (
-    Release("0.1.0", "aa1b374", 6, 0, programs=(), options=_UNITY_BUILD, alone=_ALONE_IN_0_1),
-    Release("0.2.0", "f02bd46", 9, 0, programs=("concordatd",), options=("-DCONCORDAT_TOGETHER=40",)),
-    Release("0.3.0", "825b72f", 13, 0, programs=("concordatd",)),
+    Release("0.1.0", "aa1b374", 6, 0),
+    Release("0.2.0", "f02bd46", 9, 0),
+    Release("0.3.0", "825b72f", 13, 0),
     Release("0.4.0", "e141d34", 16, 4),
-    Release("0.5.0", "8b047cc", 22, 14, programs=(*PROGRAMS, "branch_service")),
+    Release("0.5.0", "8b047cc", 22, 14),
     Release("0.6.0", "a9d3697", 30, 21),
     Release("0.7.0", "509c043a", 32, 23),
-    Release("0.8.0", "e744193f", 34, 24, programs=(*PROGRAMS, "concordat")),
-    Release("0.9.0", "e250af68", 35, 25, programs=(*PROGRAMS, "concordat", "branch_service")),
+    Release("0.8.0", "e744193f", 34, 24),
+    Release("0.9.0", "e250af68", 35, 25),
 )
 VERSIONS = {one.commit: one.version for one in RELEASES}
-# The commits of which the job `upgrades` runs a whole installation.
-INSTALLED = tuple(one.commit for one in RELEASES if set(one.programs) >= set(PROGRAMS))
+LAST = RELEASES[-1].commit
 
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / "released"
 # What compiles soonest.
 _OPTIONS = (
     "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_COMPILER=clang-19", "-DCMAKE_CXX_COMPILER=clang++-19",
     "-DCMAKE_C_FLAGS_DEBUG=-O0", "-DCMAKE_CXX_FLAGS_DEBUG=-O0 -w", "-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld",
-    "-DCONCORDAT_BUILD_TESTS=OFF", "-DCONCORDAT_WERROR=OFF")
+    "-DCONCORDAT_BUILD_TESTS=OFF", "-DCONCORDAT_WERROR=OFF", "-DCONCORDAT_TOGETHER=16")
 
 
 def commit_of(version: str) -> str:
@@ -106,10 +90,6 @@ def _unpack(commit: str, folder: Path) -> None:
     _run("git", "-C", needs.SOURCE, "archive", "--output", folder / "source.tar", commit)
     _run("tar", "-xf", folder / "source.tar", "-C", new)
     (folder / "source.tar").unlink()
-    for name in release_of(commit).alone:
-        source = new / name
-        with open(source.with_name("CMakeLists.txt"), "a", encoding="ascii") as listed:
-            listed.write(f"\nset_source_files_properties({source.name} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)\n")
     new.rename(folder / "source")
 
 
@@ -121,19 +101,9 @@ def _add_branch_service(source: Path) -> None:
             file.write(line)
 
 
-@cache
-def runnable() -> list[str]:
-    """The releases whose programs this run may build. `--ci` takes only the last, for each costs minutes to compile."""
-    import matrix  # It needs pytest. The demo reads the table too, and has no pytest.
-
-    *older, last = VERSIONS
-    kept = matrix.draw("tests with the programs of releases", (VERSIONS[commit] for commit in older), count=0)
-    return [*(commit for commit in older if VERSIONS[commit] in kept), last]
-
-
 def build(commit: str, *names: str) -> Path:
     """The folder with these programs of a released version. What is there already costs a moment."""
-    assert commit in runnable(), f"the test needs the mark programs_of({commit!r})"
+    assert commit == LAST, "only the programs of the last release run beside today's"
     needs.history(commit)
     folder = _CACHE / commit
     folder.mkdir(parents=True, exist_ok=True)
@@ -143,8 +113,7 @@ def build(commit: str, *names: str) -> Path:
         if "branch_service" in names:
             _add_branch_service(folder / "source")
         if not (folder / "build" / "build.ninja").exists():
-            _run("cmake", "-G", "Ninja", "-S", folder / "source", "-B", folder / "build", *_OPTIONS,
-                 *release_of(commit).options)
+            _run("cmake", "-G", "Ninja", "-S", folder / "source", "-B", folder / "build", *_OPTIONS)
         _run("ninja", "-C", folder / "build", "-j", len(os.sched_getaffinity(0)), *names)
     return folder / "build" / "bin"
 
@@ -169,6 +138,4 @@ def program(commit: str, name: str) -> Path:
 
 
 if __name__ == "__main__":
-    tested = {one.commit: one.programs for one in RELEASES if one.programs and one.commit in runnable()}
-    for release, programs in ({commit_of(sys.argv[1]): sys.argv[2:]} if sys.argv[1:] else tested).items():
-        print(build(release, *programs))
+    print(build(LAST, *PROGRAMS, "concordat", "branch_service"))

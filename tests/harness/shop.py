@@ -98,6 +98,9 @@ class Shop:
     def start(self) -> None:
         for database in (self.ORDERS, self.INVENTORY):
             self.postgres.create_database(database)
+        self.start_services()
+
+    def start_services(self) -> None:
         if self._language is not None:
             subprocess.run([program("concordat"), "schema", "apply", "--database", self.postgres.url(self.INVENTORY)], check=True, stdout=subprocess.DEVNULL)
         for service in self.services:

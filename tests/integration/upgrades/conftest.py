@@ -1,6 +1,5 @@
-"""Fixtures of the upgrade tests: an installation whose programs are those of a released version."""
+"""Fixtures of the upgrade tests: an installation whose programs are those of the last release."""
 
-import matrix
 import pytest
 import released
 from events import Events
@@ -9,20 +8,6 @@ from postgres import UNSYNCED, PostgresCluster
 from run_seed import generator
 from shop import Shop
 from stack import Cluster
-
-
-def pytest_collection_modifyitems(config, items):
-    """Leaves out the tests of releases whose programs this run does not build."""
-
-    def is_left_out(item):
-        parameters = item.callspec.params if hasattr(item, "callspec") else {}
-        commits = (parameters.get(mark.args[0], mark.args[0]) for mark in item.iter_markers("programs_of"))
-        return any(commit in released.VERSIONS and commit not in released.runnable() for commit in commits)
-
-    if left_out := list(filter(is_left_out, items)):
-        matrix.record(f"{len(left_out)} tests with the programs of older releases", [item.nodeid for item in left_out])
-        config.hook.pytest_deselected(items=left_out)
-    items[:] = [item for item in items if not is_left_out(item)]
 
 
 @pytest.fixture
@@ -38,9 +23,9 @@ def bootstrap():
 
 
 @pytest.fixture
-def earlier_shop(request, bootstrap, tmp_path):
-    """Three nodes, both services, relay and consumer of the commit that the test is parametrized with: a Shop and its Events."""
-    programs = released.build(request.param, *released.PROGRAMS)
+def earlier_shop(bootstrap, tmp_path):
+    """Three nodes, both services, relay and consumer of the last release: a Shop and its Events."""
+    programs = released.build(released.LAST, *released.PROGRAMS)
     with PostgresCluster(settings=UNSYNCED) as postgres:
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))

@@ -1,24 +1,38 @@
-"""What nodes of released versions have left on their disks, in stored/: tests open it with this version.
+"""What nodes of released versions have stored, in stored/: tests open it with this version.
 
     stored.unpack("0.1.0", folder)     the data directory of a node, and what it must know
+    stored.backup("0.2.0", folder)     a backup of that node, which its own version has saved
 
-As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
+stored/special has what only older programs could make. test_stored_data.py describes each file.
+As a program, this file stores the directory and the backup of the last release:
 
-    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.7.0
+    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
+import lzma
 import socket
-import sys
 import tarfile
 import tempfile
+import urllib.request
 from pathlib import Path
 
 ARCHIVES = Path(__file__).resolve().parent / "stored"
-VERSIONS = sorted(path.name.removesuffix(".tar.xz") for path in ARCHIVES.glob("*.tar.xz"))
+
+
+def numbers(version: str) -> tuple[int, ...]:
+    return tuple(map(int, version.split(".")))
+
+
+def since(first: str) -> list[str]:
+    """The stored versions from this one on."""
+    stored = (path.name.removesuffix(".tar.xz") for path in ARCHIVES.glob("*.tar.xz"))
+    return sorted((one for one in stored if numbers(one) >= numbers(first)), key=numbers)
+
+
 SETTINGS = {"log.snapshot_after": "64KiB"}
 UNHEARD = "unheard"  # committed, and its participant has not heard of it
 # The age of an archive must not matter. So the service has always forgotten its keys, and is asked for them.
@@ -46,6 +60,12 @@ def unpack(version: str, folder: Path) -> dict:
     with tarfile.open(ARCHIVES / f"{version}.tar.xz") as archive:
         archive.extractall(folder)  # of this repository
     return json.loads((folder / "known.json").read_text(encoding="utf-8"))
+
+
+def backup(name: str, folder: Path) -> Path:
+    file = folder / "backup"
+    file.write_bytes(lzma.decompress((ARCHIVES / f"{name}.backup.xz").read_bytes()))
+    return file
 
 
 def plain_step(name: str, order: str, **more) -> dict:
@@ -226,8 +246,7 @@ def add_level_4(url: str, cards, suffix: str) -> dict:
     return {"unanswered": unanswered, "hook": hook}
 
 
-def make(commit: str, version: str) -> None:
-    import released
+def make(program: Path, version: str) -> None:
     from fake_participant import FakeParticipant, answer
     from plain_service import PlainService
     from stack import Cluster, call, register_participant, wait_until
@@ -237,9 +256,8 @@ def make(commit: str, version: str) -> None:
         folder = Path(name)
         with Cluster(1, folder, SETTINGS) as cluster:
             (node,) = cluster.nodes
-            node.command[0] = str(released.program(commit, "concordatd"))
-            if version >= "0.6.0":
-                add_callers(cluster, folder)
+            node.command[0] = str(program)
+            add_callers(cluster, folder)
             cluster.start()
             register_participant(cluster, "orders", orders.url)
 
@@ -248,17 +266,13 @@ def make(commit: str, version: str) -> None:
                 known["outcomes"][xid] = told.member("outcome")
                 assert known["outcomes"][xid], told
 
-            if version >= "0.4.0":
-                register_level_4(cluster, orders.url, cards.url, "10m")
-                known["level_4"] = {"-snapshot": add_level_4(node.url, cards, "-snapshot")}
-            if version >= "0.5.0":
-                known["group_id"] = call("GET", f"{node.url}/v1/cluster").json["group_id"]
-                add_level_5(cluster, account, cards, "-snapshot")
-            if version >= "0.6.0":
-                known["stamp"] = call("GET", f"{node.url}/v1/cluster").json["stamp"]
-                add_level_6(cluster, "-snapshot")
-            if version >= "0.7.0":
-                add_version_7(cluster, "-snapshot")
+            register_level_4(cluster, orders.url, cards.url, "10m")
+            known["level_4"] = {"-snapshot": add_level_4(node.url, cards, "-snapshot")}
+            known["group_id"] = call("GET", f"{node.url}/v1/cluster").json["group_id"]
+            add_level_5(cluster, account, cards, "-snapshot")
+            known["stamp"] = call("GET", f"{node.url}/v1/cluster").json["stamp"]
+            add_level_6(cluster, "-snapshot")
+            add_version_7(cluster, "-snapshot")
             branches = {"branches": [{"participant": "orders", "payload": {"filling": "x" * 20_000}}] * 2}
             for number in range(12):
                 submit(f"kept-{number}", {**branches, "metadata": {"order": str(number)}})
@@ -266,41 +280,44 @@ def make(commit: str, version: str) -> None:
             orders.script("prepare", answer(200, vote="no", reason="out of stock"))
             submit("refused", branches)
             orders.script("prepare", answer(200, vote="yes"))
-            if version >= "0.3.0":
-                submit("trip", {"protocol": "saga", "steps": [{"name": "hotel", "participant": "orders", "payload": {}, "pivot": True}]})
-                claim = {"owner": "job", "key": "first-key", "ttl": "60s", "claim": "first-claim", "locks": [{"name": "nightly"}]}
-                known["token"] = call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"]
-            if version >= "0.4.0":
-                known["level_4"]["-log"] = add_level_4(node.url, cards, "-log")
-            if version >= "0.5.0":
-                add_level_5(cluster, account, cards, "-log")
-            if version >= "0.6.0":
-                add_level_6(cluster, "-log")
-            if version >= "0.7.0":
-                add_version_7(cluster, "-log")
+            submit("trip", {"protocol": "saga", "steps": [{"name": "hotel", "participant": "orders", "payload": {}, "pivot": True}]})
+            claim = {"owner": "job", "key": "first-key", "ttl": "60s", "claim": "first-claim", "locks": [{"name": "nightly"}]}
+            known["token"] = call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"]
+            known["level_4"]["-log"] = add_level_4(node.url, cards, "-log")
+            add_level_5(cluster, account, cards, "-log")
+            add_level_6(cluster, "-log")
+            add_version_7(cluster, "-log")
             orders.script("commit", answer(503))
             submit(UNHEARD, branches)
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")
-            if version >= "0.4.0":
-                # Other tests get these ports of 127.0.0.1 later, and must not get the calls.
-                gone = [one.url.replace("127.0.0.1", "127.0.4.1") for one in (orders, cards)]
-                register_level_4(cluster, *gone, "500ms")
-            if version >= "0.5.0":
-                for suffix in known["level_4"]:
-                    register_level_5(cluster, suffix, *gone, "500ms")
+            # Other tests get these ports of 127.0.0.1 later, and must not get the calls.
+            gone = [one.url.replace("127.0.0.1", "127.0.4.1") for one in (orders, cards)]
+            register_level_4(cluster, *gone, "500ms")
+            for suffix in known["level_4"]:
+                register_level_5(cluster, suffix, *gone, "500ms")
             node.kill()
         (folder / "known.json").write_text(json.dumps(known, indent=1), encoding="utf-8")
         ARCHIVES.mkdir(exist_ok=True)
         with tarfile.open(ARCHIVES / f"{version}.tar.xz", "w:xz") as archive:
             for part in ("known.json", node.data.name):
                 archive.add(folder / part, arcname=part)
-            for part in ("shard-snapshot", "shard-log") if version >= "0.6.0" else ():
+            for part in ("shard-snapshot", "shard-log"):
                 archive.add(make_shard(node.command[0], folder / part), arcname=f"{part}/{node.data.name}")
+
+
+def make_backup(program: Path, version: str) -> None:
+    from stack import Cluster
+
+    with tempfile.TemporaryDirectory() as name, Cluster(1, Path(name), SETTINGS) as cluster:
+        unpack(version, Path(name))
+        cluster.nodes[0].command[0] = str(program)
+        cluster.start()
+        with urllib.request.urlopen(f"{cluster.urls[0]}/v1/node/state", timeout=60) as state:
+            (ARCHIVES / f"{version}.backup.xz").write_bytes(lzma.compress(state.read()))
 
 
 if __name__ == "__main__":
     import released
 
-    for each, number in released.VERSIONS.items():
-        if number in sys.argv[1:]:
-            make(each, number)
+    for step in (make, make_backup):
+        step(released.program(released.LAST, "concordatd"), released.VERSIONS[released.LAST])

@@ -1,4 +1,4 @@
-"""A database of 0.7.0 gets the indexes for clean-up while the services of that release take orders."""
+"""A database of 0.7.0 gets the indexes for clean-up while the services of the last release take orders."""
 
 import subprocess
 from contextlib import ExitStack, closing
@@ -7,19 +7,18 @@ from functools import partial
 import psycopg
 import pytest
 import released
-from aged_postgres import add_expiring, expired_rows
+from aged_postgres import add_expiring, expired_rows, install_release
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
 from stack import Cluster, program, wait_until
 
-RELEASE = released.commit_of("0.7.0")
 INDEXES = "SELECT indexrelid::regclass::text, indisvalid FROM pg_index WHERE indexrelid::regclass::text ~ '_(at|age)$'"
 BUILDER = "FROM pg_stat_progress_create_index"
 
 
 @pytest.fixture
 def shop(tmp_path):
-    programs = released.build(RELEASE, *released.PROGRAMS)
+    programs = released.build(released.LAST, *released.PROGRAMS)
     with PostgresCluster(settings=UNSYNCED) as postgres:
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))
@@ -28,12 +27,15 @@ def shop(tmp_path):
         with cluster, closing(shop):
             shop.inventory.command += ["--recovery-interval-ms", "20"]
             cluster.start()
-            shop.start()
+            for database in (Shop.ORDERS, Shop.INVENTORY):
+                postgres.create_database(database)
+            install_release(partial(postgres.execute, Shop.INVENTORY), "0.7.0")
+            subprocess.run([program("concordat"), "schema", "apply", "--database", postgres.url(Shop.INVENTORY)], check=True)
+            shop.start_services()
             shop.fill({"0": 10**6, "1": 10**6}, {"0": 10**8, "1": 10**8})
             yield shop
 
 
-@pytest.mark.programs_of(RELEASE)
 def test_the_build_survives_interruptions_and_fails_no_order(shop):
     url, sql = shop.postgres.url(Shop.INVENTORY), partial(shop.postgres.execute, Shop.INVENTORY)
 

@@ -1,15 +1,11 @@
 """What one version has stored the other opens: after an upgrade, and after going back."""
 
-import re
 import subprocess
 
-import pytest
 import released
 from fake_participant import FakeParticipant
-from stack import SOURCE, Cluster, call, program, register_participant, wait_until
-from test_rolling_upgrades import VERSIONS
+from stack import Cluster, call, program, register_participant, wait_until
 
-THIS_VERSION = re.search(r"^ +VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text(encoding="utf-8"), re.MULTILINE)[1]
 FILLING = "x" * 20_000  # a few of them make a snapshot
 
 
@@ -18,10 +14,8 @@ def submit(cluster, xid):
                 {"branches": [{"participant": "orders", "payload": {"filling": FILLING}}] * 2}).member("outcome")
 
 
-@pytest.mark.parametrize("commit", VERSIONS)
-@pytest.mark.programs_of("commit")
-def test_a_group_goes_to_this_version_back_and_forth(commit, tmp_path):
-    earlier = released.program(commit, "concordatd")
+def test_a_group_goes_to_this_version_back_and_forth(tmp_path):
+    earlier = released.program(released.LAST, "concordatd")
     xids = []
     with FakeParticipant() as orders, Cluster(3, tmp_path, {"log.snapshot_after": "64KiB"}) as cluster:
         for version in (earlier, program("concordatd"), earlier, program("concordatd")):
@@ -44,12 +38,9 @@ def version_of(path):
     return subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout.split()[-1]
 
 
-# The tree has the number of the last release until it gets that of the next one.
-@pytest.mark.parametrize("commit", [commit for commit in VERSIONS if released.VERSIONS[commit] != THIS_VERSION])
-@pytest.mark.programs_of("commit")
-def test_the_version_of_each_node_is_shown(commit, tmp_path):
+def test_the_version_of_each_node_is_shown(tmp_path):
     """In the middle of an upgrade, whichever node is asked."""
-    earlier = released.program(commit, "concordatd")
+    earlier = released.program(released.LAST, "concordatd")
     with Cluster(3, tmp_path) as cluster:
         for node in cluster.nodes:
             node.command[0] = str(earlier)

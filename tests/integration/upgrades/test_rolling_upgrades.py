@@ -1,7 +1,7 @@
-"""An installation of a released version becomes one of this version under load: nothing is lost, doubled or stands still.
+"""An installation of the last release becomes one of this version under load: nothing is lost, doubled or stands still.
 
-Nodes, services, relay and consumer are replaced one after the other, in an order drawn anew. CONCORDAT_UPGRADE_FROM names
-the versions or is `all`, CONCORDAT_UPGRADES says how often each is upgraded, CONCORDAT_SEED repeats a run.
+Nodes, services, relay and consumer are replaced one after the other, in an order drawn anew. CONCORDAT_UPGRADES says
+how often, CONCORDAT_SEED repeats a run.
 """
 
 import os
@@ -9,12 +9,9 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-import released
 from shop import Customers, Order
 from stack import call, program, wait_until
 
-NAMED = os.environ.get("CONCORDAT_UPGRADE_FROM", "").split()
-VERSIONS = list(released.VERSIONS) if NAMED == ["all"] else list(map(released.commit_of, NAMED)) or released.INSTALLED
 ROUNDS = int(os.environ.get("CONCORDAT_UPGRADES", "1"))
 WORKERS = 4
 # The last customer orders chairs at the order service: nobody else wants the same rows, and each of these orders must commit.
@@ -75,8 +72,6 @@ def order(worker, number):
 
 
 @pytest.mark.parametrize("round_", range(ROUNDS))
-@pytest.mark.parametrize("earlier_shop", VERSIONS, indirect=True)
-@pytest.mark.programs_of("earlier_shop")
 def test_a_released_version_is_upgraded_under_load(earlier_shop, rng, round_):
     shop, events = earlier_shop
     shop.fill(STOCK, BALANCES)

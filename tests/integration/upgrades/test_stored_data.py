@@ -1,4 +1,6 @@
-"""A node of this version goes on with the disk of each released one."""
+"""A node of this version goes on with the disk and the backup of each released one."""
+
+import subprocess
 
 import pytest
 import released
@@ -8,7 +10,7 @@ from plain_service import PlainService
 from stack import Cluster, call, register_participant, wait_until
 
 
-@pytest.mark.parametrize("version", stored.VERSIONS)
+@pytest.mark.parametrize("version", stored.since("0.1.0"))
 def test_the_disk_of_a_released_version_is_opened_whole(version, tmp_path):
     known = stored.unpack(version, tmp_path)
     assert known["outcomes"]["refused"] == "aborted"
@@ -18,6 +20,8 @@ def test_the_disk_of_a_released_version_is_opened_whole(version, tmp_path):
         for xid, outcome in known["outcomes"].items():
             assert call("GET", f"{node.url}/v1/transactions/{xid}").member("outcome") == outcome, xid
         assert call("GET", f"{node.url}/v1/transactions/kept-3").json["metadata"] == {"order": "3"}
+        view = call("GET", f"{node.url}/v1/cluster").json
+        assert (view["level"], view.get("group_id"), "stamp" in view) == (6, known.get("group_id"), True)
         register_participant(cluster, "orders", orders.url)  # it has moved since
         wait_until(lambda: sum(one.xid == stored.UNHEARD and one.operation == "commit" for one in orders.calls) >= 2,
                    "the decision is delivered to both branches", explain=cluster.log_tails)
@@ -26,7 +30,7 @@ def test_the_disk_of_a_released_version_is_opened_whole(version, tmp_path):
             assert call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"] > known["token"]
 
 
-@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.4.0"])
+@pytest.mark.parametrize("version", stored.since("0.4.0"))
 def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
     known = stored.unpack(version, tmp_path)["level_4"]
     with PlainService() as cards, Cluster(1, tmp_path, stored.SETTINGS) as cluster:
@@ -55,7 +59,7 @@ def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
 
 
 @pytest.mark.parametrize("suffix", ["-snapshot", "-log"])
-@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.5.0"])
+@pytest.mark.parametrize("version", stored.since("0.5.0"))
 def test_what_a_released_version_has_stored_at_level_5_goes_on(version, suffix, tmp_path):
     known = stored.unpack(version, tmp_path)
     snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
@@ -92,7 +96,7 @@ def test_what_a_released_version_has_stored_at_level_5_goes_on(version, suffix, 
         assert {seen.target for seen in tickets.calls} == {"/undo"}
 
 
-@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.6.0"])
+@pytest.mark.parametrize("version", stored.since("0.6.0"))
 def test_what_a_released_version_has_stored_at_level_6_is_kept(version, tmp_path):
     known = stored.unpack(version, tmp_path)
     snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
@@ -116,7 +120,7 @@ def test_what_a_released_version_has_stored_at_level_6_is_kept(version, tmp_path
 
 
 @pytest.mark.parametrize("shard", ["shard-snapshot", "shard-log"])
-@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.6.0"])
+@pytest.mark.parametrize("version", stored.since("0.6.0"))
 def test_the_list_of_groups_of_a_released_version_is_kept(version, shard, tmp_path):
     stored.unpack(version, tmp_path)
     snapshots = b"".join(path.read_bytes() for path in tmp_path.glob(f"{shard}/node-1/snapshot-*"))
@@ -127,7 +131,7 @@ def test_the_list_of_groups_of_a_released_version_is_kept(version, shard, tmp_pa
         assert [one["name"] for one in groups] == stored.SHARDS
 
 
-@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.7.0"])
+@pytest.mark.parametrize("version", stored.since("0.7.0"))
 def test_a_replica_takes_over_only_an_address_that_was_stored_as_announced(version, tmp_path):
     stored.unpack(version, tmp_path)
     snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
@@ -148,5 +152,61 @@ def test_a_replica_takes_over_only_an_address_that_was_stored_as_announced(versi
             assert address_of(chosen).endswith("/balancer")
 
 
+def restore(cluster, *options):
+    return subprocess.run([*cluster.nodes[0].command, "--restore", *options], capture_output=True, text=True, timeout=60, check=False)
+
+
+@pytest.mark.parametrize("version", stored.since("0.2.0"))  # 0.1.0 makes no backups
+def test_the_backup_of_a_released_version_is_restored_whole(version, tmp_path):
+    known = stored.unpack(version, tmp_path / "lost")
+    with FakeParticipant() as orders, Cluster(1, tmp_path, stored.SETTINGS) as cluster:
+        done = restore(cluster, stored.backup(version, tmp_path))
+        assert done.returncode == 0, done.stderr
+        assert ("below level 6, so it is unprotected" in done.stdout) == ("stamp" not in known)
+        cluster.start()
+        url = f"{cluster.urls[0]}/v1"
+        for xid, outcome in known["outcomes"].items():
+            assert call("GET", f"{url}/transactions/{xid}").member("outcome") == outcome, xid
+        assert call("GET", f"{url}/transactions/kept-3").json["metadata"] == {"order": "3"}
+        view = call("GET", f"{url}/cluster").json
+        assert (view["level"], view.get("group_id")) == (6, known.get("group_id"))
+        register_participant(cluster, "orders", orders.url)
+        wait_until(lambda: len(orders.of(stored.UNHEARD, "commit")) >= 2, "the decision is delivered", explain=cluster.log_tails)
+        # The lost cluster may have committed this branch, and may have granted this lock.
+        asked = call("GET", f"{url}/g/{view['stamp']}/v1/inquiry/later", headers={"Concordat-Branch": "0 orders"})
+        assert asked.status == 404, asked
+        claim = {"owner": "job", "claim": "another-claim", "locks": [{"name": "daily"}]}
+        assert call("POST", f"{url}/locks", claim, headers={"Prefer": "wait=0"}).member("state") == "waiting"
+
+
+def test_replay_grants_no_lock_that_waited_after_a_restore(tmp_path):
+    """Version 0.9.0 has restored a backup from before the first lock. Its log then has a claim, which waits."""
+    with Cluster(1, tmp_path) as cluster:
+        stored.unpack("special/restored-below-level-3", tmp_path)
+        cluster.start()
+        lock = call("GET", f"{cluster.urls[0]}/v1/locks/daily").json
+        assert (lock["holders"], lock["waiting"]) == ([], 1)
+
+
+def test_an_unfinished_saga_of_a_cluster_without_an_id_repeats_its_key(tmp_path):
+    """Version 0.4.0 has called an external API, and was killed before the answer."""
+    known = stored.unpack("special/saga-without-a-cluster-id", tmp_path)
+    with PlainService() as cards, Cluster(1, tmp_path) as cluster:
+        cluster.start()
+        register_participant(cluster, "cards", cards.url, plain=known["plain"])
+        wait_until(lambda: cards.calls, "the service is called again", explain=cluster.log_tails)
+        assert cards.calls[0].headers["idempotency-key"] == known["key"]
+
+
+def test_a_restore_point_that_does_not_name_itself_is_restored(tmp_path):
+    """`concordat restore-point nightly --state FILE` of version 0.5.0 has written the file."""
+    file = stored.backup("special/restore-point", tmp_path)
+    with Cluster(1, tmp_path) as cluster:
+        assert "leave --point out" in restore(cluster, file, "--point", "nightly").stderr
+        assert restore(cluster, file).returncode == 0
+        cluster.start()
+        assert call("GET", f"{cluster.urls[0]}/v1/transactions/order-1").member("outcome") == "committed"
+
+
 def test_there_is_a_disk_of_each_released_version():
-    assert sorted(released.VERSIONS.values()) == stored.VERSIONS
+    assert list(released.VERSIONS.values()) == stored.since("0.1.0")
