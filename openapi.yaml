@@ -709,7 +709,7 @@ paths:
       - name: Idempotency-Key
         in: header
         description: 'Makes retries safe: requests with the same key, participant and payload enlist only one branch in this
-          transaction. Nodes before 0.6.0 ignore the key.'
+          transaction.'
         schema:
           type: string
           minLength: 1
@@ -1156,7 +1156,7 @@ paths:
       description: Runs the step and returns its result. The remaining rules concern joined transactions, and the libraries
         implement them. The role participant may only add steps with `joined` under its own name. With the preference
         `carry-vote`, such a step may get its PREPARE in the response instead of a separate call. The next request then
-        reports the vote, or makes the leader call. With the preference `stay-open`, from feature level 6, the response has
+        reports the vote, or makes the leader call. With the preference `stay-open`, the response has
         `part`, and the step is not called. A retry then waits until the caller closes the branch.
       tags:
       - transactions
@@ -1414,8 +1414,7 @@ paths:
       operationId: resolveTransaction
       summary: 'Operators: decide a blocked transaction manually'
       description: If the cause is other_group and you have its backup, restore it first. The leader asks the participants,
-        refuses to contradict an outcome, logs the decision, and delivers it once. The request is safe to retry. It needs
-        feature level 6.
+        refuses to contradict an outcome, logs the decision, and delivers it once. The request is safe to retry.
       tags:
       - transactions
       x-roles:
@@ -2091,7 +2090,7 @@ paths:
       summary: 'Protocol: ask for the outcome of a branch in doubt'
       description: The read is linearizable. If the cluster does not know the transaction, it first records a durable abort.
         If the cluster may have committed the branch and lost the record, for example in a restore, it answers 404 until the
-        participant reports that its peers are undecided. From feature level 6, that also applies to a branch that asks
+        participant reports that its peers are undecided. That also applies to a branch that asks
         without a stamp.
       tags:
       - participants
@@ -3011,7 +3010,7 @@ paths:
           type: boolean
       - name: Concordat-Database
         in: header
-        description: The ids of the service's database, separated by commas. From feature level 6, another database keeps
+        description: The ids of the service's database, separated by commas. Another database keeps
           the name (409) if it is pinned or answers at the registered URL. A registration without ids at another URL clears
           an id that is not pinned.
         schema:
@@ -3314,8 +3313,8 @@ paths:
     get:
       operationId: getRecheck
       summary: Read the last scan for lost commits
-      description: From feature level 6 the result is in the log, and a new leader repeats a scan for lost commits that has
-        not ended. Below that feature level a change of leader discards it.
+      description: The result is in the log, and a new leader repeats a scan for lost commits that has
+        not ended.
       tags:
       - participants
       x-roles:
@@ -3421,8 +3420,7 @@ paths:
       operationId: recordRepair
       summary: Record that lost commits were repaired
       description: Scans no longer list these branches, a transaction that waits for their commit ends, and a saga that
-        aborts undoes them. A branch must be listed as lost, or have refused its commit. The request needs feature level 6,
-        and is safe to retry.
+        aborts undoes them. A branch must be listed as lost, or have refused its commit. The request is safe to retry.
       tags:
       - participants
       x-roles:
@@ -3542,7 +3540,7 @@ paths:
       x-stability: beta
       summary: Store the list of shards in this cluster
       description: '`concordat group add` sends this to the first shard, and then to the others. The new list must start
-        with the names of the current list, and must contain this cluster''s id. It needs feature level 6.'
+        with the names of the current list, and must contain this cluster''s id.'
       tags:
       - cluster
       x-roles:
@@ -3677,7 +3675,7 @@ paths:
     put:
       operationId: recordRestorePoint
       summary: 'Operators: record the newest restore point'
-      description: '`concordat restore-point` sends this. The audit trail records it. It needs feature level 6.'
+      description: '`concordat restore-point` sends this. The audit trail records it.'
       tags:
       - cuts
       x-roles:
@@ -4060,7 +4058,7 @@ paths:
                     replayed: true
                     draining: false
                     version: 0.10.0
-                    level: 1
+                    level: 6
                     nodes:
                     - id: 1
                       api_url: http://c1:8700
@@ -4267,7 +4265,7 @@ paths:
                     replayed: true
                     draining: false
                     version: 0.10.0
-                    level: 1
+                    level: 6
                     nodes:
                     - id: 1
                       api_url: http://c1:8700
@@ -4314,9 +4312,8 @@ paths:
   /v1/cluster/level:
     put:
       operationId: raiseLevel
-      summary: Finalize an upgrade by raising the feature level to 6
-      description: No node can go back to a version before 0.6.0 afterwards. Save a backup next. The answer is 503 while a
-        member is older or not connected.
+      summary: Confirm that the cluster has feature level 6
+      description: The request changes nothing, because a leader raises the level with its first entry.
       tags:
       - cluster
       x-roles:
@@ -4333,7 +4330,7 @@ paths:
                   level: 6
       responses:
         '200':
-          description: The cluster has the feature level, perhaps from an earlier request.
+          description: The cluster has the feature level.
           content:
             application/json:
               schema:
@@ -4407,7 +4404,7 @@ paths:
                     replayed: true
                     draining: false
                     version: 0.10.0
-                    level: 1
+                    level: 6
                     nodes:
                     - id: 1
                       api_url: http://c1:8700
@@ -4498,7 +4495,7 @@ paths:
                     replayed: true
                     draining: false
                     version: 0.10.0
-                    level: 1
+                    level: 6
                     nodes:
                     - id: 1
                       api_url: http://c1:8700
@@ -4724,7 +4721,7 @@ paths:
                     replayed: true
                     draining: true
                     version: 0.10.0
-                    level: 1
+                    level: 6
                     nodes:
                     - id: 1
                       api_url: http://c1:8700
@@ -5889,7 +5886,7 @@ paths:
       tags:
       - participant
       summary: Many requests in one
-      description: 'Coordinators from 0.5.0 send this form of a batch to participants whose answers carry Concordat-Batch:
+      description: 'Coordinators send this form of a batch to participants whose answers carry Concordat-Batch:
         requests. Prepares travel alone, unless those answers also carry Concordat-Batch-Prepares: 1. Run the requests at the
         same time, each as if it had arrived alone. One that waits for a lock must not delay the others. So answer when some have
         ended and then none for 50 to 500 ms, and let the others go on. Answer these with status 500, and prepares with status 503
@@ -5953,7 +5950,7 @@ paths:
       - participant
       summary: Raw facts about a service and its database
       description: The leader judges from them which guarantees hold. The route ignores Concordat-Database, writes nothing,
-        does not queue behind work, and answers within 4 s. Libraries before 0.6.0 lack it.
+        does not queue behind work, and answers within 4 s.
       parameters:
       - name: Concordat-Probe
         in: header
@@ -6341,7 +6338,7 @@ components:
       name: Concordat-Work
       in: header
       description: A digest of the payload, the same for equal JSON values. A participant keeps it to recognise a repeated PREPARE with another
-        payload. Coordinators of version 0.3.0 and before do not send it.
+        payload.
       schema:
         type: string
         pattern: ^[0-9a-f]{16}$
@@ -7403,7 +7400,7 @@ components:
     Stamp:
       type: string
       description: Identifies a cluster and one unbroken history of its log, so that a different or restored cluster can
-        tell that it did not prepare a branch. A cluster has a stamp from feature level 6.
+        tell that it did not prepare a branch.
       pattern: ^[0-9a-f]{16}-[0-9a-f]{16}$
     BranchPlace:
       type: object
@@ -7584,8 +7581,7 @@ components:
             $ref: '#/components/schemas/CheckedGuarantee'
         advice:
           type: array
-          description: Risks that break no guarantee, so the verdict of each is holds. Accepted advice is left out. Nodes
-            before 0.7.0 give none.
+          description: Risks that break no guarantee, so the verdict of each is holds. Accepted advice is left out.
           items:
             $ref: '#/components/schemas/CheckFinding'
     CheckedGuarantee:
@@ -7778,16 +7774,16 @@ components:
           description: A listener that other machines reach takes connections without TLS.
         enforces_owners:
           type: boolean
-          description: The setting api.enforce_owners. Nodes before 0.7.0 lack this field and the following ones.
+          description: The setting api.enforce_owners.
         protects_names:
           type: boolean
           description: The setting participants.protect_names.
         prepares_in_order:
           type: boolean
-          description: The setting transactions.prepare_in_order. Nodes before 0.8.0 lack this field.
+          description: The setting transactions.prepare_in_order.
         certificate_expires:
           type: boolean
-          description: The node's certificate expires soon. Nodes before 0.8.0 lack this field.
+          description: The node's certificate expires soon.
         has_refused_file:
           type: boolean
           description: The node has rejected its access file or its secret file.
@@ -7806,7 +7802,7 @@ components:
           description: The feature level to switch to. This version accepts only 6.
         reason:
           type: string
-          description: The reason for this action, which the audit trail records.
+          description: The reason for this action.
           maxLength: 1024
     RaisedLevel:
       type: object
@@ -8155,8 +8151,8 @@ components:
           description: True for a joined transaction. It is absent otherwise, and when only the outcome is still remembered.
         caller:
           type: string
-          description: The name in the access file of the caller that began it. Absent without an access file, below feature
-            level 6, and when only the outcome is still remembered.
+          description: The name in the access file of the caller that began it. Absent without an access file, for a transaction
+            from before feature level 6, and when only the outcome is still remembered.
         state:
           $ref: '#/components/schemas/TransactionState'
           description: How far the transaction has progressed. In `committing` and `aborting` the outcome is final, but some
@@ -8173,8 +8169,7 @@ components:
         conflict:
           type: boolean
           description: True if the transaction was aborted because a participant met a lock, a deadlock or the like. The same work
-            may succeed under a new xid. Absent otherwise, and when only the outcome is still remembered. Nodes before 0.5.0
-            do not send it.
+            may succeed under a new xid. Absent otherwise, and when only the outcome is still remembered.
         branches:
           type: array
           description: The progress of each branch, or of each step of a saga.
@@ -8278,7 +8273,7 @@ components:
         database:
           type: string
           description: Pins the name to the database with this id, so that no other database can take it over. The value
-            `any` removes the pin. It needs feature level 6 and the role operator.
+            `any` removes the pin. It needs the role operator.
           pattern: ^([0-9a-f]{16}|any)$
         call_timeout:
           $ref: '#/components/schemas/Duration'
@@ -8739,7 +8734,7 @@ components:
       properties:
         id:
           type: string
-          description: This cluster's id. It is absent below feature level 6.
+          description: This cluster's id.
         xid_number:
           type: integer
           description: The number in the xids that this cluster generates. Each shard must have a different one.
@@ -9592,14 +9587,14 @@ components:
           type: integer
           minimum: 1
           description: The feature level that a node must support to be a member. It rises when a feature is used that
-            earlier versions lack, and to 6 when an operator finalizes the upgrade.
+            earlier versions lack. A leader has at least 6.
         newest_level:
           type: integer
           minimum: 1
-          description: The highest feature level that the answering node understands. Absent before 0.6.0.
+          description: The highest feature level that the answering node understands.
         stamp:
           $ref: '#/components/schemas/Stamp'
-          description: Identifies the cluster and the current history of its log. It is absent below feature level 6.
+          description: Identifies the cluster and the current history of its log. It is absent until the node has applied a leader's first entry.
         is_dev:
           type: boolean
           description: True if the node runs with `--dev`, which needs no stamp; absent otherwise.
@@ -10279,8 +10274,7 @@ components:
           type: string
           description: 'Why the branch is aborted, in the answers to prepare, commit-one-phase and seal. It takes precedence
             over the text of the reason. Today service, conflict, settled or undone; coordinators ignore other values.
-            Versions 0.3.0 and 0.4.0 ignore the field, and earlier ones reject it: the SDKs send it only in sagas. service:
-            the service has refused. conflict: a lock, a deadlock or the like was the cause; clients may submit the same
+            service: the service has refused. conflict: a lock, a deadlock or the like was the cause; clients may submit the same
             work again, and branches here are prepared one after another for an hour. settled: a seal with the reason
             settled, or an abort, has closed the branch. undone: the step was done, and its undo is done too.'
           x-known-values:
@@ -10409,7 +10403,7 @@ components:
             type: string
         clean_up:
           type: object
-          description: How this replica's removal of old rows goes. Libraries have it from 0.8.0 on.
+          description: How this replica's removal of old rows goes.
           required: [behind_seconds, error]
           properties:
             behind_seconds:

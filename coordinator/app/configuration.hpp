@@ -48,6 +48,7 @@ struct Configuration {
     std::string data_directory;
     std::vector<MemberAddress> members;
     bool rejoins = false; ///< begins anew if it starts with the disk of a removed member
+    core::Level level = core::first_level; ///< node.level
 
     HostPort api_listen;
     std::size_t io_threads = 1;

@@ -68,13 +68,12 @@ constexpr Setting node_settings[] = {
      "decides that.",
      parsed<parse_bool, &Configuration::rejoins>},
     {"node.level", "",
-     "6 = the leader finalizes an upgrade to that feature level once all members support it. No "
-     "node can be downgraded afterwards. Empty = wait for the command raise-level.",
+     "6 = a node with --dev keeps database ids and stamps its branches, as other nodes always do.",
      [](Configuration& c, std::string_view text) {
-         c.transactions.wanted_level = core::first_level;
-         return text.empty() ? Assigned{}
-                             : daemon::store_count(text, c.transactions.wanted_level,
-                                                   core::first_level, core::newest_level);
+         c.level = core::first_level;
+         return text.empty()
+                    ? Assigned{}
+                    : daemon::store_count(text, c.level, core::first_level, core::newest_level);
      }},
     {"node.drain_notice", "0s",
      "How long a stopping node keeps accepting requests after /readyz starts to fail, so that load "
@@ -132,7 +131,7 @@ constexpr Setting api_settings[] = {
      OnReload::taken},
     {"api.enforce_owners", "false",
      "Only the caller that began a transaction, and operators, may add to it, commit or abort it; "
-     "called services can still join. Needs api.access_file and feature level 6.",
+     "called services can still join. Needs api.access_file.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::enforces_owners>},
     {"api.console", "true", "Serve the web console at /console/.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::console>},
@@ -292,7 +291,7 @@ constexpr Setting other_settings[] = {
      duration<&Configuration::transactions, &CoordinatorOptions::recheck_after>, OnReload::taken},
     {"participants.protect_names", "false",
      "Pin each participant's name to its first database, and keep its address while a replica "
-     "answers there. Otherwise the replica that starts last gets the calls. Needs feature level 6.",
+     "answers there. Otherwise the replica that starts last gets the calls.",
      parsed<parse_bool, &Configuration::transactions, &CoordinatorOptions::protects_names>},
     {"participants.breaker_failures", "8",
      "The circuit breaker opens after this many consecutive calls with an unknown result.",

@@ -176,14 +176,14 @@ export async function ask(path, how = {}) {
 }
 
 /**
- * Reads what the leader knows. Without a leader, or with one of an earlier version that does not know the request, it reads this node's own state.
+ * Reads what the leader knows. Without a leader, it reads this node's own state.
  * @param {string} path @param {AbortSignal} signal @returns {Promise<any>} the document; `stale` if it is this node's own
  */
 export async function askLeader(path, signal) {
   try {
     return await ask(path, { signal });
   } catch (error) {
-    if (!(error instanceof Problem && ([...LEADERLESS, "route-not-found"].includes(error.code) || /known parameter/.test(error.message)))) {
+    if (!(error instanceof Problem && LEADERLESS.includes(error.code))) {
       throw error;
     }
     const [route, query] = path.split("?");

@@ -95,8 +95,5 @@ export function findings(group, now) {
   for (const id of group.newcomers || []) {
     all.push({ tone: "busy", key: `new ${id}`, text: t("newcomer", { id }) });
   }
-  if (group.serving && group.newest_level && !group.stamp && !group.is_dev) {
-    all.push({ tone: "busy", key: "level", text: t("raiseLevel") });
-  }
   return all;
 }

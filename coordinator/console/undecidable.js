@@ -11,14 +11,9 @@ const SHOWN = 3;
 
 /** The answer of GET /v1/waits. @typedef {{ total: number, items: any[] }} Waits */
 
-/** A leader before 0.6.0 has no such waits. @param {AbortSignal} signal @returns {Promise<Waits>} */
+/** @param {AbortSignal} signal @returns {Promise<Waits>} */
 export function read(signal) {
-  return ask("v1/waits", { signal, optional: true }).catch((error) => {
-    if (error.code !== "route-not-found") {
-      throw error;
-    }
-    return { total: 0, items: [] };
-  });
+  return ask("v1/waits", { signal, optional: true });
 }
 
 /** @param {any} wait @returns {import("./dom.js").Tone} */

@@ -47,8 +47,8 @@ std::size_t of(const PlainFunction& function) {
 }
 
 std::size_t of(const PlainService& service) {
-    const auto& [action, undo, hooks_url, level] = service;
-    return sum(action, undo, hooks_url, level);
+    const auto& [action, undo, hooks_url] = service;
+    return sum(action, undo, hooks_url);
 }
 
 std::size_t of(const ParticipantDefinition& definition) {

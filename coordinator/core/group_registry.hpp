@@ -31,7 +31,8 @@ private:
 
 class GroupRegistry {
 public:
-    GroupRegistry(Turn& turn, const ReplicatedState& state) : turn_(turn), state_(state) {}
+    GroupRegistry(Turn& turn, const ReplicatedState& state, const CoordinatorOptions& options)
+        : turn_(turn), state_(state), options_(options) {}
 
     void serve(RequestToken token, const GetGroupsRequest& request);
     /// `is_idle`: no transaction is on its way into the log.
@@ -58,6 +59,7 @@ private:
 
     Turn& turn_;
     const ReplicatedState& state_;
+    const CoordinatorOptions& options_;
     std::shared_ptr<const GroupList> proposed_; ///< and not applied yet
     Oblivion oblivion_;
 };

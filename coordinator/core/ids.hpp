@@ -116,6 +116,7 @@ using SessionId = StrongText<struct SessionIdTag>;
 /// How much of the replicated state a version understands; see levels.hpp.
 using Level = std::uint32_t;
 inline constexpr Level first_level = 1;
+inline constexpr Level base_level = 6; ///< the lowest at which a node leads
 
 inline constexpr std::size_t max_xid_bytes = 64;
 inline constexpr std::size_t max_participant_name_bytes = 63;

@@ -28,8 +28,6 @@ struct PlainService {
     PlainFunction action;
     std::optional<PlainFunction> undo;
     std::string hooks_url; ///< at which the service reaches the coordinators; empty: it does not
-    /// What a node must understand to read its functions, if that is more than 0.4.0 does.
-    Level level = first_level;
 
     /// Of an undo only if there is one.
     [[nodiscard]] const PlainFunction& function(bool is_undo) const noexcept {

@@ -45,10 +45,14 @@ std::optional<Instant> Turn::next_timer() const {
 
 // ----------------------------------------------------------------------------------- leadership
 
-void Turn::become_leader(std::uint64_t nonce, GroupId group, bool keeps_run) {
+void Turn::become_leader(std::uint64_t nonce, GroupId group, bool keeps_run,
+                         std::optional<Stamp> first_stamp) {
     standing_ = Standing::elected;
     known_leader_ = options_.node;
     epoch_nonce_ = nonce;
+    if (first_stamp) { // The node serves from LeaderEpoch on, and needs the stamp by then.
+        propose(RaiseLevel{*first_stamp, wall_, options_.retention});
+    }
     propose(LeaderEpoch{options_.node, epoch_nonce_, group, keeps_run, options_.retention});
 }
 

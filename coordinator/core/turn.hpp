@@ -63,7 +63,9 @@ public:
 
     // Leadership: a node that is elected proposes its epoch, and serves once that is applied.
 
-    void become_leader(std::uint64_t nonce, GroupId group, bool keeps_run = false);
+    /// With `first_stamp` it also proposes RaiseLevel.
+    void become_leader(std::uint64_t nonce, GroupId group, bool keeps_run = false,
+                       std::optional<Stamp> first_stamp = {});
     /// Proposes nothing any more; who waits for an entry is still to be answered.
     void follow(std::optional<NodeId> leader);
     void answer_all_who_wait();

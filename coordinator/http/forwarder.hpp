@@ -7,8 +7,7 @@
 // that the group has let go hears of no leader any more. It asks any member, which may forward.
 //
 // The same field says for whom a member asks, where that is known by a certificate: "member;
-// caller=ops.example". No field of its own, for nodes before 0.3.0 pass on what clients send, but
-// write this one anew; to them "member" is whatever they do not know.
+// caller=ops.example". A node always writes this field anew, so a client cannot forge it.
 //
 // Threading: any thread; the callback runs on an io thread. Errors: when the connection broke
 // after bytes were sent, a request that changes something has an unknown outcome (504); everything

@@ -59,7 +59,7 @@ struct ClusterView {
     core::Level level = core::first_level; ///< that a node needs to take this state over
     core::GroupId group{};
     core::Stamp stamp{};
-    bool is_dev = false;      ///< it runs with --dev, and needs no stamps
+    bool is_dev = false;      ///< it runs with --dev, and keeps no database ids
     bool is_founding = false; ///< its disk is empty, and it belongs to no group yet
     std::vector<core::NodeId> voters;
     std::string trouble; ///< see LeaderProbe::trouble(); the routes fill it in

@@ -56,7 +56,7 @@ std::optional<Problem> obstacle_of_leader(const ClusterView& view) {
     return std::nullopt;
 }
 
-/// Empty if a node has answered. Nodes before 0.5.0 do so with a problem: they lack the route.
+/// Empty if a node has answered. A problem document is an answer too.
 std::string failure_of_probe(const transport::Client::Result& result) {
     if (!result) {
         return result.error().detail;

@@ -60,6 +60,7 @@ std::expected<void, std::string> replay(const std::vector<Entry>& entries,
             if (!commands) {
                 return std::unexpected(fmt::format("entry {}: {}", entry.index, commands.error()));
             }
+            state.reach_level(level_of_entry(*entry.bytes));
             for (core::Command& command : *commands) {
                 state.apply(index, std::move(command));
             }

@@ -11,7 +11,7 @@ node:
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into a folder "former-N" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
-  # 6 = the leader finalizes an upgrade to that feature level once all members support it. No node can be downgraded afterwards. Empty = wait for the command raise-level.
+  # 6 = a node with --dev keeps database ids and stamps its branches, as other nodes always do.
   level: ""
   # How long a stopping node keeps accepting requests after /readyz starts to fail, so that load balancers can notice.
   drain_notice: "0s"
@@ -27,7 +27,7 @@ api:
   insecure: "false"
   # File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = every caller may do everything. (a reload takes it)
   access_file: ""
-  # Only the caller that began a transaction, and operators, may add to it, commit or abort it; called services can still join. Needs api.access_file and feature level 6.
+  # Only the caller that began a transaction, and operators, may add to it, commit or abort it; called services can still join. Needs api.access_file.
   enforce_owners: "false"
   # Serve the web console at /console/.
   console: "true"
@@ -141,7 +141,7 @@ participants:
   max_batch: "64"
   # When a participant commits again after a pause of this length, the leader resends its last commits, to detect a database that has lost them; 0s: never. (a reload takes it)
   recheck_after: "1s"
-  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls. Needs feature level 6.
+  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls.
   protect_names: "false"
   # The circuit breaker opens after this many consecutive calls with an unknown result.
   breaker_failures: "8"

@@ -150,12 +150,3 @@ def test_a_token_ends_while_the_page_is_open(tmp_path: Path, look: Look) -> None
         page.get_by_role("button", name="Sign out").click()
         expect(page.get_by_label("Token")).to_be_visible()
         assert page.evaluate("sessionStorage.length") == 0
-
-
-def test_a_leader_of_an_earlier_version_leaves_the_nodes_own_state(night: Night, look: Look) -> None:
-    """During an upgrade the leader refuses the parameters that it does not know."""
-    refusal = {"status": 400, "title": "The request is not valid", "code": "invalid-request", "detail": "order is not a known parameter"}
-    page = look(f"{night.url}/console/#/transactions?search=order-16", lambda page: page.route(
-        re.compile(r"/v1/transactions\?(?!.*consistency=stale)"), lambda route: route.fulfill(status=400, json=refusal)))
-    expect(page.locator(XIDS)).to_have_text(["order-16"])
-    expect(page.locator(".sentence")).to_contain_text("This is the node's own state")

@@ -1,4 +1,4 @@
-"""The overview shows what the group cannot decide, and reminds of an unraised level."""
+"""The overview shows what the group cannot decide."""
 
 from __future__ import annotations
 
@@ -13,12 +13,8 @@ from stack import Cluster, call, register_participant
 def test_waits_show_their_commands(tmp_path: Path, look: Callable[..., Page]) -> None:
     with Cluster(1, tmp_path) as group:
         [node] = group.nodes
-        node.command.append("--dev")  # founds a group below level 6
         group.start()
         register_participant(group, "stock", node.url)
-        node.kill()
-        node.command.remove("--dev")
-        group.start()
 
         def ask(_: Page) -> None:
             for number in range(4):
@@ -32,11 +28,8 @@ def test_waits_show_their_commands(tmp_path: Path, look: Callable[..., Page]) ->
         card.locator("summary").click()
         expect(card.locator("pre")).to_contain_text([f"concordat txn resolve order-{number} " for number in range(4)])
         expect(page.locator("main")).not_to_contain_text("No transaction is stuck")
-        expect(page.locator("main")).to_contain_text("concordat cluster raise-level")
         page.screenshot(path=PICTURES / "undecidable.png")
 
-        assert call("PUT", f"{node.url}/v1/cluster/level", {"level": 6}).status == 200
         page.route("**/v1/waits", lambda route: route.abort())
-        expect(page.locator("main")).not_to_contain_text("raise-level")
         expect(card).to_have_count(0)
         expect(page.locator(".verdict")).to_have_class("verdict warn")

@@ -32,7 +32,7 @@ std::vector<std::string> seeds() {
                                           {6, 2, log::EntryType::barrier, bytes}}};
     return {
         payload_of(log::Hello{.cluster_name = "c", .from = 1, .to = 2, .incarnation = 3}),
-        payload_of(log::Hello{.version = log::first_peer_protocol, .cluster_name = "c", .from = 1}),
+        payload_of(log::Hello{.version = 1, .cluster_name = "c", .from = 1}),
         payload_of(log::Refusal{"another cluster"}),
         payload_of(log::Condition{"the log is being replayed"}),
         payload_of(message(log::RequestVote{.term = 3, .last_log_index = 9, .last_log_term = 2})),
@@ -52,8 +52,10 @@ bool run_one(std::string_view input) {
                                   .payload_checksum = log::crc32c(input)};
     const auto frame = log::decode_frame(header, input);
     if (frame) {
-        // Those of later versions may have more at the end.
-        require(input.starts_with(payload_of(*frame)),
+        // Those of later versions may have more at the end. An old hello is read only to refuse it.
+        const auto* hello = std::get_if<log::Hello>(&*frame);
+        const bool is_refused = hello != nullptr && hello->version < log::oldest_peer_protocol;
+        require(is_refused || input.starts_with(payload_of(*frame)),
                 "a frame that passes is the one that was written");
     } else {
         require(!frame.error().empty(), "every refusal has words");

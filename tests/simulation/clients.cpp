@@ -283,7 +283,7 @@ std::vector<std::string> World::coordinators() const {
 void World::ask_coordinator(const std::string& url, core::ClientRequest request,
                             std::function<void(const core::Reply&)> answer) {
     auto id = static_cast<log::Peer>(std::stoul(url.substr(node_url.size())));
-    if (id == 0 || (gone_.contains(id) && exempt::without_stamps.covers(!url.contains("/v1/g/")))) {
+    if (id == 0) {
         id = some_voter();
     } else if (gone_.contains(id)) { // another group has got its address
         timeline_.after(delay(), [answer = std::move(answer),

@@ -47,8 +47,6 @@ inline constexpr Exemption refused_connection{"#without-database-ids"};
 inline constexpr Exemption moved_participant{"#without-database-ids"};
 /// While two databases share a name, the leader makes all xids.
 inline constexpr Exemption repetition_elsewhere{"#late-retries-after-a-change-of-database"};
-/// For a branch without a stamp, the address of a removed node leads to its own group.
-inline constexpr Exemption without_stamps{"#branches-that-do-not-name-their-cluster"};
 /// Before all disks are emptied or put back, there are no sagas or locks, and the copy is at rest.
 inline constexpr Exemption unnoticed_loss{"#all-nodes-start-with-empty-or-old-disks"};
 /// The deadline of a second use is not watched, nor that of a repeatable xid in a restored group.

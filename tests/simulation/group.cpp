@@ -66,7 +66,7 @@ void World::start_node(log::Peer id) {
 
 /// Not while a member may be lost for good: the others are needed.
 bool World::may_change_group() const {
-    return changes_.empty() && lost_.empty() && !set_back_ &&
+    return !is_upgrading_ && changes_.empty() && lost_.empty() && !set_back_ &&
            std::ranges::none_of(
                voters_, [this](const auto& voter) { return node(voter.id).disk().is_damaged(); });
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/transactions/rechecks/rechecks.hpp"
+#include "coordinator/log/encoding/command_codec.hpp"
 #include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
@@ -37,6 +38,9 @@ void Ledger::applied(const log::Entry& entry, const std::vector<core::Command>& 
     }
     if (!is_new) {
         return;
+    }
+    if (entry.type == log::EntryType::command) {
+        state_.reach_level(log::level_of_entry(*entry.bytes));
     }
     for (const core::Command& command : commands) {
         if (const auto* begin = std::get_if<core::Begin>(&command)) {

@@ -9,10 +9,13 @@
 
 namespace concordat::simulation {
 
-void World::raise_level() {
-    if (leader() == 0 || node(leader()).state().stamp().empty()) {
-        tell_leader(core::RaiseLevelRequest{"operator", "test"});
-        timeline_.after(1'000, [this] { raise_level(); });
+/// All nodes stop amid the work, and start again with this version. The first leader raises the
+/// log.
+void World::upgrade_nodes() {
+    writes_old_log_ = false;
+    timeline_.tell("-", "world", "nodes upgraded");
+    for (const auto& one : nodes_) {
+        cut_power_of(one->id());
     }
 }
 

@@ -55,7 +55,7 @@ std::expected<void, std::string> Node::start() {
     options.seed = host_.timeline().pick(UINT64_MAX);
     options.has_random_sequences = true;
     options.max_append_bytes = 3'000; // small, so that turns are split
-    options.founds_with_stamps = host_.founds_with_stamps();
+    options.is_dev = host_.writes_old_log();
     options.prepares_in_order = host_.prepares_in_order();
     options.retention = retention;
     options.plain_reading = &http::plain::reading;
@@ -80,7 +80,11 @@ std::expected<void, std::string> Node::start() {
                                 }
                             }},
         std::move(*recovered), disk_.founding());
-    process_->coordinator.use(replica);
+    if (host_.writes_old_log()) {
+        process_->coordinator.use(process_->old_log.emplace(replica));
+    } else {
+        process_->coordinator.use(replica);
+    }
     if (!founders_.empty()) {
         replica.expect(founders_);
     }
@@ -377,7 +381,7 @@ void Node::send_snapshot(log::Message message) {
 
 // ---------------------------------------------------------------- what comes out
 
-void Node::apply(core::LogIndex index, std::vector<core::Command>&& commands) {
+void Node::apply(core::LogIndex index, std::vector<core::Command>&& commands, core::Level level) {
     const log::Entry* entry = process_->replica->engine().find(index.value());
     if (entry == nullptr || index.value() != process_->applied + 1) {
         throw Violation("an entry was applied out of order");
@@ -386,7 +390,7 @@ void Node::apply(core::LogIndex index, std::vector<core::Command>&& commands) {
         host_.applied(*entry, commands);
     }
     process_->applied = index.value();
-    process_->coordinator.apply(index, std::move(commands));
+    process_->coordinator.apply(index, std::move(commands), level);
 }
 
 void Node::restore(core::SnapshotContent&& content) {

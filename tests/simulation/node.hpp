@@ -8,6 +8,7 @@
 #include "coordinator/log/replica/replica.hpp"
 #include "tests/simulation/disk.hpp"
 #include "tests/simulation/faults.hpp"
+#include "tests/simulation/old_log.hpp"
 #include "tests/simulation/timeline.hpp"
 
 #include <functional>
@@ -31,8 +32,9 @@ public:
     virtual Bug bug() const = 0;
     /// See CoordinatorOptions.
     virtual core::Duration recheck_after() const = 0;
-    [[nodiscard]] virtual bool founds_with_stamps() const = 0;
     [[nodiscard]] virtual bool prepares_in_order() const = 0;
+    /// Nodes that start now act as those of a version without stamps.
+    [[nodiscard]] virtual bool writes_old_log() const = 0;
     virtual void send(log::Message message) = 0;
     virtual void introduce(log::Peer to, log::Introduction introduction) = 0;
     /// The connection from that peer breaks.
@@ -171,6 +173,7 @@ private:
 
         app::ReplicatedCoordinator coordinator;
         std::optional<log::Replica> replica; ///< as soon as the files are open
+        std::optional<OldLog> old_log;
         log::Introduction introduction;
         log::LogStanding standing;
         std::set<log::Peer> reached; ///< by connections that stand now
@@ -203,7 +206,8 @@ private:
     }
 
     // log::StateMachine
-    void apply(core::LogIndex index, std::vector<core::Command>&& commands) override;
+    void apply(core::LogIndex index, std::vector<core::Command>&& commands,
+               core::Level level) override;
     void restore(core::SnapshotContent&& content) override;
     [[nodiscard]] core::SnapshotContent capture() override {
         return process_->coordinator.capture();

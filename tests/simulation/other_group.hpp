@@ -12,7 +12,7 @@ namespace concordat::simulation {
 class OtherGroup {
 public:
     OtherGroup() : core_(core::CoordinatorOptions{}) {
-        core_.became_leader({.draws_group_id = true, .draws_stamp = true});
+        core_.became_leader({.draws_group_id = true});
         commit();
         core_.advance(core::Instant{std::chrono::hours{1}}, {});
     }

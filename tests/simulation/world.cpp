@@ -133,8 +133,7 @@ Figures World::run(Course course) {
 }
 
 void World::go_through_trouble() {
-    founds_with_stamps_ = timeline_.chance(750);
-    timeline_.after(timeline_.pick(length_.cycles * length_.trouble), [this] { raise_level(); });
+    is_upgrading_ = writes_old_log_ = timeline_.chance(250);
     bring_up();
     renew_participants();
     if (plain_) {
@@ -145,9 +144,13 @@ void World::go_through_trouble() {
         place_orders();
         ask_for_locks();
         make_trouble();
+        if (writes_old_log_) {
+            timeline_.after(timeline_.pick(length_.trouble), [this] { upgrade_nodes(); });
+        }
         timeline_.run_until(timeline_.now() + length_.trouble);
         heal();
         come_to_rest();
+        is_upgrading_ = false;
     }
 }
 
@@ -200,7 +203,6 @@ void World::lose_all_and_restore() {
     if (plain_) {
         plain_->keep_answers(); // exempt::restored_plain_calls
     }
-    founds_with_stamps_ = timeline_.chance(750);
     bring_up();
     renew_participants();
     faults_on_ = true;

@@ -120,7 +120,7 @@ private:
     const Weather& weather() const override { return weather_; }
     Bug bug() const override { return bug_; }
     core::Duration recheck_after() const override { return std::chrono::seconds{cutter_ ? 1 : 0}; }
-    bool founds_with_stamps() const override { return founds_with_stamps_; }
+    bool writes_old_log() const override { return writes_old_log_; }
     bool prepares_in_order() const override { return prepares_in_order_; }
     Ledger& ledger() override { return ledger_; }
     void send(log::Message message) override;
@@ -170,7 +170,7 @@ private:
     [[nodiscard]] bool has_leader_within(Milliseconds limit);
     void come_to_rest();
     // Lost histories.
-    void raise_level();
+    void upgrade_nodes();
     void renew_participants();
     void leave_branches_in_doubt();
     void lose_history_unnoticed(bool disks_are_empty);
@@ -316,7 +316,8 @@ private:
     DeadlineWatch deadlines_;
     std::size_t rechecked_ = 0;
     OtherGroup other_group_;
-    bool founds_with_stamps_ = true;
+    bool writes_old_log_ = false;
+    bool is_upgrading_ = false; ///< until the old log's transactions have ended
     bool prepares_in_order_ = false;
     bool only_commits_ = false;       ///< no sagas, no locks
     bool peers_have_moved_ = false;   ///< only the group knows the participants' addresses

@@ -159,6 +159,7 @@ private:
     }
     /// The record, or what is left of a forgotten one; that is valid until the next call.
     [[nodiscard]] const TransactionRecord* find_or_remember(const Xid& xid);
+    [[nodiscard]] Stamp stamp_of_new_work() const;
     [[nodiscard]] bool is_of_other_group(const Stamp& stamp) const;
     /// See InquiryFacts::record_covers_branch. The record must be decided.
     [[nodiscard]] static bool covers(const TransactionRecord& record, const Stamp& stamp);

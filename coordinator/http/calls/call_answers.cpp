@@ -211,11 +211,6 @@ std::optional<std::vector<core::DatabaseId>> parse_databases(std::string_view he
     return ids;
 }
 
-bool refuses_newer_members(const transport::Response& response) {
-    return response.status == 400 && (response.body.contains("/use is not a known member") ||
-                                      response.body.contains("/database is not a known member"));
-}
-
 std::string kind_of_body(const transport::Response& response) {
     if (response.body.empty()) {
         return {};

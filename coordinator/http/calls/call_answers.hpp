@@ -32,8 +32,6 @@ using CallAnswer = core::CallResult::Answer;
 [[nodiscard]] std::optional<core::FirstUse> first_use_in(const wire::BranchAnswer& answer);
 /// The ids in a header Concordat-Database. Nothing if it holds anything else.
 [[nodiscard]] std::optional<std::vector<core::DatabaseId>> parse_databases(std::string_view header);
-/// Participants before 0.3.0 refuse a call that has a use or a peer's database.
-[[nodiscard]] bool refuses_newer_members(const transport::Response& response);
 
 /// The answer to a single call. It sets `first_use`, if that is given.
 [[nodiscard]] CallAnswer answer_from(core::Operation operation, const transport::Response& response,

@@ -21,9 +21,8 @@ std::pair<bool, bool> side_of(const core::ParticipantCall& call, BatchForm form)
 
 } // namespace
 
-// Earlier versions of participants refuse a whole batch that has a seal. In a library of 0.5.0,
-// a prepare that outlasts its batch would hold its locks without a vote. At another replica its
-// repetition needs a place, and the prepares that wait for these locks can take all places.
+// The contract lets a participant refuse a batch that has a seal. It also lets it offer batches
+// without prepares: one that outlasts its batch could hold its locks there without a vote.
 bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
     const core::Operation operation = call.key.operation;
     return operation == core::Operation::seal || call.plain || call.ballot ||

@@ -270,11 +270,6 @@ void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
         form == BatchForm::none || target->all_alone.is_on(now)
             ? calls.size()
             : sort_for_batches(group, form, target->prepares_alone.is_on(now));
-    if (target->without_uses.is_on(now)) {
-        for (core::ParticipantCall* call : calls) {
-            call->tells_use = false;
-        }
-    }
     std::size_t sent = 0;
     while (sent < calls.size()) {
         const std::size_t count = sent < alone ? 1
@@ -472,9 +467,6 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     if (asked.database == core::impossible_database) { // its refusal is no trouble
         deliver(std::move(results));
         return;
-    }
-    if (result && refuses_newer_members(*result)) {
-        target->without_uses.begin(BatchPause::Clock::now());
     }
     tell_troubles(*target, asked, results, result);
     const auto is_unknown = [](const core::CallResult& one) {

@@ -125,7 +125,6 @@ private:
         Gathering gathering;
         BatchPause prepares_alone;
         BatchPause all_alone;
-        BatchPause without_uses; ///< see refuses_newer_members()
     };
     using TargetPtr = std::shared_ptr<Target>;
     using Operations = std::vector<core::Operation>;

@@ -223,7 +223,7 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
             Silence{status, "Read its log, or that of its gateway", answer->status >= 502});
     }
     if (answer->status != 200) {
-        return std::unexpected(Silence{status + ", as versions before 0.6.0 do", upgrade});
+        return std::unexpected(Silence{status, upgrade});
     }
     try {
         return read(Json::parse(answer->body));

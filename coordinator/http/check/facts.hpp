@@ -23,12 +23,10 @@ struct NodeFacts {
     bool has_access_file = false;
     bool is_on_loopback = true; ///< no other machine reaches its API
     bool lacks_tls = false;     ///< a listener off loopback takes plain connections
-    // Nodes of 0.6.0 lack the following facts. The defaults cause no finding.
     bool enforces_owners = true;
     bool has_refused_file = false; ///< its access file or secret file is missing or invalid
     bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
     bool protects_names = true;
-    // Nodes of 0.7.0 lack these too.
     bool prepares_in_order = true;
     bool certificate_expires = false;
 };
@@ -106,13 +104,12 @@ struct ServiceFacts {
     std::uint64_t groups = 1;
     std::vector<std::string> missing_tables; ///< of Concordat; known even without `database`
     std::expected<DatabaseFacts, Silence> database;
-    // Libraries of 0.6.0 lack the following facts.
+    // A service without a library may omit the following facts. The defaults cause no finding.
     bool shares_pooler = false;
     bool registers = true; ///< false if it leaves its registration to operators
     std::vector<RegistrationFailure> failed_registrations{};
     std::map<std::string, std::string>
         unreachable{}; ///< the error of each failed probe, by its URL
-    // Libraries of 0.7.0 lack the following facts.
     std::chrono::seconds clean_up_behind{};
     std::string clean_up_error{};
     bool is_database_full = false; ///< its server accepts no further connection

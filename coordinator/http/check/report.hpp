@@ -45,7 +45,7 @@ enum class Condition : std::uint8_t {
     no_database_id,
     other_group,
     unlisted_groups,
-    level,
+    level, ///< never reported, but settings may accept it
     not_strict,
     missing_tables,
     // Survives a crash.
@@ -79,7 +79,7 @@ enum class Condition : std::uint8_t {
     not_in_restore_point,
     no_backup,
     // Losses are found.
-    short_recheck, ///< only nodes of 0.6.0 report it, but settings may still accept it
+    short_recheck, ///< never reported, but settings may accept it
     no_spot_checks,
     // Events arrive.
     no_relay,

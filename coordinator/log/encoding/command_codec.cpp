@@ -256,6 +256,10 @@ std::string encode_commands(std::span<const core::Command> commands) {
     return to_frame(std::move(bytes), wire::frame_of(wire::Frame::entry, level));
 }
 
+core::Level level_of_entry(std::string_view bytes) {
+    return wire::level_in(ByteReader{bytes}.number<std::uint32_t>(), wire::Frame::entry).value();
+}
+
 std::expected<std::vector<core::Command>, std::string> decode_commands(std::string_view bytes) {
     const auto content = from_frame(bytes);
     if (!content) {

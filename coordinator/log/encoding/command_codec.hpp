@@ -20,5 +20,7 @@ namespace concordat::log {
 [[nodiscard]] std::string encode_commands(std::span<const core::Command> commands);
 [[nodiscard]] std::expected<std::vector<core::Command>, std::string>
 decode_commands(std::string_view bytes);
+/// The level in the frame of an entry that this node has encoded or decoded.
+[[nodiscard]] core::Level level_of_entry(std::string_view bytes);
 
 } // namespace concordat::log

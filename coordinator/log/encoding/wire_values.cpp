@@ -264,9 +264,6 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
             put(*plain->undo, *out.mutable_plain()->mutable_undo());
         }
         out.mutable_plain()->set_hooks_url(plain->hooks_url);
-        if (plain->level != core::first_level) {
-            out.mutable_plain()->set_level(plain->level);
-        }
     }
     out.set_paused(definition.paused);
     out.set_renews(definition.renews);
@@ -488,7 +485,7 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
         const wire::PlainService& plain = definition.plain();
         result.plain = std::make_shared<const core::PlainService>(core::PlainService{
             get(plain.action()), plain.has_undo() ? std::optional{get(plain.undo())} : std::nullopt,
-            plain.hooks_url(), plain.has_level() ? plain.level() : core::first_level});
+            plain.hooks_url()});
     }
     result.paused = definition.paused();
     result.renews = definition.renews();

@@ -29,8 +29,7 @@ struct SnapshotProgress {
 struct PeerHealth {
     bool connected = false; ///< messages can be sent to it
     std::uint64_t connections = 0;
-    core::Level level =
-        core::first_level; ///< that it understands; of released nodes, and before it has said so, 1
+    core::Level level = core::first_level; ///< that it understands, once it has said so
     /// Its last word; nothing: it was never heard.
     std::optional<std::chrono::steady_clock::time_point> heard;
     std::string trouble; ///< why there is no connection; empty: there is one, or none was tried yet

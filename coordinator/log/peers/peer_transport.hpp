@@ -5,8 +5,7 @@
 // repeats; so every queue is bounded and drops when it is full.
 //
 // A connection starts with a hello each way: protocol version, cluster name, node ids, incarnation,
-// level and log. Released nodes do not answer a hello of a later version; they are dialled again at
-// once with their own. Who does not fit is refused with a reason. A node with an empty disk does
+// level and log. Who does not fit is refused with a reason. A node with an empty disk does
 // nothing but introduce itself, again and again, and hear who the others are (founding.hpp). Lost
 // connections are dialled again with full-jitter exponential back-off, and a connection to a
 // machine that is gone without a word counts as lost after `silence_limit`. Snapshots travel in

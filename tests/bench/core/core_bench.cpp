@@ -17,7 +17,7 @@ public:
     explicit Driver(Protocol protocol, std::size_t flows = 0)
         : core_(options(flows > 0)), protocol_(protocol), flows_(flows) {
         core_.advance(now_, {});
-        core_.became_leader({.draws_group_id = true, .draws_stamp = true});
+        core_.became_leader({.draws_group_id = true});
         turn();
         for (const char* name : {"orders", "inventory"}) {
             core_.request(RequestToken{++token_},

@@ -126,7 +126,7 @@ constexpr std::size_t branches = 2;
 class Leader {
 public:
     Leader() : core_(options()) {
-        core_.became_leader({.draws_group_id = true, .draws_stamp = true});
+        core_.became_leader({.draws_group_id = true});
         go_on({});
         for (const char* name : {"orders", "inventory"}) {
             core_.request(core::RequestToken{},

@@ -94,14 +94,10 @@ def test_a_new_leader_learns_of_an_open_part(tmp_path, specification, make_parti
         assert api("POST", f"{url}/commit", {"steps": ["a"], "counts": {"a": 2}}).member("outcome") == "committed"
 
 
-def test_a_part_stays_open_with_dev_but_not_below_level_6(tmp_path, specification, make_participant):
+def test_a_part_stays_open_with_dev(tmp_path, specification, make_participant):
     with Cluster(1, tmp_path) as cluster:
-        api, command = Api(cluster.urls[0], specification), cluster.nodes[0].command
-        command.append("--dev")  # founds a group below level 6
-        for xid, stays_open in (("x", True), ("y", False)):
-            cluster.start()
-            api("PUT", f"/v1/transactions/{xid}", OPENING)
-            added = api("POST", f"/v1/transactions/{xid}/steps", step("a", make_participant(cluster).name), STAY)
-            assert ("part" in added.json) == stays_open
-            cluster.close()
-            command[:] = [one for one in command if one != "--dev"]
+        api = Api(cluster.urls[0], specification)
+        cluster.nodes[0].command.append("--dev")
+        cluster.start()
+        api("PUT", "/v1/transactions/x", OPENING)
+        assert "part" in api("POST", "/v1/transactions/x/steps", step("a", make_participant(cluster).name), STAY).json

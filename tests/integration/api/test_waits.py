@@ -291,31 +291,26 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
     assert waits(own) == []
 
 
-@pytest.mark.parametrize("way", ["command", "setting"])
-def test_an_older_group_is_raised(group, own, way):
-    [node] = group.nodes
-    node.command.append("--dev")  # founds a group below level 6
+def test_raising_the_level_is_accepted_and_changes_nothing(group, own):
+    group.nodes[0].command += ["--set", "node.level=6"]
     group.start()
-    assert concordat(own, "cluster", "status").stderr == ""
-    node.kill()
-    node.command.remove("--dev")
-    group.start()
-    assert "way back" in concordat(own, "cluster", "raise-level", "--reason", "r", code=USAGE).stderr
-    assert "cluster raise-level" in concordat(own, "cluster", "status").stderr
     view = own("GET", "/v1/cluster").json
-    assert (view["level"], view["newest_level"], view.get("stamp")) == (5, 6, None)
-    if way == "command":
-        assert "Save a backup" in concordat(own, "cluster", "raise-level", *CONSENT).stderr
-    else:
-        node.kill()
-        node.command += ["--set", "node.level=6"]
-        group.start()
-    stamp = wait_until(lambda: own("GET", "/v1/cluster").member("stamp"), "the group has a stamp")
+    assert (view["level"], view["newest_level"]) == (6, 6)
+    concordat(own, "cluster", "raise-level", *CONSENT)
     assert own("PUT", "/v1/cluster/level", {"level": 6}).json == {"level": 6}
-    status = concordat(own, "cluster", "status")
-    assert stamp in status.stdout
-    assert status.stderr == ""
-    assert [one["action"] for one in own("GET", "/v1/audit").json["actions"]] == ["cluster.raise-level"]
+    assert view["stamp"] in concordat(own, "cluster", "status").stdout
+    assert own("GET", "/v1/audit").json["actions"] == []
+
+
+@pytest.mark.parametrize(("options", "keeps_ids"), [([], False), (["--set", "node.level=6"], True)])
+def test_a_dev_node_keeps_database_ids_only_at_level_6(group, own, options, keeps_ids):
+    group.nodes[0].command += ["--dev", *options]
+    group.start()
+    database = "d" * 16
+    own("PUT", "/v1/participants/stock", {"base_url": "http://127.0.0.1:9"}, {"Concordat-Database": database})
+    assert own("GET", "/v1/participants/stock").json.get("database") == (database if keeps_ids else None)
+    left_over = own("GET", "/v1/inquiry/left-over", headers={"Concordat-Branch": "0 stock"})
+    assert left_over.member("outcome") == (None if keeps_ids else "aborted")
 
 
 def test_an_unknown_level_stops_the_start():

@@ -226,9 +226,9 @@ LEADING = [
     Mutant(
         "serves_before_epoch", "C10", "a new leader serves before its own epoch entry is applied",
         "world", ("I", "assertion: !for_entries_.empty()"),
-        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number(), group, election.keeps_run);", """
+        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number(), group, election.keeps_run, first_stamp);", """
             const std::uint64_t nonce = capabilities_.next_number();
-            turn_.become_leader(nonce, group, election.keeps_run);
+            turn_.become_leader(nonce, group, election.keeps_run, first_stamp);
             static_cast<void>(turn_.applied(LeaderEpoch{options_.node, nonce}));
             transactions_.begin_leadership();"""),),
         others_ignored=True),

@@ -22,7 +22,7 @@ HISTORIES = [
         "a group takes the stamp of another one for an earlier run of its own",
         "world",
         WRONG_BOOKS,
-        (expression(INQUIRIES, "stamp.group != own", "false"),),
+        (expression(INQUIRIES, "stamp.group != state_.stamp().group", "false"),),
     ),
     Mutant(
         "run_always_kept",

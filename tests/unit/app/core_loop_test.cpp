@@ -18,10 +18,8 @@ public:
 
     void start() override {
         loop_.post([this] {
-            loop_.machine().role_changed({.role = log::Role::leader,
-                                          .leader = core::NodeId{1},
-                                          .draws_group_id = draws_stamp_,
-                                          .draws_stamp = draws_stamp_});
+            loop_.machine().role_changed(
+                {.role = log::Role::leader, .leader = core::NodeId{1}, .draws_group_id = true});
         });
     }
     std::expected<void, log::AppendError> append(std::span<core::Command> commands,
@@ -37,7 +35,7 @@ public:
         }
         std::vector<core::Command> copy(commands.begin(), commands.end());
         loop_.post([this, index = core::LogIndex{entries_}, copy = std::move(copy)]() mutable {
-            loop_.machine().apply(index, std::move(copy));
+            loop_.machine().apply(index, std::move(copy), core::base_level);
         });
         return {};
     }
@@ -58,7 +56,6 @@ public:
     void leave() override {}
     void stop() override {}
 
-    void draw_stamp() { draws_stamp_ = true; }
     void refuse_appends(std::uint64_t times) { to_refuse_ = times; }
     [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
     [[nodiscard]] std::uint64_t entries() const { return entries_; }
@@ -67,7 +64,6 @@ public:
 
 private:
     CoreLoop& loop_;
-    bool draws_stamp_ = false;
     std::uint64_t entries_ = 0;
     std::uint64_t may_wait_ = 0;
     std::promise<core::Command> first_that_may_wait_;
@@ -183,7 +179,6 @@ TEST_F(CoreLoopTest, answers_only_after_the_log_committed) {
 TEST_F(CoreLoopTest, publishes_a_list_of_groups_before_it_confirms_it) {
     // The caller's next request is routed by what was published, and may name one of these groups.
     serve(100);
-    log_->draw_stamp();
     loop_->start(*log_);
     observer_.wait_until_serving();
     auto alone = ask(core::GetGroupsRequest{});

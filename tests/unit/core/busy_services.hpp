@@ -53,7 +53,6 @@ protected:
     static CoordinatorOptions ordered() {
         CoordinatorOptions options = defaults();
         options.prepares_in_order = true;
-        options.wanted_level = newest_level;
         return options;
     }
     void limit(const std::string& name, std::uint32_t most) {
@@ -68,7 +67,7 @@ protected:
         for (auto& [name, service] : services) {
             service.queue.clear();
         }
-        core.became_leader({.draws_group_id = true, .draws_stamp = true});
+        core.became_leader({.draws_group_id = true});
         turn();
     }
 

@@ -58,11 +58,6 @@ private:
     void TestBody() override {}
 };
 
-TEST(GroupId, needs_the_level_of_its_release) {
-    EXPECT_EQ(FoundedGroup(1, true).state().level(), level_of_0_5);
-    EXPECT_EQ(FoundedGroup(1, false).state().level(), first_level);
-}
-
 TEST(GroupId, comes_only_from_the_first_epoch) {
     for (const bool has_id : {true, false}) {
         FoundedGroup group(1, has_id);

@@ -234,6 +234,7 @@ TEST_F(Queue, is_not_entered_by_late_requests) {
 
 // The new group does not know who held what when the old one was lost.
 TEST_F(Queue, stands_still_until_the_sessions_of_a_lost_group_are_over) {
+    state.reach_level(base_level);
     claim("x", "job", {{"a"}});
     const std::uint64_t before = token("x", "job");
     const SnapshotContent saved = state.capture();

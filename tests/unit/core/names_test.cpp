@@ -26,7 +26,7 @@ struct Replica {
 /// The parameter is participants.protect_names.
 class ParticipantNames : public testing::WithParamInterface<bool>, public OneNode {
 protected:
-    ParticipantNames() : OneNode(options()) { ask(RaiseLevelRequest{"test", ""}); }
+    ParticipantNames() : OneNode(options()) {}
     static CoordinatorOptions options() {
         CoordinatorOptions all = defaults();
         all.protects_names = GetParam();

@@ -11,7 +11,6 @@ namespace {
 class Rechecking : public OneNode {
 protected:
     Rechecking() : OneNode(options()) {}
-    void raise_level() { ask(RaiseLevelRequest{"test", ""}); }
     static CoordinatorOptions options() {
         CoordinatorOptions options = defaults();
         options.recheck_after = 1s;
@@ -153,16 +152,16 @@ TEST_F(Rechecking, sends_commit_for_a_step_without_learn_only_on_request) {
 }
 
 TEST_F(Rechecking, leaves_out_what_the_participant_may_have_pruned) {
+    commit("older");
     commit("old");
     pass(25h);
     outcomes.clear();
     commit("new");
-    EXPECT_EQ(recheck(RecheckRequest::Action::start).remaining, 1U);
+    EXPECT_EQ(recheck(RecheckRequest::Action::start).remaining, 2U) << "the new and one old commit";
     EXPECT_EQ(probes, 0);
 }
 
 TEST_F(Rechecking, asks_for_one_older_commit_and_does_not_take_its_absence_for_a_loss) {
-    raise_level();
     commit("old");
     pass(25h);
     for (const bool has_it : {true, false}) {
@@ -175,17 +174,11 @@ TEST_F(Rechecking, asks_for_one_older_commit_and_does_not_take_its_absence_for_a
     EXPECT_EQ(probes, 2) << "a COMMIT would raise the participant's alarm";
 }
 
-TEST_F(Rechecking, logs_the_earlier_findings_when_the_level_is_raised) {
+TEST_F(Rechecking, keeps_its_findings_for_the_next_leader) {
     commit("lost");
     outcomes.clear();
     recheck(RecheckRequest::Action::start);
     serve();
-    EXPECT_TRUE(core.state().registry().losses().all().empty());
-    EXPECT_TRUE(std::holds_alternative<Rejected>(
-        ask(RecheckRequest{ParticipantName{"a"}, RecheckRequest::Action::repair})));
-    EXPECT_TRUE(std::holds_alternative<Rejected>(ask(PutRestorePointRequest{})));
-    EXPECT_LT(core.state().level(), level_of_0_6);
-    raise_level();
     core.became_leader();
     turn();
     EXPECT_EQ(recheck().lost_count, 1U);

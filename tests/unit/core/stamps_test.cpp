@@ -12,7 +12,7 @@ namespace {
 
 class Stamps : public OneNode {
 protected:
-    Stamps() { ask(RaiseLevelRequest{"test", ""}); }
+    explicit Stamps(CoordinatorOptions options = defaults()) : OneNode(options) {}
 
     Reply ask(ClientRequest request) {
         replies.clear();
@@ -109,9 +109,70 @@ TEST_F(Stamps, have_one_spelling) {
 }
 
 TEST_F(Stamps, leave_the_xids_of_a_group_without_an_id_as_they_are) {
-    EXPECT_EQ(core.state().level(), level_of_0_6);
+    EXPECT_EQ(core.state().level(), base_level);
     EXPECT_NE(stamp().group, GroupId{});
     EXPECT_EQ(core.state().group(), GroupId{});
+}
+
+/// Gives the node a restored state as a version before 0.6.0 has stored it.
+class OldBackup : public Stamps {
+protected:
+    void restore_at(Level level) {
+        core.lost_leadership(std::nullopt);
+        calls.clear();
+        SnapshotContent saved = core.state().capture();
+        saved.level = level;
+        saved.stamp = {};
+        index += 1'000;
+        core.restore(as_restored(std::move(saved), LogIndex{index}));
+    }
+    [[nodiscard]] bool awaits_lost_locks() const {
+        return !core.state().capture().sessions.empty();
+    }
+};
+
+TEST_F(OldBackup, is_raised_before_the_leader_serves) {
+    pass(24h * 100);
+    restore_at(5);
+    core.became_leader();
+    std::vector<Command> first = core.take_actions().append;
+    ASSERT_EQ(first.size(), 2U);
+    for (Command& command : first) { // The log may split an entry.
+        EXPECT_FALSE(core.is_serving());
+        core.apply(LogIndex{++index}, {std::move(command)});
+        EXPECT_TRUE(core.state().may_lack_history(wall));
+    }
+    EXPECT_TRUE(core.is_serving());
+    EXPECT_EQ(core.state().level(), base_level);
+    EXPECT_EQ(inquire("x", stamp()), "404") << "the lost cluster may have committed it";
+}
+
+// The lost cluster may have granted locks after the backup, whose holders still run.
+TEST_F(OldBackup, without_locks_awaits_their_holders_from_the_first_entry_that_may_have_one) {
+    restore_at(first_level);
+    core.apply(LogIndex{++index}, {ReadBarrier{}}, lock_level - 1);
+    EXPECT_FALSE(awaits_lost_locks());
+    core.apply(LogIndex{++index}, {ReadBarrier{}}, 5);
+    EXPECT_TRUE(awaits_lost_locks());
+    EXPECT_EQ(core.state().level(), 5U);
+}
+
+class DevNode : public Stamps {
+protected:
+    DevNode() : Stamps(options()) {}
+    static CoordinatorOptions options() {
+        CoordinatorOptions all = defaults();
+        all.is_dev = true;
+        return all;
+    }
+};
+
+TEST_F(DevNode, aborts_what_another_dev_node_has_left_but_no_branch_of_a_real_cluster) {
+    submit("own");
+    ASSERT_FALSE(calls.empty());
+    EXPECT_TRUE(calls.front().use.stamp.empty());
+    EXPECT_EQ(inquire("left", {}), "aborted");
+    EXPECT_EQ(inquire("real", foreign, true), "421");
 }
 
 TEST_F(Stamps, let_only_the_current_run_presume_an_abort) {

@@ -10,7 +10,6 @@ namespace {
 class Uses : public OneNode {
 protected:
     Uses() {
-        ask(RaiseLevelRequest{"test", ""});
         ask(registration("a", production));
         ask(registration("b", DatabaseId{2}));
     }

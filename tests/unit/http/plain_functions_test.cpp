@@ -57,29 +57,6 @@ TEST(PlainFunctions, a_wrong_description_of_answers_is_rejected_at_its_place) {
     }
 }
 
-TEST(PlainFunctions, only_what_older_nodes_would_misread_needs_the_new_level) {
-    const std::string hooks = R"(,"hooks_url":"http://nodes")";
-    for (const std::string& members :
-         {action_with(R"("ask":{"path":"/{/xid}"},"answers":{"303":"done","404":"done"})"),
-          job_with(R"("hook":{"done":[1],"refused":[1]})") + hooks,
-          undo_with(R"("path":"/{/result/id}","repeats":true)")}) {
-        EXPECT_EQ(registration_of(members).value().plain->level, core::first_level) << members;
-    }
-    for (const std::string& members :
-         {action_with(R"("answers":{"4xx":"refused"})"),
-          action_with(R"("answers":{"200":{"done":[1]}})"),
-          action_with(R"("ask":{"path":"/{/xid}","absent":404})"),
-          action_with(R"("ask":{"path":"/{/xid}","absent":[]})"),
-          action_with(R"("result":{"$":"/headers/location"})"),
-          action_with(R"("reason":"/headers/x-error")"),
-          job_with(R"("hook":{"done":[1],"wait":[]})") + hooks,
-          job_with(R"("ask":{"path":"/{/xid}"})") + hooks,
-          job_with(R"("poll":{"path":"/{/xid}","done":[1]})"),
-          undo_with(R"("path":"{/result/url}")"), undo_with(R"("path":"/a","seals":false)")}) {
-        EXPECT_EQ(registration_of(members).value().plain->level, core::level_of_0_5) << members;
-    }
-}
-
 TEST(PlainFunctions, the_core_learns_what_polls_and_what_seals) {
     const auto service_of = [](const std::string& members) {
         return *registration_of(members).value().plain;

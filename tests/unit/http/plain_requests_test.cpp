@@ -15,10 +15,6 @@ auto registered_with(const std::string& members) {
                               members + "}}}");
 }
 
-core::Level level_with(const std::string& members) {
-    return registered_with(members).value().plain->level;
-}
-
 /// The first complaint, after its place.
 std::string complaint_with(const std::string& members) {
     const auto definition = registered_with(members);
@@ -45,7 +41,6 @@ TEST(PlainRequests, have_the_media_types_of_their_function) {
     const auto request = request_with(members);
     EXPECT_EQ(request.content_type, "application/vnd.api+json; ext=a");
     EXPECT_EQ(request.headers.find("Accept"), "text/plain");
-    EXPECT_EQ(level_with(members), core::level_of_0_5);
     for (const std::string type : {"", "json", "a/", "a b/c", "a/b/c", "*/*", R"(a/b;\r\nX: 1)"}) {
         EXPECT_TRUE(complaint_with(R"("content_type":")" + type + '"').contains("media type"))
             << type;
@@ -73,7 +68,6 @@ TEST(PlainRequests, fill_values_into_texts) {
         R"("body":[{"$":{"text":"{Order} {/xid}: {/payload/a}{/payload/n}."}}])";
     EXPECT_EQ(request_with(body, R"({"a":"\"{/key}\n","n":1.50})").body,
               R"(["{Order} trip-17: \"{/key}\n1.50."])");
-    EXPECT_EQ(level_with(body), core::level_of_0_5);
     for (const std::string wrong :
          {R"({"text":"{/xid"})", R"({"text":"{/order}"})", R"({"text":7})",
           R"({"text":"a","encoded":"b"})", R"({"txet":"a"})"}) {
@@ -113,7 +107,6 @@ TEST(PlainRequests, of_a_registration_of_0_4_stay_byte_for_byte) {
     EXPECT_EQ(request.content_type, "application/json");
     EXPECT_EQ(request.headers.find("A"), "%C3%AB%C3");
     EXPECT_EQ(request.headers.find("B"), "5% {/xid}");
-    EXPECT_EQ(level_with(members), core::first_level);
 }
 
 // Purpose: a long name above many elements must not occupy the core thread until it loses an

@@ -211,41 +211,23 @@ TEST(CommandCodec, takes_no_more_bytes_than_a_command_declares) {
     }
 }
 
-// Nodes of earlier versions would drop what they do not know of a saga, and go on.
-TEST(CommandCodec, marks_entries_for_nodes_that_know_what_they_hold) {
-    EXPECT_EQ(encode_commands(std::vector<core::Command>{sample_begin()}).substr(0, 4), "CCE1");
-    EXPECT_EQ(encode_commands(std::vector<core::Command>{sample_saga()}).substr(0, 4), "CCE2");
-    EXPECT_EQ(encode_commands(std::vector<core::Command>{core::StepEnded{}}).substr(0, 4), "CCE2");
-    EXPECT_EQ(encode_commands(std::vector<core::Command>{core::LockedBegin{}}).substr(0, 4),
-              "CCE3");
-    for (const core::Command& command : std::vector<core::Command>{
-             core::LockedBegin{{}, {{"a", true, 0, 2}}},
-             core::ClaimLocks{{}, "claim", "", {{"billing/eu"}}, true, {}},
-             core::ClaimLocks{{}, "claim", "session/claim", {{"a"}}, true, {}},
-             core::OpenSession{{}, "key", "shop/billing-2", {}, {}, {}, {}},
-             core::DescribeSession{}, core::NoteDone{}, core::StepBegun{},
-             core::StepEnded{{}, 0, core::StepEnd::refused, false, 0, nullptr, {}, true},
-             core::PutParticipant{{}, {"", "", {}, 1, std::make_shared<core::PlainService>()}},
-             core::PutParticipant{{}, {"", "", {}, 1, nullptr, {{"tenant", "X-Tenant"}}}},
-             core::Enlist{{},
-                          {{},
-                           nullptr,
-                           {},
-                           std::make_shared<core::Step>(
-                               core::Step{.name = "a", .undo = {}, .plain_secret = "s"})},
-                          {}}}) {
-        EXPECT_EQ(encode_commands(std::vector<core::Command>{command}).substr(0, 4), "CCE4");
+TEST(CommandCodec, writes_the_base_level_and_reads_every_lower_one) {
+    std::string entry = encode_commands(std::vector<core::Command>{sample_begin()});
+    EXPECT_EQ(entry.substr(0, 4), "CCE6");
+    for (core::Level level = core::first_level; level <= core::base_level; ++level) {
+        entry[3] = static_cast<char>('0' + level);
+        EXPECT_TRUE(decode_commands(entry));
+        EXPECT_EQ(level_of_entry(entry), level);
     }
 }
 
-TEST(CommandCodec, keeps_the_id_of_a_group_from_released_versions) {
+TEST(CommandCodec, keeps_the_id_and_the_level_of_a_state_without_a_stamp) {
     const core::GroupId group{0xfedc'ba98'7654'3210U};
     core::ReplicatedState state{{}};
-    const std::string entry =
-        encode_commands(std::vector<core::Command>{core::LeaderEpoch{core::NodeId{1}, 9, group}});
-    EXPECT_EQ(entry.substr(0, 4), "CCE5");
-    auto commands = decode_commands(entry);
+    auto commands = decode_commands(
+        encode_commands(std::vector<core::Command>{core::LeaderEpoch{core::NodeId{1}, 9, group}}));
     ASSERT_TRUE(commands) << commands.error();
+    state.reach_level(5);
     state.apply(core::LogIndex{2}, std::move(commands->front()));
 
     const std::string snapshot = encode_snapshot(state.capture());
@@ -255,30 +237,15 @@ TEST(CommandCodec, keeps_the_id_of_a_group_from_released_versions) {
     EXPECT_EQ(content->group, group);
 }
 
-TEST(CommandCodec, marks_stamps_with_level_6_but_not_a_kept_run) {
+TEST(CommandCodec, keeps_runs_and_callers) {
     core::Begin begin = sample_begin();
     begin.run = core::RunId{6};
-    const std::string entry = encode_commands(std::vector<core::Command>{begin});
-    EXPECT_EQ(entry.substr(0, 4), "CCE6");
-    EXPECT_EQ(std::get<core::Begin>(decode_commands(entry).value().front()).run, begin.run);
-    EXPECT_EQ(encode_commands(std::vector<core::Command>{core::RaiseLevel{}}).substr(0, 4), "CCE6");
-
-    const core::LeaderEpoch epoch{core::NodeId{1}, 7, {}, true};
-    const std::string kept = encode_commands(std::vector<core::Command>{epoch});
-    EXPECT_EQ(kept.substr(0, 4), "CCE1");
-    EXPECT_TRUE(std::get<core::LeaderEpoch>(decode_commands(kept).value().front()).keeps_run);
-}
-
-TEST(CommandCodec, marks_losses_callers_and_refusals_with_level_6) {
-    core::Begin begin = sample_begin();
     begin.caller = "shop";
-    for (const core::Command& command : std::vector<core::Command>{
-             begin, sample_losses(), sample_restore_point(),
-             core::OperatorAction{"shop", std::string(core::refused_action), "", "", {}}}) {
-        EXPECT_EQ(encode_commands(std::span{&command, 1}).substr(0, 4), "CCE6");
-    }
-    const auto decoded = decode_commands(encode_commands(std::vector<core::Command>{begin}));
+    const core::LeaderEpoch epoch{core::NodeId{1}, 7, {}, true};
+    const auto decoded = decode_commands(encode_commands(std::vector<core::Command>{begin, epoch}));
+    EXPECT_EQ(std::get<core::Begin>(decoded.value().front()).run, begin.run);
     EXPECT_EQ(std::get<core::Begin>(decoded.value().front()).caller, "shop");
+    EXPECT_TRUE(std::get<core::LeaderEpoch>(decoded.value().back()).keeps_run);
 }
 
 TEST(CommandCodec, refuses_a_command_it_does_not_know) {
@@ -452,8 +419,14 @@ TEST(PeerCodec, gives_every_frame_back_and_survives_arbitrary_bytes) {
                                {{10, 4, EntryType::command, bytes_of("payload")},
                                 {11, 4, EntryType::barrier, bytes_of("")}}};
     const std::vector<PeerFrame> frames{
-        Hello{first_peer_protocol, "cluster", 1, 2, 77},
-        Hello{2, "cluster", 1, 2, 77, 3, {5, {4, 9}, 12}, {8, {{1, "a:1"}, {4, "d:4", false}}}},
+        Hello{peer_protocol_version,
+              "cluster",
+              1,
+              2,
+              77,
+              3,
+              {5, {4, 9}, 12},
+              {8, {{1, "a:1"}, {4, "d:4", false}}}},
         Refusal{"no"},
         Condition{"the disk is full"},
         Leaving{},

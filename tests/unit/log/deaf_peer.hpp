@@ -40,14 +40,6 @@ public:
     DeafPeer(const DeafPeer&) = delete;
     DeafPeer& operator=(const DeafPeer&) = delete;
 
-    /// As a node does that does not understand what it is told.
-    void hang_up_on_next() {
-        const int connection = ::accept(listener_, nullptr, nullptr);
-        char bytes[1024];
-        EXPECT_GT(::recv(connection, bytes, sizeof bytes, 0), 0);
-        ::close(connection);
-    }
-
     void greet_next(const Hello& hello) {
         connections_.push_back(::accept(listener_, nullptr, nullptr));
         std::string bytes;

@@ -48,7 +48,7 @@ private:
 /// A state machine whose state is the list of xids of the End commands it saw.
 class RecordingMachine final : public StateMachine {
 public:
-    void apply(core::LogIndex index, std::vector<core::Command>&& commands) override {
+    void apply(core::LogIndex index, std::vector<core::Command>&& commands, core::Level) override {
         ASSERT_EQ(index.value(), applied_.value() + 1) << "entries must come in order, once";
         applied_ = index;
         for (const core::Command& command : commands) {

@@ -60,7 +60,7 @@ TEST(OneGroup, can_be_told_after_any_number_of_members) {
     }
     const Introduction own = member(1, 11, met, {1, admitted_id(2, 1'000)});
     std::string bytes;
-    encode_frame(Meeting{first_peer_protocol, "shop", 2, own}, bytes);
+    encode_frame(Meeting{meeting_version, "shop", 2, own}, bytes);
     EXPECT_LT(bytes.size(), max_handshake_bytes / 2);
     expect_one_group(true, own, member(admitted_id(3, 7), 7, {{admitted_id(2, 1'000), 1'000}}, {}));
 }

@@ -241,58 +241,35 @@ TEST(PeerTransport, tells_what_is_in_the_way) {
     EXPECT_EQ(second->health(1).refusal, "");
 }
 
-TEST(PeerTransport, greets_a_released_node_as_that_one_does) {
-    // It hangs up on a greeting of a later version. That is no trouble, and costs no time.
+TEST(PeerTransport, refuses_a_node_of_an_old_protocol_and_names_the_way_out) {
     const auto members = two_members();
-    auto options = options_of(1, members);
-    options.reconnect_initial = options.reconnect_cap = std::chrono::hours{1};
     DeafPeer peer{port_of(members[1])};
     Inbox inbox;
-    auto first = make_peer_transport(options, inbox.callbacks());
+    auto first = make_peer_transport(options_of(1, members), inbox.callbacks());
     ASSERT_TRUE(first->start());
-    peer.hang_up_on_next();
-    peer.greet_next({first_peer_protocol, "test", 2, 1, 200});
-    ASSERT_TRUE(is_connected_in_time(*first, 1));
-    EXPECT_EQ(first->health(2).level, 1U);
-    first->send({1, 2, TimeoutNow{1, 1, 1}});
-    EXPECT_EQ(peer.read_through<TimeoutNow>().size(), 1U);
+    peer.greet_next({oldest_peer_protocol - 1, "test", 2, 1, 200});
+    ASSERT_TRUE(inbox.wait([&] { return !inbox.refusals.empty(); }));
     first->stop();
-    EXPECT_TRUE(inbox.refusals.empty());
+    EXPECT_TRUE(inbox.refusals.front().contains("upgrade to 0.9.0 first"))
+        << inbox.refusals.front();
+    EXPECT_EQ(first->health(2).connections, 0U);
 }
 
-TEST(PeerTransport, says_that_it_leaves_to_whom_it_can) {
-    // A member of the version before would end the connection at a message that it does not know.
-    for (const std::uint32_t version : {leaving_since - 1, leaving_since}) {
-        const auto members = two_members();
-        DeafPeer peer{port_of(members[1])};
-        Inbox inbox;
-        auto first = make_peer_transport(options_of(1, members), inbox.callbacks());
-        ASSERT_TRUE(first->start());
-        peer.greet_next({version, "test", 2, 1, 200});
-        ASSERT_TRUE(is_connected_in_time(*first, 1));
-        first->tell_leaving();
-        first->send({1, 2, TimeoutNow{1, 1, 1}});
-        static_cast<void>(peer.read_through<TimeoutNow>());
-        EXPECT_EQ(peer.says_leaving, version == leaving_since);
-    }
-}
-
-TEST(PeerTransport, sends_only_the_flags_that_the_peer_knows) {
-    for (const std::uint32_t version :
-         {may_wait_since - 1, may_wait_since, vouches_since - 1, vouches_since}) {
-        const auto members = two_members();
-        DeafPeer peer{port_of(members[1])};
-        Inbox inbox;
-        auto first = make_peer_transport(options_of(1, members), inbox.callbacks());
-        ASSERT_TRUE(first->start());
-        peer.greet_next({version, "test", 2, 1, 200});
-        ASSERT_TRUE(is_connected_in_time(*first, 1));
-        first->send({1, 2, AppendEntries{.term = 1, .entries = {}, .may_wait = true}, true});
-        const auto messages = peer.read_through<AppendEntries>();
-        ASSERT_EQ(messages.size(), 1U);
-        EXPECT_EQ(std::get<AppendEntries>(messages[0].body).may_wait, version >= may_wait_since);
-        EXPECT_EQ(messages[0].vouches, version == vouches_since);
-    }
+TEST(PeerTransport, sends_the_flags_of_a_message_and_says_that_it_leaves) {
+    const auto members = two_members();
+    DeafPeer peer{port_of(members[1])};
+    Inbox inbox;
+    auto first = make_peer_transport(options_of(1, members), inbox.callbacks());
+    ASSERT_TRUE(first->start());
+    peer.greet_next({peer_protocol_version, "test", 2, 1, 200});
+    ASSERT_TRUE(is_connected_in_time(*first, 1));
+    first->tell_leaving();
+    first->send({1, 2, AppendEntries{.term = 1, .entries = {}, .may_wait = true}, true});
+    const auto messages = peer.read_through<AppendEntries>();
+    ASSERT_EQ(messages.size(), 1U);
+    EXPECT_TRUE(std::get<AppendEntries>(messages[0].body).may_wait);
+    EXPECT_TRUE(messages[0].vouches);
+    EXPECT_TRUE(peer.says_leaving);
 }
 
 TEST(PeerTransport, knows_who_leaves_until_it_comes_again) {
@@ -470,7 +447,7 @@ TEST(PeerTransport, stays_refused_while_it_asks_about_a_stranger) {
     ASSERT_TRUE(second->start());
     ASSERT_TRUE(inbox1.wait([&] { return !inbox1.refusals.empty(); }));
     std::string stranger;
-    encode_frame(Hello{first_peer_protocol, "test", 3, 1, 300}, stranger);
+    encode_frame(Hello{peer_protocol_version, "test", 3, 1, 300}, stranger);
     EXPECT_TRUE(is_closed_after(first->port(), stranger));
     ASSERT_TRUE(inbox1.wait(
         [&] { return std::ranges::find(inbox1.refusals, "introduced") != inbox1.refusals.end(); }));

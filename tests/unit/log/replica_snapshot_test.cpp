@@ -228,23 +228,6 @@ TEST(ReplicaGroupId, is_drawn_while_founders_are_down) {
     EXPECT_TRUE(ElectedFounder{}.draws_group_id());
 }
 
-TEST(ReplicaGroupId, is_not_drawn_if_a_released_version_has_made_a_directory) {
-    ElectedFounder other;
-    other.disk.peers[3] = 3;
-    EXPECT_FALSE(other.draws_group_id());
-    ElectedFounder own;
-    own.disk.self.incarnation = 1;
-    EXPECT_FALSE(own.draws_group_id());
-}
-
-TEST(ReplicaGroupId, is_not_drawn_if_a_founder_has_gone_back_to_a_released_version) {
-    ElectedFounder founder;
-    founder.ways.way = {.connected = true, .level = core::level_of_0_5};
-    EXPECT_TRUE(founder.draws_group_id());
-    founder.ways.way.level = core::level_of_0_4;
-    EXPECT_FALSE(founder.draws_group_id());
-}
-
 // The leader has applied nothing yet, and all members may have new disks by now.
 TEST(ReplicaGroupId, is_not_drawn_after_a_command_or_a_snapshot) {
     ElectedFounder with_command;
@@ -255,18 +238,6 @@ TEST(ReplicaGroupId, is_not_drawn_after_a_command_or_a_snapshot) {
     with_snapshot.recovered.snapshot =
         Snapshot{{10, 2, 1, encode_configuration(three_members())}, nullptr};
     EXPECT_FALSE(with_snapshot.draws_group_id());
-}
-
-TEST(ReplicaStamp, is_drawn_only_if_all_founders_understand_it) {
-    EXPECT_TRUE(ElectedFounder{}.elect().draws_stamp);
-    ElectedFounder down;
-    down.disk.peers[3] = incarnation_mark_of_0_5 << random_incarnation_bits;
-    ElectedFounder gone_back;
-    gone_back.ways.way = {.connected = true, .level = core::level_of_0_5};
-    for (const RoleChange& change : {down.elect(), gone_back.elect()}) {
-        EXPECT_TRUE(change.draws_group_id);
-        EXPECT_FALSE(change.draws_stamp);
-    }
 }
 
 TEST(ReplicaRun, is_kept_only_by_a_majority_that_has_caught_up_with_a_serving_leader) {
