@@ -5344,9 +5344,6 @@ paths:
       tags:
       - participant
       summary: Roll the branch back, and refuse any later prepare for it
-      description: >-
-        A participant that does not implement `seal` also gets this call for a step of a saga. If the step is in effect, it
-        answers 409 with the outcome `committed`, which raises no alarm. Otherwise it refuses the step from then on.
       security:
       - {}
       - participantSecret: []

@@ -25,7 +25,6 @@ struct CallKey {
     BranchNumber branch;
     Operation operation = Operation::prepare;
     std::uint32_t attempt = 0;
-    bool replaces_seal = false; ///< an abort that asks about a step, and delivers no decision
     bool operator==(const CallKey&) const = default;
 };
 

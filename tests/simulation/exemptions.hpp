@@ -27,8 +27,6 @@ inline constexpr Exemption waiting_pivot{"#a-saga-passes-its-deadline"};
 inline constexpr Exemption stuck_step{"#undos-run-out-of-order"};
 /// The step may take effect late. Courses with cuts, restores or plain services use no force.
 inline constexpr Exemption forced_settlement{"#a-step-is-settled-by-force"};
-/// A settlement that the log has lost counts, if its tombstone is at a service without `seal`.
-inline constexpr Exemption lost_settlement{"#a-service-does-not-implement-seal"};
 /// The second use of an xid may end otherwise, and its calls are not checked against the log.
 inline constexpr Exemption second_use{"#a-wrong-answer-to-a-late-retry"};
 /// The log may get a tombstone for a forgotten commit. The books are still checked.

@@ -97,8 +97,8 @@ Participant::Participant(ParticipantHost& host, std::string name)
       name_(std::move(name)),
       fibers_(host.timeline()),
       database_(host.timeline(), fibers_, *this),
-      knows_sagas_(host.timeline().chance(750)),
-      style_(knows_sagas_ && host.timeline().chance(500)
+      has_library_(host.timeline().chance(750)),
+      style_(has_library_ && host.timeline().chance(500)
                  ? static_cast<BranchStyle>(host.timeline().pick(3))
                  : BranchStyle::prepared) {
     database_.set_id(core::to_text(core::DatabaseId{1 + host.timeline().pick(UINT32_MAX)}));
@@ -122,7 +122,7 @@ void Participant::prepare_for_a_sale() {
 core::PutParticipantRequest Participant::registration() const {
     core::PutParticipantRequest request{
         core::ParticipantName{name_}, {"http://" + name_, "", std::chrono::seconds{1}, 8}, name_};
-    if (const auto id = core::parse_database_id(database_.id()); id && knows_sagas_) {
+    if (const auto id = core::parse_database_id(database_.id()); id && has_library_) {
         request.databases = {*id};
     }
     return request;
@@ -130,13 +130,10 @@ core::PutParticipantRequest Participant::registration() const {
 
 // ---------------------------------------------------------------- requests
 
-// An old version lacks `seal`. That of beta stands for a service that was written without a
-// library, and has no `learn` for its steps either.
+// Without an id, beta stands for a service that was written without a library and has only steps.
 bool Participant::serves(const core::CallKey& key) const {
-    if (key.operation == core::Operation::learn) {
-        return knows_sagas_ || name_ != "beta" || !is_saga(key.xid.value());
-    }
-    return knows_sagas_ || key.operation != core::Operation::seal;
+    return key.operation != core::Operation::learn || has_library_ || name_ != "beta" ||
+           !is_saga(key.xid.value());
 }
 
 void Participant::serve(const core::ParticipantCall& call,
@@ -547,9 +544,6 @@ void Participant::acceptor_changed(const std::string& branch, const BranchRow& b
 // second use of a name that everybody has forgotten may end otherwise than the first.
 void Participant::alarm(const Alarm& alarm) {
     const std::string xid = alarm.detail.substr(0, alarm.detail.find('/'));
-    if (is_saga(xid) && !knows_sagas_) {
-        return; // told to abort a step that it has just done; the saga counts it as done
-    }
     if (alarm.kind == Alarm::Kind::prepared_branch_lost ||
         (alarm.kind == Alarm::Kind::heuristic_outcome &&
          !exempt::second_use.covers(host_.ledger().has_begun_again(xid)))) {

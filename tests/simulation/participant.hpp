@@ -55,9 +55,9 @@ public:
     /// A call of a peer; no answer when the process dies.
     void serve(const PeerCall& call, PeerAnswer answer);
 
-    /// It gets the current library. Earlier ones have no `seal`, and register without an id.
-    void upgrade() noexcept { knows_sagas_ = true; }
-    /// Before any work. It restarts with the current library, prepared branches and few places.
+    /// It gets a library. Without one, it registers without an id, and its steps have no results.
+    void upgrade() noexcept { has_library_ = true; }
+    /// Before any work. It restarts with a library, prepared branches and few places.
     void prepare_for_a_sale();
     [[nodiscard]] core::PutParticipantRequest registration() const;
 
@@ -100,7 +100,7 @@ private:
     [[nodiscard]] bool is_saga(const std::string& xid) const override {
         return host_.ledger().sagas().knows(xid);
     }
-    [[nodiscard]] bool knows_sagas() const override { return knows_sagas_; }
+    [[nodiscard]] bool has_library() const override { return has_library_; }
     [[nodiscard]] BranchStyle style() const override { return style_; }
     [[nodiscard]] bool has_sale() const override { return has_sale_; }
     void alarm(const Alarm& alarm) override;
@@ -127,7 +127,7 @@ private:
     Fibers fibers_;
     ModelledPostgres database_;
     std::array<ReplicaPtr, 2> replicas_;
-    bool knows_sagas_;
+    bool has_library_;
     BranchStyle style_;
     bool has_sale_ = false;
     std::set<std::string> one_phase_;

@@ -415,7 +415,7 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
         }
     }
     VoteCast done = vote_yes();
-    if (host_.knows_sagas() && host_.style() == BranchStyle::prepared) {
+    if (host_.has_library() && host_.style() == BranchStyle::prepared) {
         // Another one each time: it must be remembered.
         done.result = std::to_string(timeline.now());
     }

@@ -71,7 +71,7 @@ public:
     virtual void commits_in_one_phase(const std::string& xid) = 0;
     [[nodiscard]] virtual bool is_saga(const std::string& xid) const = 0;
     /// Else its version is one before sagas: it cannot seal, and gives no results.
-    [[nodiscard]] virtual bool knows_sagas() const = 0;
+    [[nodiscard]] virtual bool has_library() const = 0;
     [[nodiscard]] virtual BranchStyle style() const = 0;
     [[nodiscard]] virtual bool has_sale() const = 0;
     virtual void alarm(const Alarm& alarm) = 0;

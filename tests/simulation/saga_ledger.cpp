@@ -172,19 +172,10 @@ void SagaLedger::ending(const std::string& xid) {
     Saga& saga = found->second;
     saga.has_ended = true;
     for (Step& step : saga.steps) {
-        step.is_settled |= exempt::lost_settlement.covers(has_lost_settlement(saga, step));
         check_end(xid, saga, step);
         needing_help_.erase({xid, step.spec.step->name});
     }
     note_undoing(xid, saga);
-}
-
-/// A leader that finds a step's input undone concludes that the step was undone or settled.
-bool SagaLedger::has_lost_settlement(const Saga& saga, const Step& step) {
-    bool uses_undone_step = false;
-    for_each(step.spec.step->uses,
-             [&](std::size_t used) { uses_undone_step |= saga.steps[used].is_undone; });
-    return step.has_unmarked_settlement && uses_undone_step;
 }
 
 void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step& step) {
@@ -410,9 +401,6 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
             step.fails_since.reset();
             step.is_awaited = false;
         }
-        step.has_unmarked_settlement |=
-            step.may_be_settled && run.undo && result.key.operation == core::Operation::abort &&
-            std::holds_alternative<core::CallResult::Done>(result.answer);
         hear_of_hold(found->second, step, result);
         note_undoing(xid, found->second);
         return;

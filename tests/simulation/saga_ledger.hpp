@@ -133,8 +133,6 @@ private:
         bool is_logged_as_done = false;
         bool is_settled = false;
         bool may_be_settled = false;
-        /// A service without `seal` has stored the tombstone of a settlement, which has no mark.
-        bool has_unmarked_settlement = false;
         bool is_forced = false; ///< settled without a seal, so a call may still take effect
         /// Its undo was refused, or nobody said anything about it for long.
         bool is_stuck = false;
@@ -205,7 +203,6 @@ private:
 
     void check_ending_of_hold(const Saga& saga, const core::ParticipantCall& call) const;
     static void hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result);
-    static bool has_lost_settlement(const Saga& saga, const Step& step);
     static void check_end(const std::string& xid, const Saga& saga, const Step& step);
     void check_step(const Saga& saga, std::size_t step, const std::string& what) const;
     void check_undo(const Saga& saga, std::size_t step, const std::string& what) const;

@@ -66,68 +66,19 @@ protected:
 /// The undo of b is refused, and a is undone. The log never learns that b is settled.
 class LostSettlement : public SagaLedgerTest {
 protected:
-    void refuse_undo(bool b_uses_a) {
-        do_both_steps(b_uses_a);
+    void refuse_undo() {
+        do_both_steps(true);
         abort_saga();
         ends(second_undo, Outcome::aborted);
     }
-    void ask_to_settle() { ledger_.settling(xid_, "b", false); }
-    void store_tombstone() {
-        ends(next_second_undo, Outcome::aborted);
-        hear(key(next_second_undo, Operation::abort), CallResult::Done{});
-    }
-    void end_saga() {
-        ends(first_undo, Outcome::committed);
-        ledger_.ending(xid_);
-    }
 };
 
-TEST_F(LostSettlement, counts_by_its_tombstone_at_a_service_without_seal) {
-    refuse_undo(true);
-    ask_to_settle();
-    store_tombstone();
-    end_saga();
-    EXPECT_EQ(ledger_.left_to_people(), 5);
-    EXPECT_FALSE(ledger_.is_undoing());
-}
-
-TEST_F(LostSettlement, does_not_count_without_a_tombstone) {
-    refuse_undo(true);
-    ask_to_settle();
-    hear(key(next_second_undo, Operation::learn), CallResult::Done{});
-    hear(key(next_second_undo, Operation::abort), CallResult::NotKnown{});
-    hear(key(second_step, Operation::abort),
-         CallResult::Done{}); // This call is not about the undo.
-    EXPECT_THAT([&] { end_saga(); }, violates("S3"));
-}
-
-TEST_F(LostSettlement, does_not_count_without_an_operators_request) {
-    refuse_undo(true);
-    store_tombstone();
-    EXPECT_THAT([&] { end_saga(); }, violates("S3"));
-}
-
-TEST_F(LostSettlement, does_not_count_at_a_service_with_seal) {
-    refuse_undo(true);
-    ask_to_settle();
+TEST_F(LostSettlement, does_not_count) {
+    refuse_undo();
+    ledger_.settling(xid_, "b", false);
     ends(next_second_undo, Outcome::aborted);
     hear(key(next_second_undo, Operation::seal), CallResult::Decided{Outcome::aborted, {}});
-    EXPECT_THAT([&] { end_saga(); }, violates("S3"));
-}
-
-TEST_F(LostSettlement, does_not_count_for_a_step_that_can_be_repeated) {
-    refuse_undo(false);
-    ask_to_settle();
-    store_tombstone();
-    EXPECT_THAT([&] { end_saga(); }, violates("S3"));
-}
-
-TEST_F(LostSettlement, does_not_count_if_the_input_was_settled_instead_of_undone) {
-    refuse_undo(true);
-    ask_to_settle();
-    store_tombstone();
-    ledger_.settling(xid_, "a", false);
-    ledger_.step_ended({.xid = core::Xid{xid_}, .step = 0, .how = core::StepEnd::settled});
+    ends(first_undo, Outcome::committed);
     EXPECT_THAT([&] { ledger_.ending(xid_); }, violates("S3"));
 }
 

@@ -145,9 +145,6 @@ private:
                                "answered {} {}",
                                options_.url, done.status, done.text);
         }
-        Case other{new_xid(false)};
-        const int status = send(other, {{"send", "seal"}}).status;
-        seals_ = status != 404 && status != 405 && status != 501;
         return {};
     }
 
@@ -212,11 +209,7 @@ private:
         if (need == "restart" && options_.restart.empty()) {
             return "needs --restart";
         }
-        if (need == "seal" && !seals_) {
-            return "it does not serve seal; the coordinator aborts in its place, which takes "
-                   "longer";
-        }
-        return need == "no seal" && seals_ ? "it serves seal" : "";
+        return {};
     }
 
     Finding examine(const Json& check) {
@@ -574,7 +567,6 @@ private:
     std::atomic<unsigned> cases_ = 0;
     bool speaks_3pc_ = false;
     bool refuses_3pc_ = false;
-    bool seals_ = true;
 };
 
 ContractCheck::ContractCheck(ContractCheckOptions options, Settings settings)

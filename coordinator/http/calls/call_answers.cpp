@@ -149,8 +149,8 @@ bool asks_for_outcomes(core::Operation operation) noexcept {
            operation == core::Operation::seal;
 }
 
-/// Participants of earlier versions do not know `seal`, those without three-phase commit not
-/// `learn`.
+/// A service with only steps need not serve `learn`. One without `seal` breaks the contract, and
+/// the operator is told so.
 bool is_not_known(core::Operation operation, int status) noexcept {
     return (operation == core::Operation::seal || operation == core::Operation::learn) &&
            (status == 404 || status == 405 || status == 501);

@@ -59,9 +59,6 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
         return std::nullopt;
     }
     if (const auto* refused = std::get_if<core::CallResult::Refused>(&one.answer)) {
-        if (one.key.replaces_seal && refused->outcome == core::Outcome::committed) {
-            return std::nullopt; // the step is done, and the saga will undo it or commit
-        }
         trouble.kind = "refused_decision";
         trouble.detail = refused->reason;
         return trouble;

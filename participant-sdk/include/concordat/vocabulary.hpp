@@ -142,7 +142,7 @@ template <class Word>
 inline constexpr std::string_view conflict_mark = "retryable: "; ///< the text begins with it
 inline constexpr std::string_view settled_mark = "settled";      ///< the whole text
 inline constexpr std::string_view undone_mark = "undone";        ///< the whole text
-/// The whole text. A participant without `seal` is told to abort a step that an operator settles.
+/// The whole text. Leaders up to 0.9.0 could settle a step by an abort.
 inline constexpr std::string_view aborted_mark = "the transaction was aborted";
 
 /// The kind of a stored reason, or of an answer without a `kind`.

@@ -90,14 +90,15 @@ def test_a_service_that_is_down_keeps_nothing_booked(api, make_participant, xid)
     assert phases(ended(api, xid)) == ["undone", "aborted"]
 
 
-def test_an_older_participant_takes_part(api, make_participant, xid):
-    """It does not know how to seal: it is asked what it knows, and told to abort."""
-    done, old = make_participant(), make_participant(call_timeout="1s")
-    old.script("commit-one-phase", hang())
-    old.script("seal", answer(404, raw=b'{"title": "no such resource"}'))
-    api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(old, "old"), timeout=DEADLINE))
+def test_a_saga_waits_for_a_participant_without_seal_and_says_why(api, make_participant, xid):
+    done, lacking = make_participant(), make_participant(call_timeout="1s")
+    lacking.script("commit-one-phase", hang())
+    lacking.script("seal", answer(404, raw=b'{"title": "no such resource"}'))
+    api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(lacking, "lacking"), timeout=DEADLINE), {"Prefer": "respond-async"})
+    wait_until(lambda: "does not serve seal: implement it" in api("GET", f"/v1/transactions/{xid}").text, "the cause is shown")
+    assert {call.operation for call in lacking.of(xid)} == {"commit-one-phase", "seal"}
+    lacking.script("seal", answer(200, outcome="aborted", reason="never done"))
     assert phases(ended(api, xid)) == ["undone", "aborted"]
-    assert [call.operation for call in old.of(xid)][-6:] == ["seal", "learn"] + ["abort"] * 4  # one for each run
 
 
 def test_a_result_over_the_limit_is_the_participants_fault(api, make_participant, xid):
@@ -112,23 +113,6 @@ def test_a_result_over_the_limit_is_the_participants_fault(api, make_participant
     assert hotel.of(xid)[-1].body["payload"]["result"] == {"booking": "H-9"}
     [alarm] = [event for event in api("GET", f"/v1/transactions/{xid}").json["timeline"] if event["event"] == "alarm"]
     assert alarm["detail"] == "the participant has committed, and its result has 16415 bytes; at most 16384 are allowed"
-
-
-def test_a_service_with_few_operations_takes_part(api, cluster, make_participant, xid):
-    """It serves neither `seal` nor `learn`, and `abort` tells no result: the step is asked again, for its undo needs it."""
-    hotel, flight = make_participant(call_timeout="2100ms"), make_participant()
-    not_served = answer(404, raw=b"not found")
-    for each in (hotel, flight):
-        each.script("seal", not_served)
-        each.script("learn", not_served)
-    hotel.script("commit-one-phase", hang(), answer(200, outcome="committed", result="H-9"))
-    hotel.script("abort", answer(409, outcome="committed"))
-    steps = [step(hotel, "hotel"), step(flight, "flight")]
-    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout=DEADLINE, wait_for="completion"))
-    assert (got.json["outcome"], phases(got)) == ("aborted", ["undone", "aborted"])
-    assert hotel.of(xid)[-1].body["payload"]["result"] == "H-9"
-    logged = [line for line in cluster.nodes[0].log_text().splitlines() if xid in line]
-    assert [line for line in logged if "refused_decision" in line] == []  # the 409 was the expected answer
 
 
 def test_a_person_settles_what_cannot_be_undone(api, make_participant, xid):

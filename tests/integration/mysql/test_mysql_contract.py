@@ -36,4 +36,4 @@ def test_two_and_three_phases(database, pool, tmp_path):
 def test_steps_of_sagas(database, pool):
     undo = {"steps": work("$id")["release"]}
     found = findings(database, database.service(), pool, work("$id", result="7"), "--steps", "--undo", json.dumps(undo))
-    assert {finding["check"] for finding in found if finding["verdict"] != "right"} == {"step_secret", "abort_before", "abort_behind"}
+    assert {finding["check"] for finding in found if finding["verdict"] != "right"} == {"step_secret"}

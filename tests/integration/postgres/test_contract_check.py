@@ -62,7 +62,7 @@ def test_the_sdk_keeps_to_the_contract_of_steps(database, pool, style):
     killed.result(100)
     assert done.returncode == 0, done.stdout + done.stderr
     skipped = {finding["check"] for finding in json.loads(done.stdout) if finding["verdict"] == "skipped"}
-    assert skipped == {"step_secret", "abort_before", "abort_behind"}
+    assert skipped == {"step_secret"}
 
 
 def test_two_replicas_are_one_participant(database, tmp_path):

@@ -27,16 +27,14 @@ MISTAKES = {
     "seal_undoes": "seal_done",
     "seal_without_result": "seal_done",
     "seal_without_reason": "seal_reason",
-    "abort_leaves_nothing": "abort_before",
-    "aborts_what_is_done": "abort_behind",
+    "no_seal": "seal_first",
     "undoes_again": "undo",
     "undoes_nothing": "undo",
 }
-WITHOUT_SEAL = {"abort_leaves_nothing", "aborts_what_is_done", "older"}
 
 
 class Steps(Stub):
-    """Serves `commit-one-phase` and `seal`, or `abort` in its place, in memory; keeps to the contract but for one mistake."""
+    """Serves `commit-one-phase` and `seal` in memory; keeps to the contract but for one mistake."""
 
     def __init__(self, mistake=None):
         self.mistake = mistake
@@ -60,8 +58,7 @@ class Steps(Stub):
 
     def call(self, path, text):
         _, _, _, xid, branch, operation = path.split("/")
-        last = "abort" if self.mistake in WITHOUT_SEAL else "seal"
-        if operation not in ("commit-one-phase", last):
+        if operation != "commit-one-phase" and (operation != "seal" or self.has("no_seal")):
             return 404, {}
         try:
             body = json.loads(text)
@@ -73,7 +70,7 @@ class Steps(Stub):
         with self.lock:
             if operation == "commit-one-phase":
                 return 200, self.step(key, body["payload"])
-            return self.seal(key, body.get("reason")) if operation == "seal" else self.abort(key)
+            return self.seal(key, body.get("reason"))
 
     def step(self, key, payload):
         known = self.branches.get(key)
@@ -105,14 +102,6 @@ class Steps(Stub):
             self.branches[key] = sealed
         return 200, sealed
 
-    def abort(self, key):
-        known = self.branches.get(key)
-        if known and known["outcome"] == "committed" and not self.has("aborts_what_is_done"):
-            return 409, {"outcome": "committed"}
-        if not known and not self.has("abort_leaves_nothing"):
-            self.branches[key] = {"outcome": "aborted", "reason": "aborted before"}
-        return 200, {"outcome": "aborted"}
-
 
 @pytest.fixture
 def steps(request):
@@ -127,14 +116,13 @@ def examine(service, *options):
     return done, json.loads(done.stdout)
 
 
-@pytest.mark.parametrize("steps", [None, "older"], indirect=True)
+@pytest.mark.parametrize("steps", [None], indirect=True)
 def test_a_service_that_does_steps_alone_is_right(steps):
-    """With `seal`, or with `abort` in its place; it serves nothing else."""
+    """It serves nothing else."""
     done, findings = examine(steps)
     assert done.returncode == 0, done.stdout
     skipped = {finding["check"] for finding in findings if finding["verdict"] == "skipped"}
-    unserved = {"seal_first", "seal_done", "seal_race", "seal_reason"} if steps.mistake else {"abort_before", "abort_behind"}
-    assert skipped == unserved | {"step_secret", "step_killed"}
+    assert skipped == {"step_secret", "step_killed"}
 
 
 @pytest.mark.parametrize("steps", MISTAKES, indirect=True)

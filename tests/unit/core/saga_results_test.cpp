@@ -7,8 +7,7 @@
 namespace concordat::core {
 namespace {
 
-/// The participant "b" does not serve `seal`. The parameter says whether it serves `learn`.
-class SagaResults : public OneNode, public ::testing::WithParamInterface<bool> {
+class SagaResults : public OneNode {
 protected:
     /// "b" uses the result of "a". Under the next leader the deadline passes.
     void take_over_and_turn_back() {
@@ -45,32 +44,20 @@ protected:
         calls.erase(call);
         turn();
     }
-    /// Without a result: the participant tells it only to the step itself.
-    void say_that_b_is_done() {
-        if (GetParam()) {
-            answer("b", Operation::learn, CallResult::Decided{Outcome::committed, {}});
-        } else {
-            answer("b", Operation::abort, CallResult::Refused{"", Outcome::committed});
-        }
-    }
     static SharedBytes text(const char* bytes) {
         return std::make_shared<const std::string>(bytes);
     }
 };
 
-TEST_P(SagaResults, asks_for_a_result_only_with_the_results_that_the_step_uses) {
+TEST_F(SagaResults, asks_for_a_result_only_with_the_results_that_the_step_uses) {
     take_over_and_turn_back();
     answer("a", Operation::seal, CallResult::Unknown{"silent"});
-    answer("b", Operation::seal, CallResult::NotKnown{});
-    if (!GetParam()) {
-        answer("b", Operation::learn, CallResult::NotKnown{});
-    }
-    say_that_b_is_done();
+    answer("b", Operation::seal, CallResult::Refused{"it is reserved"});
     ASSERT_EQ(open_call("b", Operation::commit_one_phase), calls.end());
 
     pass(10s);
     answer("a", Operation::seal, CallResult::Decided{Outcome::committed, {}, text("7")});
-    say_that_b_is_done();
+    answer("b", Operation::seal, CallResult::Refused{"it is reserved"});
     const auto call = open_call("b", Operation::commit_one_phase);
     ASSERT_NE(call, calls.end());
     const auto& results = std::get<StepInput>(call->input).results;
@@ -78,8 +65,6 @@ TEST_P(SagaResults, asks_for_a_result_only_with_the_results_that_the_step_uses) 
     ASSERT_NE(results[0].second, nullptr);
     EXPECT_EQ(*results[0].second, "7");
 }
-
-INSTANTIATE_TEST_SUITE_P(WithAndWithoutLearn, SagaResults, ::testing::Bool());
 
 } // namespace
 } // namespace concordat::core

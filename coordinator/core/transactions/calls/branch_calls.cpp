@@ -474,8 +474,9 @@ void BranchCalls::again_later(VolatileBranch& branch, CallResult& result) {
     } else if (auto* refused = std::get_if<CallResult::Refused>(&result.answer)) {
         again_later(branch, std::move(refused->reason));
     } else if (std::holds_alternative<CallResult::NotKnown>(result.answer)) {
-        again_later(branch,
-                    "the participant does not serve " + std::string(name_of(branch.operation)));
+        again_later(branch, "the participant does not serve " +
+                                std::string(name_of(branch.operation)) +
+                                ": implement it, or let its gateway pass it on");
     } else {
         again_later(branch, "the answer does not fit the operation");
     }

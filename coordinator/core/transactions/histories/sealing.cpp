@@ -60,14 +60,10 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
 void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) {
     VolatileTransaction& transaction = *branch.transaction;
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
-    const bool is_unserved = std::holds_alternative<CallResult::NotKnown>(result.answer);
     if (std::holds_alternative<CallResult::Unknown>(result.answer) ||
-        std::holds_alternative<CallResult::Later>(result.answer)) {
+        std::holds_alternative<CallResult::Later>(result.answer) ||
+        std::holds_alternative<CallResult::NotKnown>(result.answer)) {
         calls_.again_later(branch, result);
-        return;
-    }
-    if (is_unserved && branch.operation == Operation::seal) {
-        calls_.start(branch, Operation::learn);
         return;
     }
     if (transaction.earlier_uses.have_committed()) {
@@ -85,10 +81,8 @@ void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) 
     if (!has_proof && std::ranges::count(branches, VoteState::asked, &VolatileBranch::vote) > 0) {
         return;
     }
-    // An interactive transaction may lack branches, and `learn` does not show a prepared one.
-    const bool all_are_prepared =
-        transaction.begin.mode == Mode::submit &&
-        std::ranges::count(branches, Operation::learn, &VolatileBranch::operation) == 0;
+    // An interactive transaction may lack branches.
+    const bool all_are_prepared = transaction.begin.mode == Mode::submit;
     if (has_proof || !(transaction.earlier_uses.has_sealed_work() || all_are_prepared)) {
         decide(transaction, Outcome::aborted, transaction.wanted_abort->reason,
                transaction.wanted_abort->detail);

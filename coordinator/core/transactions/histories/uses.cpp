@@ -64,12 +64,8 @@ WorkOrigin origin_of(const Use& first, const Use& own) noexcept {
     return first == own ? WorkOrigin::this_use : WorkOrigin::earlier_use;
 }
 
-/// A participant without `seal` gets an abort instead, which leaves a tombstone too.
-bool shows_tombstone(const VolatileBranch& branch, const CallResult& result) {
-    const bool is_sealed_by_abort = branch.operation == Operation::abort && branch.spec.step &&
-                                    !branch.spec.step->hold &&
-                                    std::holds_alternative<CallResult::Done>(result.answer);
-    return !result.first_use && (is_tombstone(result.answer) || is_sealed_by_abort);
+bool shows_tombstone(const CallResult& result) {
+    return !result.first_use && is_tombstone(result.answer);
 }
 
 /// A branch that is prepared under another stamp refuses an abort that names this use.
@@ -189,7 +185,7 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
     if (!earlier.are_possible()) {
         return;
     }
-    branch.shows_tombstone = shows_tombstone(branch, result);
+    branch.shows_tombstone = shows_tombstone(result);
     if (branch.shows_tombstone && !transaction.saga) { // a step may have a later run
         earlier.note_proof();
     }

@@ -72,8 +72,6 @@ void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) const
         }
     } else if (branch.operation == Operation::seal) {
         call.reason = is_being_settled(branch) ? vocabulary::settled_mark : "";
-    } else if (branch.operation == Operation::abort) {
-        call.key.replaces_seal = !(branch.spec.step && branch.spec.step->hold);
     }
 }
 
@@ -83,16 +81,13 @@ StepResult ParticipantSteps::answered(VolatileBranch& branch, CallResult& result
         return step_answered(branch, result);
     case Operation::seal:
         return seal_answered(branch, result);
-    case Operation::learn:
-        return learn_answered(branch, result);
-    case Operation::abort:
-        return branch.spec.step && branch.spec.step->hold ? confirmed_or_released(branch, result)
-                                                          : abort_answered(branch, result);
     case Operation::prepare:
         return hold_answered(branch, result);
     case Operation::commit:
+    case Operation::abort:
         return confirmed_or_released(branch, result);
     case Operation::pre_commit:
+    case Operation::learn:
         break; // no step is called so
     }
     return {};
@@ -176,13 +171,9 @@ StepResult ParticipantSteps::confirmed_or_released(VolatileBranch& branch, CallR
 StepResult ParticipantSteps::seal_answered(VolatileBranch& branch, CallResult& result) {
     if (std::holds_alternative<CallResult::Refused>(result.answer)) {
         // It is prepared for another transaction of this xid. Or it is reserved and not confirmed
-        // yet, at a participant before 0.6.0. The step's own call tells the two apart.
+        // yet. The step's own call tells the two apart.
         return branch.spec.step && branch.spec.step->hold ? run_closed(branch, {}, true)
                                                           : ask_for_result(branch);
-    }
-    if (std::holds_alternative<CallResult::NotKnown>(result.answer)) {
-        calls_.start(branch, Operation::learn);
-        return {};
     }
     auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     if (decided == nullptr) {
@@ -199,52 +190,6 @@ StepResult ParticipantSteps::seal_answered(VolatileBranch& branch, CallResult& r
     const bool may_run_again = decided->reason.empty() || decided->kind == RefusalKind::conflict ||
                                (is_being_settled(branch) && decided->kind != RefusalKind::settled);
     return run_closed(branch, std::move(decided->reason), !may_run_again);
-}
-
-/// Not all participants serve `seal`. These tell the outcome here, but no result: the step itself,
-/// asked again, does.
-StepResult ParticipantSteps::learn_answered(VolatileBranch& branch, const CallResult& result) {
-    if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
-        if (decided->outcome == Outcome::committed) {
-            return ask_for_result(branch);
-        }
-        allow_for_undo(branch);
-        return run_closed(branch, {}, false);
-    }
-    if (std::holds_alternative<CallResult::Done>(result.answer) ||
-        std::holds_alternative<CallResult::NotKnown>(result.answer)) {
-        calls_.start(branch, Operation::abort);
-        return {};
-    }
-    return no_answer();
-}
-
-StepResult ParticipantSteps::abort_answered(VolatileBranch& branch, const CallResult& result) {
-    if (std::holds_alternative<CallResult::Done>(result.answer)) {
-        allow_for_undo(branch);
-        // This run may have ended in a conflict before, and another leader may have begun the next.
-        // A settlement relies on the run that this leader knows, because hundreds could follow.
-        if (branch.run < conflict_runs && !is_being_settled(branch)) {
-            ++branch.run;
-            calls_.start(branch, Operation::abort);
-            return {};
-        }
-        return run_closed(branch, {}, true);
-    }
-    const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
-    return refusal != nullptr && refusal->outcome == Outcome::committed ? ask_for_result(branch)
-                                                                        : no_answer();
-}
-
-/// `learn` and `abort` answer alike for a step that was never done and for one that was undone. An
-/// undo is missing from the log if a lost group made it, or an earlier leader after the decision.
-void ParticipantSteps::allow_for_undo(const VolatileBranch& branch) const {
-    const VolatileTransaction& transaction = *branch.transaction;
-    const bool is_taken_over = step_of(branch) < transaction.saga->steps_taken_over;
-    if (!undoes(branch) && ((is_taken_over && transaction.decision) ||
-                            may_have_lost_use(transaction, state_, turn_.wall()))) {
-        transaction.saga->may_be_undone |= step_bit(step_of(branch));
-    }
 }
 
 /// This run has no effect and never will. `for_good`: nor has any later one.

@@ -6,8 +6,7 @@
 //   commit-one-phase ──▶ committed | aborted
 //   prepare ──▶ commit | abort                       a step on hold
 //   seal ──▶ committed | aborted                     it never happens, unless it has
-//     └─ not served ──▶ learn ──▶ abort              the same, of participants without `seal`
-//                         └─────────┴─ committed ──▶ commit-one-phase, for the result
+//     └─ refused ──▶ commit-one-phase                which tells the outcome and the result
 
 #include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
@@ -30,9 +29,6 @@ private:
     [[nodiscard]] StepResult hold_answered(const VolatileBranch& branch, CallResult& result) const;
     [[nodiscard]] StepResult confirmed_or_released(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] StepResult seal_answered(VolatileBranch& branch, CallResult& result);
-    [[nodiscard]] StepResult learn_answered(VolatileBranch& branch, const CallResult& result);
-    [[nodiscard]] StepResult abort_answered(VolatileBranch& branch, const CallResult& result);
-    void allow_for_undo(const VolatileBranch& branch) const;
     [[nodiscard]] StepResult run_closed(VolatileBranch& branch, std::string reason, bool for_good);
     [[nodiscard]] StepResult ask_for_result(VolatileBranch& branch);
 

@@ -63,8 +63,7 @@ struct Saga {
     std::vector<SharedBytes> results;      ///< by step
     std::vector<StepEnded> not_logged;
     StepSet needs_help = 0; ///< refused after the decision, or done with a result of no use
-    /// Closed steps that may have been done and undone, or settled. A service without `seal` cannot
-    /// tell these from steps that never ran.
+    /// Closed steps that may have been done and undone, or settled.
     StepSet may_be_undone = 0;
     StepSet sealed_by_undo = 0; ///< called, not known as done, and their undos seal
     StepSet in_doubt = 0;       ///< see PlainCalls
