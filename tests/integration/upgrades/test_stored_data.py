@@ -32,6 +32,7 @@ def test_the_disk_of_a_released_version_is_opened_whole(version, tmp_path):
 
 @pytest.mark.parametrize("version", stored.since("0.4.0"))
 def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
+    """The cluster of 0.4.0 has no id. Its unfinished sagas must keep their keys, although it now gets a stamp."""
     known = stored.unpack(version, tmp_path)["level_4"]
     with PlainService() as cards, Cluster(1, tmp_path, stored.SETTINGS) as cluster:
         cards.books.update({order: 1 for part in known.values() for order in part["unanswered"]})
@@ -186,16 +187,6 @@ def test_replay_grants_no_lock_that_waited_after_a_restore(tmp_path):
         cluster.start()
         lock = call("GET", f"{cluster.urls[0]}/v1/locks/daily").json
         assert (lock["holders"], lock["waiting"]) == ([], 1)
-
-
-def test_an_unfinished_saga_of_a_cluster_without_an_id_repeats_its_key(tmp_path):
-    """Version 0.4.0 has called an external API, and was killed before the answer."""
-    known = stored.unpack("special/saga-without-a-cluster-id", tmp_path)
-    with PlainService() as cards, Cluster(1, tmp_path) as cluster:
-        cluster.start()
-        register_participant(cluster, "cards", cards.url, plain=known["plain"])
-        wait_until(lambda: cards.calls, "the service is called again", explain=cluster.log_tails)
-        assert cards.calls[0].headers["idempotency-key"] == known["key"]
 
 
 def test_a_restore_point_that_does_not_name_itself_is_restored(tmp_path):
