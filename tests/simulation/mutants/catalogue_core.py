@@ -176,7 +176,7 @@ LEARNING = [
         "world", ("I3",),
         (statement(INQUIRIES, """
             propose_tombstone(request.xid, DecisionReason::inquiry_before_decision, {},
-                              is_stamped ? request.stamp.run : state_.stamp().run);
+                              request.stamp.empty() ? stamp_of_new_work().run : request.stamp.run);
             inquire_later(token, request);""", """
             turn_.reply(token, InquiryReply{request.xid, Outcome::aborted});"""),)),
     Mutant(

@@ -14,7 +14,7 @@ HISTORIES = [
         "a group presumes the abort of a branch of another history",
         "histories",
         WRONG_BOOKS,
-        (expression(INQUIRIES, "request.stamp == state_.stamp()", "true"),),
+        (expression(INQUIRIES, "request.stamp == stamp_of_new_work()", "true"),),
     ),
     Mutant(
         "other_group_answers",
