@@ -258,9 +258,9 @@ BEGIN
                               'identity', concordat_has_identity());
 END $$;
 
-DROP FUNCTION concordat_claim_statements;
+DROP FUNCTION IF EXISTS concordat_claim_statements;
 
-DROP FUNCTION concordat_inbox_seen_by_day;
+DROP FUNCTION IF EXISTS concordat_inbox_seen_by_day;
 
 DECLARE
     statement text;

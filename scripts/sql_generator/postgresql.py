@@ -126,7 +126,7 @@ def _installed_by(migrations: Sequence[Migration]) -> dict[str, str]:
             raise Refusal(f"{migration.stem}.up.sql must end with: {_set_revision(migration.number)}")
         for function in _FUNCTION.finditer(migration.up):
             functions[function["name"]] = _normalized(function, settings.get(function["name"], ""))
-        for name in re.findall(r"^DROP FUNCTION (\w+);", migration.up, re.MULTILINE):
+        for name in re.findall(r"^DROP FUNCTION IF EXISTS (\w+);", migration.up, re.MULTILINE):
             del functions[name]
     return functions
 
@@ -166,7 +166,7 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     last = migrations[-1].number
     added = new.keys() - _installed_by(migrations[:_LAST_WITHOUT_REVISION]).keys()
     grant = [_GRANT.format(" ".join(sorted(added)))] if changed.keys() - old.keys() else []
-    drops = [f"DROP FUNCTION {name};" for name in dropped]
+    drops = [f"DROP FUNCTION IF EXISTS {name};" for name in dropped]
     return Migration(last + 1, title, _replace(last, _in_order(changed) + drops + grant))
 
 

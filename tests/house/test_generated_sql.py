@@ -8,6 +8,8 @@ from corrected_sql import CorrectedSql
 from sql_generator.files import Refusal
 from sql_generator.outputs import LAST_RELEASED, outdated
 
+PAGES_WITH_CALLS = ("docs/reference/contract.md", "docs/guides/events.md")
+
 
 @pytest.fixture
 def sources(tmp_path):
@@ -16,6 +18,16 @@ def sources(tmp_path):
 
 def test_the_generated_files_are_current():
     assert list(outdated(Path(__file__).resolve().parents[2], "functions")) == [], "run scripts/generate-sql"
+
+
+def test_the_manual_shows_the_newest_revisions_of_procedures():
+    root = Path(__file__).resolve().parents[2]
+    bundle = (root / "migrations/participant-mysql.sql").read_text(encoding="utf-8")
+    newest = dict(re.findall(r"PROCEDURE IF NOT EXISTS (\w+)_(\d+)\(", bundle))
+    pages = "".join((root / page).read_text(encoding="utf-8") for page in PAGES_WITH_CALLS)
+    shown = re.findall(r"CALL (concordat_\w+)_(\d+)\(", pages)
+    assert shown
+    assert shown == [(name, newest[name]) for name, _ in shown]
 
 
 def test_a_corrected_function_ships_alone(sources):

@@ -54,7 +54,7 @@ SQL SECURITY INVOKER BEGIN
         ', "level": "', /*!80000 LOWER(REPLACE(@@transaction_isolation, '-', ' ')), */ '"}')) AS answer;
 END;
 
--- Libraries of 0.5.0 call this instead. Returns {"part", "id", "begin"}.
+-- An earlier form of concordat_open_part(). Returns {"part", "id", "begin"}.
 CREATE PROCEDURE concordat_join(
     the_xid varchar(64) CHARSET utf8mb4, participant varchar(255) CHARSET utf8mb4, access varchar(16) CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN

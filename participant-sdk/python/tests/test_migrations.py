@@ -143,14 +143,14 @@ def test_a_django_project_is_deployed(environment, empty_url, node):
         assert "notified anna" in output[0]  # the stop has asked for the outcome, and run on_commit
         assert database.execute("SELECT balance::text FROM bank_account").fetchall() == [("99.90",)]
 
-        database.execute((SOURCE / "migrations/participant/000020_reservations.down.sql").read_text())
-        database.execute("DELETE FROM concordat_schema_version WHERE version = 20")
+        database.execute("CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 35'")
+        database.execute("DELETE FROM concordat_schema_version WHERE version > 35")
         service = Participants(SQLAlchemyStore(engine_of(empty_url, poolclass=sa.NullPool)))
         service.on("bank")(lambda session, _: session.execute(sa.text("UPDATE bank_account SET balance = 0")))
         Rehearsal(service).prepare("bank", None)
         manage(environment, "migrate", "bank", "zero")
         assert prepared(database) == []
-        assert json.loads(database.execute("SELECT concordat_ready()").fetchone()[0])["version"] == 2
+        assert database.execute("SELECT concordat_revision()").fetchone()[0] > 35
 
 
 def test_a_django_project_joins_with_settings_alone(environment, database, coordinators, tmp_path):

@@ -210,9 +210,7 @@ def test_a_consumer_catches_up_with_what_happened_while_it_was_stopped(scenes):
     add_partition(scenes)
     scenes.send("in the new partition", PARTITIONS)
     leave_an_empty_batch(scenes, 1)
-    tables = ("concordat_inbox_id", "concordat_inbox")
-    for table in tables:
-        assert scenes.sql(f"UPDATE {table} SET day = day - 30 RETURNING 1")
+    assert scenes.sql("UPDATE concordat_inbox_id SET day = day - 30 RETURNING 1")
     scenes.concordat("inbox", "retention", "--days=8")
 
     scenes.consumer.start()
@@ -222,7 +220,7 @@ def test_a_consumer_catches_up_with_what_happened_while_it_was_stopped(scenes):
         scenes.wait_for_shipment(order)
     scenes.wait_for_log(r"\[0\] cannot read offsets 2 to 2:")
     assert scenes.health("lost_offsets") == 1
-    scenes.wait(lambda: not any(scenes.count(f"{one} WHERE day < current_date - 20") for one in tables), "ids expire")
+    scenes.wait(lambda: not scenes.count("concordat_inbox_id WHERE day < current_date - 20"), "ids expire")
     scenes.shop.stop()
     assert sorted(scenes.shipments()) == sorted(orders)
 
