@@ -140,13 +140,10 @@ ExitCode list_parked(const InboxSelection& selection) {
 
 // A record that was parked without its headers makes the consumer go back to it in Kafka.
 ExitCode retry_parked(const InboxSelection& selection) {
-    std::string incomplete = "concordat_inbox_parked p";
-    if (may_read(selection.database, "concordat_inbox_retry")) {
-        incomplete =
-            "(SELECT consumer, topic, {part}, record_offset, is_discarded FROM "
-            "concordat_inbox_parked LEFT JOIN concordat_inbox_retry USING (consumer, topic, "
-            "{part}, record_offset, time_ms) WHERE is_requested IS NULL) p";
-    }
+    const std::string incomplete =
+        "(SELECT consumer, topic, {part}, record_offset, is_discarded FROM "
+        "concordat_inbox_parked LEFT JOIN concordat_inbox_retry USING (consumer, topic, "
+        "{part}, record_offset, time_ms) WHERE is_requested IS NULL) p";
     const std::size_t replayed = selection.count(incomplete);
     const std::string go_back =
         "UPDATE concordat_inbox_cursor c SET retry_from = coalesce((SELECT "
@@ -200,20 +197,18 @@ ExitCode discard_record(const InboxSelection& selection) {
                           std::inserter(times, times.end()));
     };
     find_in(table);
-    if (may_read(selection.database, "concordat_inbox_state")) {
-        find_in(sql_blocking);
-        statements.emplace_back("DELETE FROM concordat_inbox_retry {where}");
-        if (selection.count(table) == 0) {
-            table = sql_blocking;
-            statements = {"INSERT INTO concordat_inbox_parked (consumer, topic, {part}, "
-                          "record_offset, time_ms, reason, "
-                          "parked_at, is_discarded) SELECT consumer, topic, {part}, record_offset, "
-                          "time_ms, error, "
-                          "error_at, TRUE FROM " +
-                          table + " {where} " +
-                          selection.choose("ON CONFLICT DO NOTHING",
-                                           "ON DUPLICATE KEY UPDATE payload = NULL")};
-        }
+    find_in(sql_blocking);
+    statements.emplace_back("DELETE FROM concordat_inbox_retry {where}");
+    if (selection.count(table) == 0) {
+        table = sql_blocking;
+        statements = {
+            "INSERT INTO concordat_inbox_parked (consumer, topic, {part}, "
+            "record_offset, time_ms, reason, "
+            "parked_at, is_discarded) SELECT consumer, topic, {part}, record_offset, "
+            "time_ms, error, "
+            "error_at, TRUE FROM " +
+            table + " {where} " +
+            selection.choose("ON CONFLICT DO NOTHING", "ON DUPLICATE KEY UPDATE payload = NULL")};
     }
     if (times.size() > 1) {
         fmt::print(stderr, "concordat: several records have had this offset, as in a recreated "

@@ -53,16 +53,6 @@ ExitCode report_failure(std::string_view text, ExitCode code) {
 
 } // namespace
 
-bool may_read(const InboxDatabase& database, const std::string& table) {
-    return !database
-                .run(database.mysql != nullptr
-                         ? "SELECT 1 FROM information_schema.tables WHERE table_schema = "
-                           "DATABASE() AND table_name = ?"
-                         : "SELECT 1 WHERE has_table_privilege(to_regclass(?), 'SELECT')",
-                     {table})
-                .empty();
-}
-
 std::string escaped_bytes(std::string_view bytes) {
     const std::string quoted = fmt::format("{:?}", bytes);
     return quoted.substr(1, quoted.size() - 2);

@@ -30,9 +30,6 @@ struct InboxDatabase {
 
 [[nodiscard]] ExitCode report_mysql_error(const MysqlError& error);
 
-/// An older schema lacks some tables, and an older role the rights on them.
-[[nodiscard]] bool may_read(const InboxDatabase& database, const std::string& table);
-
 /// A record's bytes must not steer the terminal.
 [[nodiscard]] std::string escaped_bytes(std::string_view bytes);
 

@@ -10,10 +10,13 @@ namespace {
 // The server skips from one key to the next. CONVERT replaces bytes that are not UTF-8.
 constexpr const char* mysql_days = R"(
 SELECT CONVERT(consumer USING utf8mb4), consumer, day, day = UTC_DATE()
-  FROM (SELECT day, consumer FROM concordat_inbox GROUP BY day, consumer) d ORDER BY consumer, day)";
+  FROM (SELECT day, consumer FROM concordat_inbox GROUP BY day, consumer
+        UNION SELECT day, consumer FROM concordat_inbox_id GROUP BY day, consumer) d ORDER BY consumer, day)";
 
-constexpr const char* mysql_count =
-    "SELECT COUNT(*) FROM (SELECT 1 FROM concordat_inbox WHERE day = ? AND consumer = ? LIMIT ?) i";
+// Versions up to 0.9.0 have stored an id in both tables.
+constexpr const char* mysql_count = R"(
+SELECT GREATEST((SELECT COUNT(*) FROM (SELECT 1 FROM concordat_inbox WHERE day = ? AND consumer = ? LIMIT ?) o),
+                (SELECT COUNT(*) FROM (SELECT 1 FROM concordat_inbox_id WHERE day = ? AND consumer = ? LIMIT ?) i)))";
 
 constexpr const char* mysql_topics = R"(
 SELECT CONVERT(consumer USING utf8mb4), CONVERT(topic USING utf8mb4), COUNT(*), SUM(skipped),
@@ -31,8 +34,8 @@ std::int64_t count_in(const std::optional<std::string>& cell) {
 // Days come in ascending order.
 void add_day(Json& consumer, const std::string& day, std::int64_t ids) {
     consumer["ids"] = consumer["ids"].get<std::int64_t>() + ids;
-    if (day == "1970-01-01") {
-        consumer["ids_without_time"] = ids;
+    if (day == "1970-01-01" || day.starts_with("9999-")) {
+        consumer["ids_without_time"] = consumer["ids_without_time"].get<std::int64_t>() + ids;
         return;
     }
     if (consumer["first_day"].is_null()) {
@@ -48,8 +51,9 @@ std::expected<Json, MysqlError> read_consumers(MysqlDatabase& database, std::int
     }
     Json consumers = Json::array();
     for (const auto& row : days->rows) {
+        const MysqlBytes consumer{row[1].value_or("")};
         const auto counted =
-            database.run({mysql_count, {row[2], MysqlBytes{row[1].value_or("")}, limit}});
+            database.run({mysql_count, {row[2], consumer, limit, row[2], consumer, limit}});
         if (!counted) {
             return std::unexpected(counted.error());
         }

@@ -12,8 +12,9 @@ namespace {
 constexpr std::int64_t counting_limit = 100'000;
 constexpr std::uint64_t default_keep_days = 8;
 
-// One document. Consumers are found by skipping from one key to the next, and counting stops at the
-// limit per consumer and day: an inbox may hold hundreds of millions of ids.
+// One document. Days are found by skipping from one key to the next, and counting stops at a limit
+// for each day: an inbox may hold hundreds of millions of ids. Versions up to 0.9.0 have stored an
+// id in both tables, so the larger count of a day is taken.
 constexpr const char* sql_status = R"(
 WITH RECURSIVE seen AS (
     (SELECT day, consumer FROM concordat_inbox ORDER BY day, consumer LIMIT 1)
@@ -21,17 +22,26 @@ WITH RECURSIVE seen AS (
     SELECT n.day, n.consumer FROM seen s CROSS JOIN LATERAL (
         SELECT i.day, i.consumer FROM concordat_inbox i
          WHERE (i.day, i.consumer) > (s.day, s.consumer) ORDER BY i.day, i.consumer LIMIT 1) n),
+id_days AS (
+    SELECT min(day) AS day FROM concordat_inbox_id
+    UNION ALL
+    SELECT (SELECT min(day) FROM concordat_inbox_id WHERE day > d.day) FROM id_days d WHERE d.day IS NOT NULL),
 counted AS (
-    SELECT s.consumer, s.day, (SELECT count(*) FROM (
-        SELECT FROM concordat_inbox i WHERE i.day = s.day AND i.consumer = s.consumer LIMIT 100000) l) AS ids
-      FROM seen s),
+    SELECT consumer, day, max(ids) AS ids, bool_or(total >= 100000) AS more FROM (
+        SELECT s.consumer, s.day, ids, ids AS total FROM seen s, LATERAL (SELECT count(*) AS ids FROM (
+            SELECT FROM concordat_inbox i WHERE i.day = s.day AND i.consumer = s.consumer LIMIT 100000) l) n
+        UNION ALL
+        SELECT consumer, CASE WHEN d.day < '9999-01-01' THEN d.day ELSE '1970-01-01' END, ids, total
+          FROM id_days d, LATERAL (SELECT consumer, count(*) AS ids, sum(count(*)) OVER () AS total FROM (
+            SELECT consumer FROM concordat_inbox_id i WHERE i.day = d.day LIMIT 100000) l GROUP BY consumer) n) tables
+     GROUP BY consumer, day),
 consumers AS (
     SELECT consumer, sum(ids) AS ids,
            min(day) FILTER (WHERE day > '1970-01-01') AS first_day,
            max(day) FILTER (WHERE day > '1970-01-01') AS last_day,
            coalesce(sum(ids) FILTER (WHERE day = (now() AT TIME ZONE 'UTC')::date), 0) AS ids_today,
            coalesce(sum(ids) FILTER (WHERE day = '1970-01-01'), 0) AS ids_without_time,
-           bool_or(ids >= 100000) AS more
+           bool_or(more) AS more
       FROM counted GROUP BY consumer),
 days AS (
     SELECT to_date(right(c.relname, 8), 'YYYYMMDD') AS day
@@ -178,24 +188,16 @@ ExitCode show_inbox(const InboxDatabase& database, const Settings& settings) {
         status = *found;
     } else {
         status = read(sql_status);
-        status["topics"] =
-            may_read(database, "concordat_inbox_position") ? read(sql_topics) : Json::array();
+        status["topics"] = read(sql_topics);
     }
-    if (may_read(database, "concordat_inbox_parked") && may_read(database, "concordat_inbox_id")) {
-        status["parked"] =
-            read("SELECT count(*) FROM concordat_inbox_parked WHERE NOT is_discarded");
-        status["oldest_id_days"] =
-            read(database.mysql != nullptr ? "SELECT GREATEST(COALESCE(DATEDIFF(UTC_DATE(), "
-                                             "MIN(day)), 0), 0) FROM concordat_inbox_id"
-                                           : "SELECT greatest((now() AT TIME ZONE 'UTC')::date - "
-                                             "min(day), 0) FROM concordat_inbox_id");
-    }
-    if (may_read(database, "concordat_inbox_state") &&
-        may_read(database, "concordat_inbox_retention")) {
-        status["problems"] = read_problems(database);
-        status["retention_days"] =
-            read("SELECT coalesce(max(days), 0) FROM concordat_inbox_retention");
-    }
+    status["parked"] = read("SELECT count(*) FROM concordat_inbox_parked WHERE NOT is_discarded");
+    status["oldest_id_days"] =
+        read(database.mysql != nullptr ? "SELECT GREATEST(COALESCE(DATEDIFF(UTC_DATE(), "
+                                         "MIN(day)), 0), 0) FROM concordat_inbox_id"
+                                       : "SELECT greatest((now() AT TIME ZONE 'UTC')::date - "
+                                         "min(day), 0) FROM concordat_inbox_id");
+    status["problems"] = read_problems(database);
+    status["retention_days"] = read("SELECT coalesce(max(days), 0) FROM concordat_inbox_retention");
     if (settings.json) {
         fmt::print("{}\n", status.dump(-1, ' ', false, Json::error_handler_t::replace));
     } else {

@@ -41,14 +41,31 @@ def test_an_operator_settles_what_a_released_consumer_has_passed(released):
     unread, processed = (Record(offset, inbox.now - 30 * DAY, b"%d" % offset) for offset in (3, 200))
     assert inbox.receive_released(processed) == NEW
     inbox.maintain()
-    assert "concordat schema apply" in concordat(inbox, "parked").stderr
-    assert concordat(inbox, "status").returncode == 0
+    for command in ("parked", "status"):
+        assert "concordat schema apply" in concordat(inbox, command).stderr
     inbox.upgrade()
     inbox.run("BEGIN")
     assert [inbox.receive(unread), inbox.receive(processed)] == [UNKNOWN, UNKNOWN]
     inbox.run("ROLLBACK")
     assert concordat(inbox, "settle", "--consumer=shipping", "--topic=order", "--processed-from=200").returncode == 0
     assert [inbox.receive(record) for record in (unread, processed, unread)] == [NEW, REPEAT, REPEAT]
+
+
+def test_status_counts_each_id_once(inbox):
+    """Two ids are in both tables, as versions up to 0.9.0 have stored them."""
+    inbox.set_clock(inbox.now - DAY)
+    for offset, consumer in enumerate(("shipping", "shipping", "billing")):
+        inbox.receive(Record(offset, inbox.now, b"%d" % offset), consumer)
+    inbox.run(
+        "INSERT INTO concordat_inbox (day, consumer, identity, message_id) "
+        "SELECT day, consumer, identity, record_offset FROM concordat_inbox_id WHERE consumer = 'shipping'"
+    )
+    inbox.set_clock(inbox.now - DAY)
+    inbox.receive(Record(3, inbox.now))
+    inbox.receive(Record(4, 0))
+    consumers = json.loads(concordat(inbox, "status").stdout)["consumers"]
+    counts = [(one["consumer"], one["ids"], one["ids_without_time"], one["more"]) for one in consumers]
+    assert counts == [("billing", 1, 0, False), ("shipping", 4, 1, False)]
 
 
 def test_status_notices_that_ids_do_not_expire(inbox):
