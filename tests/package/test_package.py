@@ -151,21 +151,6 @@ def test_a_project_with_another_libpqxx_is_refused(installed, tmp_path):
     assert re.search(r"built\s+with\s+libpqxx\s+\d+\.\d+,\s+and\s+this\s+project\s+has\s+8\.99", done.stderr), done.stderr
 
 
-def test_a_project_of_version_0_3_finds_what_it_took_for_granted(installed, tmp_path):
-    """Boost, fmt and nlohmann-json, which the SDK's package once looked for; one with a Boost of its own keeps that."""
-    for own, expected in (("", "/usr/"), ("add_library(Boost::headers INTERFACE IMPORTED)\n", "NOTFOUND")):
-        (tmp_path / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
-            "find_package(concordat 0.3 CONFIG REQUIRED COMPONENTS client)\n"
-            f"{own}add_library(service OBJECT main.cpp)\n"
-            "target_link_libraries(service PRIVATE concordat::client Boost::headers nlohmann_json::nlohmann_json fmt::fmt)\n"
-            "function(tell)\n  get_target_property(found Boost::headers INTERFACE_INCLUDE_DIRECTORIES)\n"
-            '  message(STATUS "Boost: ${found}")\nendfunction()\ncmake_language(DEFER CALL tell)\n', encoding="utf-8")
-        (tmp_path / "main.cpp").touch()
-        told = run("cmake", "-S", tmp_path, "-B", tmp_path / "build", f"-DCMAKE_PREFIX_PATH={installed}", cwd=tmp_path)
-        assert re.search(f"Boost: .*{expected}", told), told
-
-
 @pytest.mark.parametrize(("wanted", "is_found"), [("0.9", "1"), ("0.10", "1"), ("100.0", "0")])
 def test_the_version_of_the_package_compares_as_numbers(wanted, is_found, tmp_path):
     shutil.copy(BUILD / "concordat-config-version.cmake", tmp_path)

@@ -181,7 +181,7 @@ inline constexpr std::size_t max_batch = 256;
 inline constexpr std::size_t max_payload_bytes = 256UL << 10;
 /// Of a reason that is read; what is longer is cut.
 inline constexpr std::size_t max_reason_characters = 1024;
-/// Of a reason that is sent: coordinators of version 0.1.0 count bytes and refuse longer ones.
+/// Of a reason that is sent.
 inline constexpr std::size_t max_reason_bytes = 1024;
 inline constexpr std::size_t max_peers = 256;
 inline constexpr std::size_t max_coordinators = 64;
@@ -203,13 +203,13 @@ inline constexpr std::string_view probing_database_id = "ffffffffffffffff";
 /// coordinators refuse what they do not know.
 inline constexpr std::string_view results_header = "Concordat-Results";
 /// Of a PREPARE that comes alone: digest_of_value() of its payload, which replicas without this SDK
-/// keep as this SDK does, so that both may serve one participant. Not sent before version 0.4.0.
+/// keep as this SDK does, so that both may serve one participant.
 inline constexpr std::string_view work_header = "Concordat-Work";
 /// Of an inquiry: the branch in doubt, "BRANCH PARTICIPANT". Coordinators of version 0.1.0 ignore
 /// it.
 inline constexpr std::string_view branch_header = "Concordat-Branch";
 /// Header of an inquiry: whole seconds since the branch was prepared. A coordinator group that may
-/// have forgotten so old a transaction answers as a restored group does. Ignored before 0.5.0.
+/// have forgotten so old a transaction answers as a restored group does.
 inline constexpr std::string_view branch_age_header = "Concordat-Branch-Age";
 /// Of an inquiry: "undecided" when the participant has asked all others and none has an outcome. A
 /// coordinator group that was restored needs to know it; others ignore it.

@@ -25,8 +25,6 @@ struct Group {
     /// `[a-z0-9-]{1,16}`. It decides which keys the group gets, so it must never change.
     std::string name{};
     std::vector<std::string> coordinators{}; ///< base URLs
-    /// True while requests that the group would get may have gone to another group.
-    bool adding = false;
 };
 
 /// The client of a transaction's group, and the xid to pass to that client.
@@ -53,8 +51,7 @@ public:
     /// transaction with locks goes to the first group.
     [[nodiscard]] ClientResult<TransactionStatus> submit(Submission submission,
                                                          std::string_view key = {});
-    /// The client and the xid with which to begin or repeat a transaction. For a group that is
-    /// being added, it first claims the xid at the previous owner. An error has no effect.
+    /// The client and the xid with which to begin or repeat a transaction. An error has no effect.
     [[nodiscard]] ClientResult<Route> route(const Xid& xid, std::string_view key = {});
     /// The route of an existing transaction. It only reads. The errors are those of Client::get(),
     /// and "outcome-unknown" for a transaction that has moved and is not found.

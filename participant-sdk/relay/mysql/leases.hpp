@@ -6,9 +6,8 @@
 // A missing heartbeat ends no lease, because another process with the same name may have removed
 // it.
 //
-// Relays of 0.5.0 read only expires_at, so they never take a lease too early. Their own leases are
-// not tied, because taking one raises its epoch. While they hold any, all relays keep expires_at
-// near, so that a relay of 0.5.0 can take over in time.
+// A lease that is not tied ends only at its expires_at. While a relay holds such a lease, all
+// relays keep expires_at near.
 #pragma once
 
 #include "participant-sdk/relay/engine/lease_tables.hpp"

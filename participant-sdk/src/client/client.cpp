@@ -400,17 +400,7 @@ private:
 };
 
 bool is_conflict(const TransactionStatus& status) {
-    if (status.conflict) {
-        return status.outcome == Outcome::aborted && *status.conflict;
-    }
-    // Nodes before 0.5.0 say it only in the detail: "inventory: retryable: SQLSTATE 40P01: …"
-    constexpr std::string_view after_name = ": ";
-    constexpr std::string_view mark = vocabulary::conflict_mark;
-    const std::size_t name_ends = status.detail.find(after_name);
-    return status.outcome == Outcome::aborted &&
-           status.reason == name_of(vocabulary::DecisionReason::participant_refused) &&
-           name_ends != std::string::npos &&
-           std::string_view(status.detail).substr(name_ends + after_name.size()).starts_with(mark);
+    return status.outcome == Outcome::aborted && status.conflict.value_or(false);
 }
 
 Client::Client(ClientOptions options) : impl_(std::make_unique<Impl>(std::move(options))) {}

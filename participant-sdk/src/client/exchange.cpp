@@ -135,7 +135,7 @@ public:
                 last = read_problem(result->status, result->body);
                 pause = std::min(transport::retry_after(result->headers).value_or(milliseconds{0}),
                                  options_.backoff_cap);
-                const bool is_final = !last.retryable || last.code == call.final_code;
+                const bool is_final = !last.retryable;
                 if (is_final && !is_same_again(last, call)) {
                     co_return std::unexpected(finished(std::move(last), call, may_have_had_effect));
                 }
@@ -206,8 +206,7 @@ private:
                      });
     }
 
-    /// Nodes of versions before 0.4.0 do not know that a step counts once, however often it is
-    /// sent.
+    /// An idempotent call counts once, however often it is sent.
     static bool is_same_again(const ClientError& error, const Call& call) {
         return call.idempotent && error.code == "outcome-unknown";
     }

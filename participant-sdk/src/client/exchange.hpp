@@ -34,8 +34,6 @@ struct Call {
     std::chrono::milliseconds held{0};
     /// Of one attempt; 0: as the client's options say. Then the next node is asked.
     std::chrono::milliseconds attempt{0};
-    /// An error code after which the caller does something else instead of waiting.
-    std::string final_code{};
 };
 
 /// Adds the W3C headers of `trace`, if it is one.

@@ -44,10 +44,6 @@ std::string check_groups(GroupList groups, const ClientOptions& options) {
     if (!options.coordinators.empty()) {
         return "set either coordinators or groups, not both";
     }
-    if (groups.front().adding) {
-        return "the first group keeps the locks, so it cannot be new: add groups at the end of the "
-               "list";
-    }
     std::map<std::string, const Group*> owners;
     for (const Group& group : groups) {
         if (std::string wrong = check_group(group); !wrong.empty()) {
@@ -80,11 +76,6 @@ std::vector<std::size_t> ranked(GroupList groups, std::string_view key) {
     std::ranges::sort(order, std::greater{},
                       [&](std::size_t index) -> const std::string& { return scores[index]; });
     return order;
-}
-
-std::size_t established_owner(GroupList groups, std::string_view key) {
-    const std::vector<std::size_t> order = ranked(groups, key);
-    return *std::ranges::find_if(order, [&](std::size_t index) { return !groups[index].adding; });
 }
 
 Xid placed(GroupList groups, std::size_t group, const Xid& xid) {

@@ -23,8 +23,6 @@ using GroupList = std::span<const Group>;
 
 /// The groups by falling score. The first owns the key.
 [[nodiscard]] std::vector<std::size_t> ranked(GroupList groups, std::string_view key);
-/// The owner of the key among the groups that are not being added.
-[[nodiscard]] std::size_t established_owner(GroupList groups, std::string_view key);
 
 /// The xid under which the group runs a request.
 ///

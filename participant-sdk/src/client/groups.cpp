@@ -14,16 +14,8 @@ namespace {
 
 constexpr std::string_view moved_to_group = "moved_to_group";
 
-/// An empty transaction that aborts at once. Its rare protocol identifies it after the group has
-/// dropped its metadata.
-std::string write_xid_claim(const Group& owner) {
-    return client::write_submission({.protocol = Protocol::three_phase,
-                                     .timeout = std::chrono::milliseconds{1},
-                                     .metadata = {{std::string(moved_to_group), owner.name}}},
-                                    client::Mode::interactive);
-}
-
-/// Returns whether a transaction is such a claim.
+/// Returns whether a transaction only reserves an xid that runs in another group. Such a claim is
+/// empty and aborted. Its rare protocol identifies it after the group has dropped its metadata.
 ClientResult<bool> read_is_xid_claim(std::string_view body) {
     const auto status = client::read_transaction(body);
     if (!status) {
@@ -74,26 +66,7 @@ public:
         if (!client::group_name_in(xid).empty()) {
             return unlisted_group(xid);
         }
-        const std::size_t owner = client::ranked(groups, key).front();
-        if (!groups[owner].adding) {
-            return in(owner, xid);
-        }
-        const std::size_t previous = client::established_owner(groups, key);
-        Route old = in(previous, xid);
-        auto is_claim = ask(previous, "PUT", old.xid, write_xid_claim(groups[owner]));
-        if (is_claim) {
-            // A group that has aborted the xid after an inquiry answers any body with that abort.
-            return *is_claim ? in(owner, xid) : old;
-        }
-        ClientError& error = is_claim.error();
-        if (error.code == "xid-reused" || error.code == "xid-closed") {
-            return old;
-        }
-        error.detail =
-            "the group " + groups[previous].name + " has not released the xid: " + error.detail;
-        error.effect = Effect::none;
-        error.xid = xid.value();
-        return std::unexpected(std::move(error));
+        return in(client::ranked(groups, key).front(), xid);
     }
 
     ClientResult<Route> find(const Xid& xid, std::string_view key) {
@@ -109,7 +82,7 @@ public:
                             xid.value()};
         for (const std::size_t group : named ? std::vector{*named} : client::ranked(groups, key)) {
             Route route = named ? Route{&clients[group], xid} : in(group, xid);
-            const auto is_claim = ask(group, "GET", route.xid, {});
+            const auto is_claim = has_claim(group, route.xid);
             if (!is_claim && is_claim.error().code != "transaction-not-found") {
                 return std::unexpected(is_claim.error());
             }
@@ -138,14 +111,11 @@ private:
         return {&clients[group], client::placed(groups, group, xid)};
     }
 
-    /// Returns whether the answer describes a claim.
-    ClientResult<bool> ask(std::size_t group, const char* method, const Xid& xid,
-                           std::string body) {
+    ClientResult<bool> has_claim(std::size_t group, const Xid& xid) {
         client::Call call;
-        call.method = method;
+        call.method = "GET";
         call.target = "/v1/transactions/" + xid.value();
         call.xid = xid.value();
-        call.body = std::move(body);
         const auto answer =
             exchanges[group].run(call, std::chrono::steady_clock::now() + deadline_);
         return answer ? read_is_xid_claim(answer->body) : std::unexpected(answer.error());

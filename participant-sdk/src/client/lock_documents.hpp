@@ -26,7 +26,7 @@ struct LockAnswer {
 /// What an answer says of a lock.
 struct LockDocument {
     LockState state;
-    std::string version; ///< empty: the node is older than version 0.4.0
+    std::string version;
 };
 
 [[nodiscard]] std::string write_session(const LocksOptions& options, std::string_view key);

@@ -28,9 +28,7 @@ public:
     ClientResult<client::LockDocument> ask(const client::LockDocument* seen) {
         client::Call call{.target = target_, .headers = {{"Prefer", "wait=0"}}};
         if (seen != nullptr) {
-            call.target += seen->version.empty()
-                               ? "?unless_token=" + std::to_string(seen->state.token)
-                               : "?unless_version=" + seen->version;
+            call.target += "?unless_version=" + seen->version;
             call.headers = {{"Prefer", "wait=" + std::to_string(longest_silence.count())}};
             call.held = longest_silence;
         }
@@ -45,7 +43,7 @@ public:
         client::BackOff pause(options_.backoff_initial, options_.backoff_cap, exchange_.stopped());
         bool has_failed = false;
         while (!stop.stop_requested()) {
-            // After an error by its own words: the next leader may be older, and know no versions.
+            // After an error it reads the state at once, without waiting for a change.
             auto news = ask(has_failed ? nullptr : &seen);
             has_failed = !news;
             if (!news) {

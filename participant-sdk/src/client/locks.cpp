@@ -28,7 +28,6 @@ constexpr std::chrono::seconds hold_answer{5};
 constexpr milliseconds least_patience{5000};
 constexpr const char* taken = "lock-taken";
 constexpr const char* session_ended = "session-ended";
-constexpr const char* older_node = "not-ready"; ///< and there may be other reasons
 
 ClientError not_in_time() {
     return {taken, "it was not our turn in time", Effect::none, true, 0, {}};
@@ -123,10 +122,8 @@ public:
         }
         exchange_->stop();
     }
-    ClientResult<client::Answer> ask(std::string method, std::string target, std::string body,
-                                     std::string final_code = {}) {
-        client::Call request = call(std::move(method), std::move(target), std::move(body));
-        request.final_code = std::move(final_code);
+    ClientResult<client::Answer> ask(std::string method, std::string target, std::string body) {
+        const client::Call request = call(std::move(method), std::move(target), std::move(body));
         return exchange_->run(request, Clock::now() + coordinators_.deadline);
     }
 
@@ -216,8 +213,8 @@ private:
             under = options_.under;
         }
         auto lock = claim_under(under, lease, locks, until, may_wait);
-        // It was released meanwhile, or a node is older than 0.4.0 and knows no claims of others.
-        static constexpr std::array refusals{"claim-ended", older_node, "invalid-request"};
+        // It was released meanwhile, or the options name no valid claim.
+        static constexpr std::array refusals{"claim-ended", "invalid-request"};
         const bool is_worth_less = !lock && !under.empty() &&
                                    std::ranges::find(refusals, lock.error().code) != refusals.end();
         return is_worth_less ? claim_under({}, lease, locks, until, may_wait) : std::move(lock);
@@ -230,7 +227,6 @@ private:
         lease->ask(id);
         client::Call request =
             call("POST", "/v1/locks", client::write_claim(lease->id(), id, locks, may_wait, under));
-        request.final_code = under.contains('/') ? older_node : "";
         for (;;) {
             const auto left = std::chrono::ceil<std::chrono::seconds>(until - Clock::now());
             const auto held = std::clamp(left, std::chrono::seconds{0}, hold_answer);
@@ -397,7 +393,7 @@ ClientResult<bool> Locks::was_done(const std::string& lock, const std::string& n
 }
 
 ClientResult<void> Locks::note_done(const std::string& lock, const std::string& name) {
-    const auto answer = impl_->ask("POST", done_under(lock), client::write_done(name), older_node);
+    const auto answer = impl_->ask("POST", done_under(lock), client::write_done(name));
     return answer ? ClientResult<void>{} : std::unexpected(answer.error());
 }
 

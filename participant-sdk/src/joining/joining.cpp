@@ -298,7 +298,7 @@ private:
         const Xid xid = Xid::random();
         return groups.empty()
                    ? xid
-                   : client::placed(groups, client::established_owner(groups, xid.value()), xid);
+                   : client::placed(groups, client::ranked(groups, xid.value()).front(), xid);
     }
 
     InteractiveSaga saga_of(const Xid& xid) {

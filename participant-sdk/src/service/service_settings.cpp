@@ -30,15 +30,14 @@ std::vector<std::string> split(const std::string& text) {
     return parts;
 }
 
-/// Reads "a=URL,URL,+b=URL". Returns what is wrong.
+/// Reads "a=URL,URL,b=URL". Returns what is wrong.
 std::string read_groups(const std::string& text, std::vector<Group>& groups) {
     groups.clear();
     for (const std::string& item : split(text)) {
         const std::size_t equals = item.find('=');
         const bool has_name = equals < item.find(':');
         if (has_name) {
-            const std::size_t begin = item.starts_with('+') ? 1 : 0;
-            groups.push_back({.name = item.substr(begin, equals - begin), .adding = begin > 0});
+            groups.push_back({.name = item.substr(0, equals)});
         } else if (groups.empty()) {
             return "is not like a=URL,URL,b=URL";
         }
@@ -81,7 +80,7 @@ void Service::Impl::declare() {
                  "coordinators");
     settings.add(
         "group", [this](const std::string& text) { return read_groups(text, options.groups); },
-        "NAME=URL,URL for each shard; +NAME marks one that is being added", "groups");
+        "NAME=URL,URL for each shard", "groups");
     settings.add("listen", listen, "address and port");
     settings.add("name", options.name, "the participant's name");
     settings.add("advertise", options.advertise,

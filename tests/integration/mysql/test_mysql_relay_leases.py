@@ -1,15 +1,10 @@
-"""Leases that are tied to a heartbeat: their cost in the binary log, take-overs, and relays of 0.5.0."""
+"""Leases that are tied to a heartbeat: their cost in the binary log, and take-overs."""
 
 import pytest
 from stack import wait_until
 
 LEASES = "concordat_outbox_lease"
 DISTANT = f"{LEASES} WHERE expires_at > UTC_TIMESTAMP(6) + INTERVAL 1 MINUTE"
-# As a relay of 0.5.0 takes leases.
-RELEASED_TAKE = (
-    f"UPDATE {LEASES} SET owner = 'old', epoch = epoch + 1, expires_at = UTC_TIMESTAMP(6) + INTERVAL 1 HOUR "
-    "WHERE (owner IS NULL OR expires_at < UTC_TIMESTAMP(6))"
-)
 QUICK = {"lease__duration": "3s", "lease__margin": "200ms"}
 
 
@@ -53,7 +48,7 @@ def test_the_end_of_a_process_with_the_same_name_frees_no_lease(outbox):
     heartbeats = "concordat_outbox_relay WHERE instance = 'one'"
     with outbox.relay(lease__instance="one", lease__duration="1h") as relay:
         wait_until(lambda: relay.metric("buckets_owned") == 64, relay.log)
-        outbox.execute(f"DELETE FROM {heartbeats}")  # as a relay of 0.5.0 leaves
+        outbox.execute(f"DELETE FROM {heartbeats}")
         with outbox.relay(lease__instance="two") as other:
             other.told("lease_database")
             assert outbox.count(f"{LEASES} WHERE owner = 'one'") == 64
@@ -69,17 +64,3 @@ def test_an_old_heartbeat_still_ends_its_leases(outbox):
     outbox.execute("INSERT INTO concordat_outbox_relay VALUES ('dead', '2001-01-01')")
     with outbox.relay() as relay:
         wait_until(lambda: relay.metric("buckets_owned") == 64, relay.log)
-
-
-def test_leases_beside_a_released_relay(outbox):
-    with outbox.relay(lease__instance="new", **QUICK) as relay:
-        wait_until(lambda: outbox.count(DISTANT) == 64, relay.log)
-        outbox.execute(RELEASED_TAKE)
-        assert outbox.count(f"{LEASES} WHERE owner = 'old'") == 0
-        outbox.execute("INSERT INTO concordat_outbox_relay VALUES ('old', '2999-01-01')")
-        wait_until(lambda: outbox.count(f"{LEASES} WHERE owner IS NULL") == 32, relay.log)
-        outbox.execute(RELEASED_TAKE + " AND owner IS NULL")
-        outbox.execute("DELETE FROM concordat_outbox_relay WHERE instance = 'old'")  # its leases outlast that
-        wait_until(lambda: outbox.count(f"{DISTANT} AND owner = 'new'") == 0, relay.log)
-        next_heartbeat(outbox)
-        assert outbox.count(f"{LEASES} WHERE owner = 'old'") == 32

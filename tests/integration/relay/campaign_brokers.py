@@ -152,9 +152,8 @@ def silence_a_broker(site, pipelines):
         separate(site.broker_machines[2:], [*site.broker_machines[:2], *site.machines])
         print("seconds of delay behind a silent broker, with short timers:", delay_of_new_events(pipelines))
         for one, first in zip(pipelines, firsts, strict=True):
-            if len(set(map(tuple, one.commands))) == 1:  # A relay of 0.8.0 would wait for these events.
-                one.session.execute("SELECT concordat_publish('lonely', '', n::text) FROM generate_series(1, 200) n")
-                wait_until(lambda first=first: first.metric("rows_at_kafka"), first.log, PATIENCE)
+            one.session.execute("SELECT concordat_publish('lonely', '', n::text) FROM generate_series(1, 200) n")
+            wait_until(lambda first=first: first.metric("rows_at_kafka"), first.log, PATIENCE)
             stack.enter_context(one.relay(1, **SHORT_TIMERS))
         wait_until(lambda: all(first.event("leases_leaving") for first in firsts), "hand-overs begin", PATIENCE)
         print("seconds of delay at a hand-over beside a stuck topic:", delay_of_new_events(pipelines))
@@ -193,7 +192,7 @@ def with_new_library(command):
 
 @pytest.mark.timeout(1800)
 def test_relays_lose_and_reorder_nothing(postgres, tmp_path):
-    today, old = [program("concordat-relay")], [released.program(released.commit_of("0.8.0"), "concordat-relay")]
+    today, old = [program("concordat-relay")], [released.program(released.RELEASES[-1].commit, "concordat-relay")]
     commands = {"system": [today] * 2, "bundled": [with_new_library(today)] * 2, "mixed": [old, today]}
     class_archive(broker_jars())
     play_relays({name: (database(postgres, name), both) for name, both in commands.items()}, tmp_path)

@@ -298,13 +298,12 @@ TEST(Xid, random_ones_are_valid_and_differ) {
     EXPECT_FALSE(Xid::parse("a b"));
 }
 
-// Purpose: the node says what a conflict is. For older nodes only a mark directly after the name of
-// the refusing participant counts.
+// Purpose: the node says what a conflict is. No text of the detail counts.
 TEST(Client, takes_no_other_text_for_a_conflict) {
     const std::vector<std::pair<std::string, bool>> cases{
         {R"("reason":"participant_refused","detail":"p: locked","conflict":true)", true},
         {R"("reason":"participant_refused","detail":"p: retryable: x","conflict":false)", false},
-        {R"("reason":"participant_refused","detail":"p: retryable: x")", true},
+        {R"("reason":"participant_refused","detail":"p: retryable: x")", false},
         {R"("reason":"participant_refused","detail":"p: declined, not retryable: stolen card")",
          false},
         {R"("reason":"operator_aborted","detail":"ticket 7: retryable: x")", false}};

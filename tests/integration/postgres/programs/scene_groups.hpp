@@ -13,7 +13,7 @@ namespace concordat::scenes {
 inline std::vector<Group> groups_in(const Json& call) {
     std::vector<Group> groups;
     for (const Json& one : call.value("groups", Json())) {
-        groups.push_back({one.at("name"), one.at("coordinators"), one.value("adding", false)});
+        groups.push_back({one.at("name"), one.at("coordinators")});
     }
     return groups;
 }
