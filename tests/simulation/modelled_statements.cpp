@@ -109,8 +109,15 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "FROM pg_prepared_xacts p WHERE p.database = current_database() "
      "AND p.gid ~ '^[^:]+:[A-Za-z0-9._-]{1,64}:[0-9]{1,5}$' AND starts_with(p.gid, ?) "
      "AND p.prepared <= clock_timestamp() - ? * interval '1 ms' ORDER BY p.prepared LIMIT ?"},
-    {Shape::find_clean_up, "SELECT has_function_privilege("
-                           "to_regprocedure('concordat_clean_up(interval, text)'), 'EXECUTE')"},
+    {Shape::check_schema,
+     "SELECT to_regclass('concordat_branch') IS NULL OR ("
+     "(SELECT substring(prosrc FROM '[0-9]+')::integer >= 35 FROM pg_proc "
+     "WHERE oid = to_regprocedure('concordat_revision()')) "
+     "AND (SELECT bool_and(has_function_privilege(to_regproc('concordat_' || name), 'EXECUTE')) "
+     "FROM unnest('{revision,has_identity,identify}'::text[]) name) "
+     "AND (SELECT bool_and(has_table_privilege(to_regclass('concordat_' || name), wanted) IS TRUE) "
+     "FROM unnest('{identity,identity,use,use,use,use}'::text[], "
+     "'{SELECT,INSERT,SELECT,INSERT,UPDATE,DELETE}'::text[]) w (name, wanted))), current_user"},
     {Shape::clean_up, "SELECT concordat_clean_up(?, ?)"},
     {Shape::read_problem,
      "SELECT current_setting('max_prepared_transactions'), "
@@ -149,8 +156,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
                      "WHERE (xid, branch) = (?, ?)"},
     {Shape::settle_reservation,
      "UPDATE concordat_branch SET reserved = false, payload = NULL WHERE (xid, branch) = (?, ?)"},
-    {Shape::identify, "SELECT to_regprocedure('concordat_identify(text)')"},
-    {Shape::identify, "SELECT CASE WHEN concordat_has_identity() THEN concordat_identify(?) END"},
+    {Shape::identify, "SELECT CASE WHEN concordat_has_identity() AND concordat_revision() >= 35 "
+                      "THEN concordat_identify(?) END"},
     {Shape::insert_use,
      "INSERT INTO concordat_use (xid, branch, first_use) VALUES (?, ?, "
      "(SELECT ? WHERE NOT EXISTS (SELECT FROM concordat_outcome WHERE (xid, branch) = (?, ?))))"},

@@ -54,19 +54,19 @@ enum class Shape : std::uint8_t {
     is_prepared,            ///< gid
     list_prepared,          ///< prefix length, prefix, age in ms, limit
     list_blockers,
-    find_clean_up,
-    clean_up,             ///< hours, prefix
-    record_alarm,         ///< xid, branch, kind, detail
-    insert_outcome,       ///< xid, branch, outcome, perhaps a reason; an error on conflict
-    read_context,         ///< xid, branch
-    read_reservation,     ///< xid, branch
-    is_reserved,          ///< xid, branch, the mark of a begun one
-    list_reserved,        ///< prefix, age in ms, limit
-    begin_reservation,    ///< that mark, xid, branch
-    renew_reservation,    ///< payload, context, xid, branch
-    reserve,              ///< xid, branch
-    settle_reservation,   ///< xid, branch
-    identify,             ///< also the question whether that function exists
+    check_schema,
+    clean_up,           ///< hours, prefix
+    record_alarm,       ///< xid, branch, kind, detail
+    insert_outcome,     ///< xid, branch, outcome, perhaps a reason; an error on conflict
+    read_context,       ///< xid, branch
+    read_reservation,   ///< xid, branch
+    is_reserved,        ///< xid, branch, the mark of a begun one
+    list_reserved,      ///< prefix, age in ms, limit
+    begin_reservation,  ///< that mark, xid, branch
+    renew_reservation,  ///< payload, context, xid, branch
+    reserve,            ///< xid, branch
+    settle_reservation, ///< xid, branch
+    identify,
     insert_use,           ///< xid, branch, use; an error on conflict and after an outcome
     insert_uses,          ///< the same, with an array of each column
     keep_use,             ///< xid, branch, use; only with the first context

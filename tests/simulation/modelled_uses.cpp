@@ -54,7 +54,7 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
     }
     case Shape::update_branch_by_use:
         return update_branch_by_use(transaction, statement);
-    case Shape::find_clean_up:
+    case Shape::check_schema:
         return one_row({"t"});
     case Shape::clean_up:
         forget(backend, statement, 'b');

@@ -9,7 +9,7 @@
 // Branches with one token pass side by side. A newer holder waits until those of the older one have
 // ended, as long as the lock_timeout says, and from then on the older one's are refused.
 //
-// Needs migration 000012. Threading: that of the branch.
+// Threading: that of the branch.
 
 #include <concordat/postgres.hpp>
 

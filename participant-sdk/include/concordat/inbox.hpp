@@ -16,8 +16,8 @@
 // takes effect once
 // - however often and late Kafka delivers it, and whatever has become of the group's offsets;
 // - though it was produced twice, if the second one is read within `keep`.
-// Without migration 000027 or its rights, the consumer warns and works as 0.5.0 did: it knows an id
-// only within its day of creation.
+// While the tables or the role's privileges are older than version 0.9.0, the consumer reports
+// `trouble` and handles no record.
 // Restores: if the database has lost commits, the consumer reports `trouble` and reads again from
 // the database's position. To skip records, stop the group and reset its offsets in Kafka.
 //
@@ -119,11 +119,11 @@ struct Options {
     // new connection: a password or token that is replaced there needs no restart.
     std::string password_file{};
     // If the inbox cannot know whether a record was processed, its partition waits for `concordat
-    // inbox settle`. The consumer also waits for migration 000027. False: it warns, and skips such
+    // inbox settle`. False: it warns, and skips such
     // a record, unless set_strict() applies.
     bool strict = false;
     // Returns a record's id, in place of the id header. An empty id identifies the record by its
-    // position. If it throws, the record has failed. The consumer waits for migration 000027.
+    // position. If it throws, the record has failed.
     std::function<std::string(const Record&)> id_of{};
     // Unless the port is 0, run() answers GET /metrics there with Consumer::metrics().
     std::string metrics_address = "127.0.0.1";

@@ -191,9 +191,9 @@ using PostgresSecondPhase = std::function<void(PostgresBranch&)>;
 /// have made is recognised. `password_file` as in PostgresOptions. Idempotent, safe from several
 /// replicas at once.
 ///
-/// Tables of an earlier version serve this one, too. So while others use them, branches in doubt of
-/// this very service among them, it succeeds, and a thread upgrades them as soon as they are free.
-/// If the role may not upgrade them, it succeeds with a warning.
+/// While others use the tables of an earlier version, it succeeds, and a thread upgrades them as
+/// soon as they are free. If the role may not upgrade them, it succeeds with a warning. Until they
+/// are at least those of version 0.9.0, the participant is not ready and serves no branch.
 CONCORDAT_OF_POSTGRES [[nodiscard]] std::expected<void, PostgresError>
 apply_participant_schema(const std::string& url, const std::string& password_file = {});
 /// The same for programs that only make tables: afterwards none is missing. A table that others
@@ -236,8 +236,7 @@ struct ReservationWork {
     /// For a `reserve` that does something outside the database, such as authorising a payment:
     /// `release` runs whenever `reserve` may have begun, also when it threw, voted no, or died with
     /// its process. So `release` must be right when there is nothing to release, and when it runs
-    /// twice. Costs one more commit, before `reserve`. Switch it on when no replica of a version
-    /// before 0.3.0 is left. See docs/guides/reservations.md.
+    /// twice. Costs one more commit, before `reserve`. See docs/guides/reservations.md.
     bool release_when_begun = false;
     /// Takes back a step of a saga, which `reserve` and `confirm` did. Without it an undo is
     /// refused after set_strict(). Otherwise those two get it, with a warning.

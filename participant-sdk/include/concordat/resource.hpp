@@ -65,7 +65,7 @@ struct FirstUse {
 };
 
 /// The ids of a store's database, sorted. Nothing: this kind of store has no ids, and serves every
-/// call. An empty list: the database lacks their table.
+/// call. An empty list: the database has no id, and serves only calls that name none.
 using DatabaseIds = std::optional<std::vector<std::string>>;
 
 /// Why an operation did not do its work.
@@ -206,7 +206,8 @@ public:
         return abort(key);
     }
     /// Reads the ids. A database without any durably gets `earlier`, or a random id if that is
-    /// empty. A resource that wraps another passes it on.
+    /// empty. refused: the participant answers each call with 503 and this reason, until a read
+    /// succeeds. A resource that wraps another passes it on.
     virtual std::expected<DatabaseIds, NotDone> database_ids(const std::string& /*earlier*/) {
         return DatabaseIds{};
     }

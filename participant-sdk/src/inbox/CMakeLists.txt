@@ -11,8 +11,7 @@ if(NOT CONCORDAT_COMPONENTS OR "inbox" IN_LIST CONCORDAT_COMPONENTS)
     concordat_add_library(
         concordat_inbox
         ALIAS concordat::inbox
-        SOURCES postgres/database.cpp postgres/legacy/ledger.cpp postgres/legacy/loss_watch.cpp
-                postgres/partitions.cpp postgres/postgres_store.cpp postgres/skipped.cpp
+        SOURCES postgres/database.cpp postgres/partitions.cpp postgres/postgres_store.cpp postgres/skipped.cpp
         PUBLIC_HEADERS ../../include
         PUBLIC concordat_dep::pqxx
         PRIVATE concordat_inbox_loop concordat_wire concordat_dep::fmt concordat_dep::pq concordat_dep::rdkafka

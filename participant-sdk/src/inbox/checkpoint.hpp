@@ -1,7 +1,7 @@
 // The checkpoint of 0.5.0: what a database has confirmed for a partition, kept in Kafka.
 //
 // Why: a group offset ahead of the database's position has two causes. The database lost commits,
-// or an operator skipped records. So the inbox commits each offset with a checkpoint as metadata.
+// or an operator skipped records. So that version committed a checkpoint with each offset.
 // An offset that another program has set has none, and the inbox follows it.
 #pragma once
 
@@ -9,7 +9,6 @@
 
 #include <compare>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,7 +23,6 @@ struct Progress {
 
     auto operator<=>(const Progress&) const = default;
 };
-using Positions = std::map<Partition, Progress>;
 
 // The database has committed all records from `first_offset` up to `reached`.
 struct Checkpoint {
@@ -33,20 +31,12 @@ struct Checkpoint {
     Progress reached{};
 };
 
-[[nodiscard]] std::optional<Progress> position_of(const Partition& partition,
-                                                  const Positions& positions);
-
 // Where to read again, if a database with this position has lost commits.
 [[nodiscard]] std::optional<std::int64_t> rewind_offset(const Checkpoint& checkpoint,
                                                         const std::optional<Progress>& position);
 
-// Kafka keeps this text, so later versions must be able to read it.
-[[nodiscard]] std::string to_metadata(const Checkpoint& checkpoint, std::string_view consumer);
 // Returns nothing unless this consumer wrote the metadata for this offset.
 [[nodiscard]] std::optional<Checkpoint> from_metadata(const GroupOffset& committed,
                                                       std::string_view consumer);
-// The same for a checkpoint of concordat_inbox_advance(): the lowest offset of all its runs.
-[[nodiscard]] std::optional<std::int64_t> lowest_offset_in(const GroupOffset& committed,
-                                                           std::string_view consumer);
 
 } // namespace concordat::inbox

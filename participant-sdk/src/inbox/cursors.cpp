@@ -132,7 +132,7 @@ void Cursors::pass_gaps(bool is_idle) {
                 {partition,
                  {.first = next.offset, .last = position - 1, .checkpoint = next.metadata}}};
             store_.transact([this] { std::ignore = store_.receive(pending_, {}); });
-            confirm({});
+            confirm();
         }
     }
 }
@@ -166,13 +166,7 @@ std::vector<Verdict> Cursors::receive(std::span<const Message> batch,
     return store_.receive(pending_, arrivals);
 }
 
-std::vector<Verdict> Cursors::enter(std::span<const Message> batch,
-                                    const std::vector<Record>& /*records*/,
-                                    std::span<const Arrival> arrivals) {
-    return receive(batch, arrivals);
-}
-
-// Only concordat_inbox gets the id, because an operator deletes that row to replay the record.
+// A `legacy_id` without an id goes to concordat_inbox. An operator deletes that row for a replay.
 void Cursors::enter_dead_letter(const Message& message) {
     Record record = to_record(*message);
     Arrival arrival = identify(record, stamp_of(*message), options_);
@@ -186,7 +180,7 @@ void Cursors::park(const Message& message, const std::string& reason) {
     functions_.park(*message, reason);
 }
 
-void Cursors::confirm(std::span<const Message> /*batch*/) {
+void Cursors::confirm() {
     for (const auto& [partition, stretch] : pending_) {
         GroupOffset& next = cursors_.at(partition).next;
         next = {.offset = stretch.last + 1, .metadata = stretch.checkpoint};

@@ -1,7 +1,8 @@
-// The tracker that uses the inbox's SQL functions. See docs/internals/inbox.md.
+// Decides which records are new, and where the consumer reads. See docs/internals/inbox.md.
 //
 // It keeps the offset and the checkpoint of each assigned partition, and stores both in Kafka.
-// Ownership: the constructor's arguments outlive it.
+// Threading: one thread. Errors: throws as the Store does. Ownership: the constructor's arguments
+// outlive it.
 #pragma once
 
 #include "participant-sdk/src/inbox/functions.hpp"
@@ -11,21 +12,31 @@
 
 namespace concordat::inbox {
 
-class Cursors final : public Tracker {
+class Cursors {
 public:
+    // Drops the fetched records of the partition, and continues at the offset.
+    using Seek = std::function<void(const Partition&, std::int64_t offset, bool is_loss)>;
+
     Cursors(const Options& options, KafkaSource& source, Store& store) noexcept
         : options_(options), source_(source), store_(store), functions_(options, store) {}
 
-    void assign(const Partition& partition) override;
-    void revoke(const Partition& partition) override;
-    void check(const Seek& seek) override;
-    std::set<Partition> take_retries() override { return std::exchange(retries_, {}); }
-    void pass_gaps(bool is_idle) override;
-    std::vector<Verdict> enter(std::span<const Message> batch, const std::vector<Record>& records,
-                               std::span<const Arrival> arrivals) override;
-    void enter_dead_letter(const Message& message) override;
-    void park(const Message& message, const std::string& reason) override;
-    void confirm(std::span<const Message> batch) override;
+    void assign(const Partition& partition);
+    void revoke(const Partition& partition);
+    // Compares each partition with the database. The three functions that begin a transaction throw
+    // for a partition that has not passed this check, or whose commits the database has lost since.
+    void check(const Seek& seek);
+    // Returns the partitions in which check() has found parked records to retry, and forgets them.
+    [[nodiscard]] std::set<Partition> take_retries() { return std::exchange(retries_, {}); }
+    // Moves past offsets that hold no record for the consumer, such as commit markers. No delivered
+    // record may be pending. `is_idle` says that the last poll was empty.
+    void pass_gaps(bool is_idle);
+
+    // One of these three is the first call in a transaction.
+    std::vector<Verdict> receive(std::span<const Message> batch, std::span<const Arrival> arrivals);
+    void enter_dead_letter(const Message& message);
+    void park(const Message& message, const std::string& reason);
+    // Stores the offsets for Kafka, after that transaction has committed.
+    void confirm();
 
 private:
     static constexpr const char* not_compared =
@@ -44,7 +55,6 @@ private:
     [[nodiscard]] std::expected<KafkaView, std::string>
     ask_kafka(const Partition& partition, const Cursor& cursor, const Ranges& ranges);
     void locate(const Partition& partition, KafkaView view, const Seek& seek);
-    std::vector<Verdict> receive(std::span<const Message> batch, std::span<const Arrival> arrivals);
 
     const Options& options_;
     KafkaSource& source_;

@@ -2,11 +2,8 @@
 
 #include "participant-sdk/base/wire/hex.hpp"
 
-#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include <locale>
-#include <sstream>
 #include <stdexcept>
 
 namespace concordat::inbox {
@@ -38,21 +35,6 @@ std::string headers_as_json(const Record& record) {
     return headers.dump();
 }
 
-Location read_resumption(const std::string& answer) {
-    Location read{.next = {}};
-    std::string reason;
-    std::istringstream words(answer);
-    words.imbue(std::locale::classic());
-    if (!(words >> reason >> read.next.offset >> read.next.metadata)) {
-        throw std::runtime_error("concordat_inbox_resume gave an unknown answer: " + answer);
-    }
-    read.has_lost_commits = reason == "lost";
-    if (reason != "same") {
-        read.message = fmt::format("reads from offset {} (reason: {})", read.next.offset, reason);
-    }
-    return read;
-}
-
 } // namespace
 
 std::string Functions::call(const char* function, const Partition& partition,
@@ -63,9 +45,6 @@ std::string Functions::call(const char* function, const Partition& partition,
 }
 
 Location Functions::locate(const Partition& partition, const KafkaView& view) {
-    if (!store_.has_state()) {
-        return locate_without_state(partition, view);
-    }
     const Range range = view.range.value_or(Range{});
     const Json answer =
         Json::parse(call("concordat_inbox_locate", partition,
@@ -79,41 +58,13 @@ Location Functions::locate(const Partition& partition, const KafkaView& view) {
             .has_retries = is_true(answer.at("has_retries"))};
 }
 
-Location Functions::locate_without_state(const Partition& partition, const KafkaView& view) {
-    if (!std::exchange(has_warned_, true)) {
-        options_.on_event(
-            {.kind = Event::Kind::trouble,
-             .detail = "the inbox cannot store failures or lost offsets: run `concordat schema "
-                       "apply --database URL`, and grant the privileges on the new tables"});
-    }
-    const auto resume = [&](std::int64_t offset, std::string_view checkpoint) {
-        return call("concordat_inbox_resume", partition, {or_null(offset), checkpoint});
-    };
-    const Range range = view.range.value_or(Range{});
-    const bool starts_at_first = view.from.offset < 0 && !view.latest_partitions;
-    const std::string answer =
-        resume(starts_at_first ? range.first : view.from.offset, view.from.metadata);
-    Location found = read_resumption(answer.empty() ? resume(range.end, "") : answer);
-    if (found.next.offset < range.first) {
-        found.message = fmt::format("cannot read offsets {} to {}: Kafka has deleted them",
-                                    found.next.offset, range.first - 1);
-        found.next = read_resumption(resume(range.first, "")).next;
-    }
-    return found;
-}
-
 void Functions::fail(const Partition& partition, const Failure& failure) {
-    if (store_.has_state()) {
-        call("concordat_inbox_fail", partition,
-             {or_null(failure.offset), or_null(failure.time_ms),
-              Bytes{std::string_view(failure.reason).substr(0, longest_reason)}});
-    }
+    call("concordat_inbox_fail", partition,
+         {or_null(failure.offset), or_null(failure.time_ms),
+          Bytes{std::string_view(failure.reason).substr(0, longest_reason)}});
 }
 
-std::optional<Health> Functions::health() {
-    if (!store_.has_state()) {
-        return std::nullopt;
-    }
+Health Functions::health() {
     const Json answer = Json::parse(store_.call("concordat_inbox_health", {options_.consumer}));
     Health health{.parked = answer.at("parked").get<double>(),
                   .blocked_seconds = answer.at("blocked_seconds").get<double>(),
@@ -125,7 +76,7 @@ std::optional<Health> Functions::health() {
 }
 
 bool Functions::trim() {
-    return store_.has_state() && std::stoll(store_.call("concordat_inbox_trim", {})) > 0;
+    return std::stoll(store_.call("concordat_inbox_trim", {})) > 0;
 }
 
 void Functions::park(const rd_kafka_message_t& message, std::string_view reason) {
@@ -143,10 +94,6 @@ void Functions::park(const rd_kafka_message_t& message, std::string_view reason)
                                     or_null(record.key),
                                     or_null(record.payload),
                                     Bytes{reason}};
-    if (!store_.has_state()) {
-        call("concordat_inbox_park", arrival.partition, arguments);
-        return;
-    }
     // If the row has no headers, a retry reads the record from Kafka again.
     const bool is_whole =
         size + headers.size() <= store_.largest_call() && has_readable_headers(message);

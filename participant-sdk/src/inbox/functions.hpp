@@ -1,9 +1,6 @@
 // Typed calls of the SQL functions that decide where to read, and that store what an operator must
 // see. docs/internals/inbox.md describes them.
 //
-// A library can be upgraded before its schema. Unless Store::has_state() is true, these calls use
-// the functions of 0.6.0, or do nothing.
-//
 // Threading: that of the store. Errors: throws as the store does.
 #pragma once
 
@@ -53,7 +50,7 @@ public:
 
     [[nodiscard]] Location locate(const Partition& partition, const KafkaView& view);
     void fail(const Partition& partition, const Failure& failure);
-    [[nodiscard]] std::optional<Health> health();
+    [[nodiscard]] Health health();
     // Returns whether more ids are due to expire.
     [[nodiscard]] bool trim();
 
@@ -62,13 +59,11 @@ public:
     [[nodiscard]] std::unique_ptr<ParkedRecord> next_retry(const Partition& partition);
 
 private:
-    [[nodiscard]] Location locate_without_state(const Partition& partition, const KafkaView& view);
     std::string call(const char* function, const Partition& partition,
                      const std::vector<Argument>& more);
 
     const Options& options_;
     Store& store_;
-    bool has_warned_ = false;
 };
 
 } // namespace concordat::inbox

@@ -1,6 +1,7 @@
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
 #include "participant-sdk/base/wire/doubts.hpp"
+#include "participant-sdk/src/inbox/cursors.hpp"
 #include "participant-sdk/src/inbox/dead_letter.hpp"
 #include "participant-sdk/src/inbox/kafka_source.hpp"
 #include "participant-sdk/src/inbox/metrics.hpp"
@@ -71,10 +72,7 @@ private:
     }
     void on_assigned(const std::vector<Partition>& partitions) override {
         for (const Partition& partition : partitions) {
-            assigned_.insert(partition);
-            if (tracker_) {
-                tracker_->assign(partition);
-            }
+            cursors_->assign(partition);
         }
         next_loss_check_ = {};
     }
@@ -82,18 +80,15 @@ private:
         for (const Partition& partition : partitions) {
             pauses_.erase(partition);
             retries_.erase(partition);
-            assigned_.erase(partition);
             warned_of_unknown_.erase(partition);
-            if (tracker_) {
-                tracker_->revoke(partition);
-            }
+            cursors_->revoke(partition);
         }
     }
     void on_offset_vanished(const Partition& partition, std::int64_t earliest) override {
         warn(options_, partition,
              "the consumer starts again at the earliest offset: the group's offset has vanished, "
              "as it does when a topic is recreated");
-        on_revoked({partition}); // the tracker forgets its offset and its checkpoint
+        on_revoked({partition}); // this forgets its offset and its checkpoint
         on_assigned({partition});
         seek(partition, earliest);
     }
@@ -115,7 +110,6 @@ private:
     [[nodiscard]] Outcome attempt(std::span<const Message> batch, HandlerError& error);
     // Returns the verdicts. Throws if a strict consumer meets an unknown record.
     [[nodiscard]] std::vector<Verdict> enter(std::span<const Message> batch,
-                                             const std::vector<Record>& records,
                                              std::span<const Arrival> arrivals);
     void count(Verdict verdict, const Record& record, const Arrival& arrival);
     // The service's function, as a part of the trace that the record names.
@@ -133,9 +127,8 @@ private:
     Functions functions_{options_, *store_};
     Upkeep upkeep_{options_, *store_};
     RecentIds recent_ids_;
-    std::unique_ptr<Tracker> tracker_; // none before the first connection
-    std::set<Partition> assigned_;
-    std::set<Partition> retries_; // these have parked records to apply
+    std::unique_ptr<Cursors> cursors_; // during run()
+    std::set<Partition> retries_;      // these have parked records to apply
     std::set<Partition> warned_of_unknown_;
     std::map<Partition, Pause> pauses_;
     Clock::time_point next_gap_check_{};
@@ -186,14 +179,9 @@ std::expected<void, std::string> Consumer::State::connect() {
     return {};
 }
 
-// Tables may be made, and rights be given, while the consumer works.
+// A migration or a restore may change the schema while the consumer works.
 void Consumer::State::examine() {
-    if (auto tracker = store_->examine(*source_, tracker_ != nullptr)) {
-        tracker_ = std::move(tracker);
-        for (const Partition& partition : assigned_) {
-            tracker_->assign(partition);
-        }
-    }
+    store_->examine();
     next_examination_ = Clock::now() + examination_interval;
 }
 
@@ -217,6 +205,7 @@ std::expected<void, Error> Consumer::State::run() {
         return std::unexpected(Error{.detail = source.error()});
     }
     source_ = std::move(*source);
+    cursors_ = std::make_unique<Cursors>(options_, *source_, *store_);
     check_for_loss();
     std::optional<std::string> fatal;
     while (!stopping_ && !fatal) {
@@ -238,7 +227,7 @@ std::expected<void, Error> Consumer::State::run() {
     }
     source_->close();
     source_.reset();
-    tracker_.reset();
+    cursors_.reset();
     store_->close();
     if (fatal) {
         return std::unexpected(Error{.detail = std::move(*fatal)});
@@ -272,16 +261,16 @@ void Consumer::State::check_for_loss() {
             if (Clock::now() >= next_examination_) {
                 examine();
             }
-            tracker_->check(go_to);
+            cursors_->check(go_to);
         });
-        retries_.merge(tracker_->take_retries());
+        retries_.merge(cursors_->take_retries());
     }
     next_loss_check_ = Clock::now() + loss_check_interval;
 }
 
 void Consumer::State::pass_gaps(bool is_idle) {
     if (Clock::now() >= next_gap_check_ && store_->is_open()) {
-        with_store([&] { tracker_->pass_gaps(is_idle); });
+        with_store([&] { cursors_->pass_gaps(is_idle); });
         next_gap_check_ = Clock::now() + loss_check_interval;
     }
 }
@@ -424,7 +413,7 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
         }
         std::vector<Verdict> verdicts;
         store_->transact([&] {
-            verdicts = enter(batch, records, arrivals);
+            verdicts = enter(batch, arrivals);
             for (std::size_t i = 0; i < batch.size(); ++i) {
                 if (verdicts[i] != Verdict::fresh) {
                     continue;
@@ -436,7 +425,7 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
                 }
             }
         });
-        tracker_->confirm(batch);
+        cursors_->confirm();
         ++batches_;
         for (std::size_t i = 0; i < batch.size(); ++i) {
             count(verdicts[i], records[i], arrivals[i]);
@@ -459,9 +448,8 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
 }
 
 std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
-                                            const std::vector<Record>& records,
                                             std::span<const Arrival> arrivals) {
-    std::vector<Verdict> verdicts = tracker_->enter(batch, records, arrivals);
+    std::vector<Verdict> verdicts = cursors_->receive(batch, arrivals);
     for (std::size_t i = 0; i < batch.size(); ++i) {
         if (verdicts.at(i) != Verdict::unknown) {
             continue;
@@ -529,12 +517,12 @@ bool Consumer::State::put_aside(const Message& message, const std::string& reaso
     try {
         store_->transact([&] {
             if (parks) {
-                tracker_->park(message, reason);
+                cursors_->park(message, reason);
             } else { // so that the consumer skips a second copy
-                tracker_->enter_dead_letter(message);
+                cursors_->enter_dead_letter(message);
             }
         });
-        tracker_->confirm({&message, 1});
+        cursors_->confirm();
     } catch (const std::exception& failure) {
         store_->close();
         tell(Event::Kind::trouble, failure.what());

@@ -42,6 +42,16 @@ std::int64_t creation_time_ms(const Record& record, std::int64_t create_time_ms)
     return create_time_ms < year_2200_ms ? create_time_ms : 0;
 }
 
+// SHA-256 in hexadecimal digits.
+std::string digest_of(std::string_view text) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    unsigned length = 0;
+    if (EVP_Digest(text.data(), text.size(), digest.data(), &length, EVP_sha256(), nullptr) != 1) {
+        throw std::runtime_error("SHA-256 is not to be had");
+    }
+    return wire::to_hex(std::string_view(reinterpret_cast<const char*>(digest.data()), length));
+}
+
 // The table takes text of 1 to 200 bytes in the database's encoding. An id that may be none is told
 // from others by its digest.
 std::string as_text(std::string_view id) {
@@ -108,15 +118,6 @@ std::optional<std::string_view> Record::header(std::string_view name) const noex
         }
     }
     return std::nullopt;
-}
-
-std::string digest_of(std::string_view text) {
-    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-    unsigned length = 0;
-    if (EVP_Digest(text.data(), text.size(), digest.data(), &length, EVP_sha256(), nullptr) != 1) {
-        throw std::runtime_error("SHA-256 is not to be had");
-    }
-    return wire::to_hex(std::string_view(reinterpret_cast<const char*>(digest.data()), length));
 }
 
 void derive_id_and_time(Record& record, std::int64_t create_time_ms) {
@@ -188,30 +189,12 @@ Record to_record(const rd_kafka_message_t& message) {
     return record;
 }
 
-std::int32_t day_of(const Record& record) {
-    using namespace std::chrono;
-    return static_cast<std::int32_t>(floor<days>(milliseconds(record.timestamp_ms)).count());
-}
-
 std::int64_t stamp_of(const rd_kafka_message_t& message) {
     rd_kafka_timestamp_type_t type = RD_KAFKA_TIMESTAMP_NOT_AVAILABLE;
     const std::int64_t time = rd_kafka_message_timestamp(&message, &type);
     return type == RD_KAFKA_TIMESTAMP_NOT_AVAILABLE
                ? 0
                : std::clamp(time, std::int64_t{0}, year_2200_ms);
-}
-
-std::string identity_of(const rd_kafka_message_t& message, const Record& record) {
-    const auto id = given_id(record);
-    const std::string_view source = record.header(outbox::cloudevents_source_header).value_or("");
-    // Lengths keep the parts apart, whatever bytes they have.
-    const std::string parts = id ? fmt::format("{} {} {}{}{}", record.topic.size(), source.size(),
-                                               record.topic, source, *id)
-                                 : fmt::format("{} {}/{}/{}", record.topic, record.partition,
-                                               record.offset, stamp_of(message));
-    const std::string digest = digest_of(parts);
-    return fmt::format("{}-{}-{}-{}-{}", digest.substr(0, 8), digest.substr(8, 4),
-                       digest.substr(12, 4), digest.substr(16, 4), digest.substr(20, 12));
 }
 
 } // namespace concordat::inbox

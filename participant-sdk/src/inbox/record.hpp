@@ -1,8 +1,8 @@
 // What a record of Kafka says of itself: its place, its times, and which message it is.
 //
 // Identity: a message's id says which one it is among those of its source and topic only, and an
-// offset only as long as the topic is not deleted and made again. `identity` is as wide as that;
-// `Record::message_id` is the part of it that the released versions keep, and handlers see.
+// offset only as long as the topic is not deleted and made again. An Arrival has all of that;
+// `Record::message_id` is the part of it that handlers see.
 //
 // Threading: any. Errors: throws std::runtime_error if there is no SHA-256.
 #pragma once
@@ -68,13 +68,7 @@ void derive_id_and_time(Record& record, std::int64_t create_time_ms);
 [[nodiscard]] Arrival identify(Record& record, std::int64_t time_ms, const Options& options);
 [[nodiscard]] bool has_append_time(const rd_kafka_message_t& message);
 [[nodiscard]] bool has_readable_headers(const rd_kafka_message_t& message);
-// SHA-256 in hexadecimal digits.
-[[nodiscard]] std::string digest_of(std::string_view text);
-// The day under which the record's id is kept, counted from 1970-01-01; 0 without a creation time.
-[[nodiscard]] std::int32_t day_of(const Record& record);
 // The record's own time stamp, of whichever kind, in milliseconds since 1970; 0: none.
 [[nodiscard]] std::int64_t stamp_of(const rd_kafka_message_t& message);
-// Topic, source and id; of a record without an id its place and time stamp. As the text of a UUID.
-[[nodiscard]] std::string identity_of(const rd_kafka_message_t& message, const Record& record);
 
 } // namespace concordat::inbox

@@ -6,16 +6,21 @@
 
 #include "participant-sdk/src/inbox/checkpoint.hpp"
 #include "participant-sdk/src/inbox/kafka_source.hpp"
-#include "participant-sdk/src/inbox/tracker.hpp"
 
+#include <cstdint>
 #include <expected>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <variant>
+#include <vector>
 
 namespace concordat::inbox {
+
+// The answers of concordat_receive().
+enum class Verdict : std::uint8_t { fresh, repeat, unknown };
 
 // The offsets of one partition in one transaction.
 struct Stretch {
@@ -47,11 +52,8 @@ public:
     [[nodiscard]] virtual bool is_open() const = 0;
     virtual void close() noexcept = 0;
 
-    // Reads the schema and the rights. Returns a tracker if the caller has none, or needs another.
-    [[nodiscard]] virtual std::unique_ptr<Tracker> examine(KafkaSource& source,
-                                                           bool has_tracker) = 0;
-    // Whether examine() has found concordat_inbox_locate(), and the privileges on its tables.
-    [[nodiscard]] virtual bool has_state() const noexcept = 0;
+    // Throws unless the schema and the privileges are at least those of version 0.9.0.
+    virtual void examine() = 0;
     // Takes one short step to expire ids that are older than both Options::keep and `retention`.
     [[nodiscard]] virtual Maintenance maintain(std::optional<std::chrono::days> retention) = 0;
     [[nodiscard]] virtual std::optional<Progress> position(const Partition& partition) = 0;

@@ -52,7 +52,7 @@ void Upkeep::every(Clock::duration interval, Clock::time_point& due,
 
 void Upkeep::maintain() {
     // The retention is read again, because an outdated one would expire ids too early.
-    const Maintenance done = store_.maintain(functions_.health().value_or(Health{}).retention);
+    const Maintenance done = store_.maintain(functions_.health().retention);
     if (done.has_more) {
         next_maintenance_ = {};
     } else if (done.complaint.empty()) {

@@ -2,6 +2,7 @@
 
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
+#include "participant-sdk/src/store/outdated_schema.hpp"
 
 #include <fmt/format.h>
 
@@ -53,13 +54,15 @@ std::expected<DatabaseIds, NotDone> identify(SessionPool& pool, const std::strin
         if (answers && answers->back().rows.empty()) {
             answers = fill(pool, earlier.empty() ? random_id() : earlier);
         }
-        std::vector<std::string> ids;
         if (!answers && lacks_table(answers.error())) {
-            return ids;
+            NotDone refusal = store::later(store::outdated_schema());
+            refusal.kind = NotDone::Kind::refused;
+            return std::unexpected(std::move(refusal));
         }
         if (!answers) {
             return std::unexpected(not_begun(answers.error(), Phases::one));
         }
+        std::vector<std::string> ids;
         for (const auto& row : answers->back().rows) {
             ids.push_back(row[0].value_or(""));
         }

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/mysql/server_check.hpp"
 
 #include "participant-sdk/src/mysql/migrations.hpp"
+#include "participant-sdk/src/store/outdated_schema.hpp"
 
 #include <fmt/format.h>
 
@@ -106,6 +107,11 @@ std::string problem_of_tables(SessionPool& pool) {
     if (const auto missing = missing_in(*engines, pool.style()); !missing.empty()) {
         return why_missing(missing.front());
     }
+    // The SDK's branches call no procedure, so this is the newest part of the schema that they
+    // need.
+    if (!engines->contains("concordat_identity")) {
+        return store::outdated_schema();
+    }
     const std::vector<std::string>& ignored = pool.options().ignored_tables;
     for (const auto& [table, engine] : *engines) {
         if (engine != "InnoDB" && std::ranges::find(ignored, table) == ignored.end()) {
@@ -188,7 +194,7 @@ std::expected<void, MysqlError> prepare_database(SessionPool& pool) {
             return std::unexpected(std::move(error));
         }
     }
-    if (pool.options().make_tables) { // branches work without them
+    if (pool.options().make_tables) { // problem() tells if the table of ids is still missing
         const auto events = migrations().subspan(branch_migrations, event_migrations);
         std::vector<Migration> wanted(events.begin(), events.end());
         std::ranges::copy_if(migrations(), std::back_inserter(wanted),

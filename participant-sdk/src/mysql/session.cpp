@@ -457,9 +457,10 @@ std::optional<std::expected<MysqlResult, SqlError>> Session::collect(const Query
     return is_read ? read_answer(query) : std::unexpected(last_error());
 }
 
-std::expected<std::uint64_t, SqlError> Session::revision_of(const std::string& procedure) {
+std::expected<std::uint64_t, SqlError> Session::revision_of(const std::string& procedure,
+                                                            std::uint64_t expected) {
     const auto now = std::chrono::steady_clock::now();
-    if (now >= revisions_expire_ || revisions_[procedure] == 0) {
+    if (now >= revisions_expire_ || revisions_[procedure] < expected) {
         const auto listed =
             send(Queries{{"SELECT routine_name FROM information_schema.routines WHERE "
                           "routine_schema = DATABASE() AND routine_name LIKE 'concordat%'"}});

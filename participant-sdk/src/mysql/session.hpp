@@ -108,7 +108,9 @@ public:
 
     /// Returns the highest revision of a procedure such as "concordat_fence", or 0 if the user sees
     /// none. A correction adds a revision, which this finds within half a minute. Fails as send().
-    [[nodiscard]] std::expected<std::uint64_t, SqlError> revision_of(const std::string& procedure);
+    /// A cached revision below `expected` is read again.
+    [[nodiscard]] std::expected<std::uint64_t, SqlError> revision_of(const std::string& procedure,
+                                                                     std::uint64_t expected = 1);
 
     [[nodiscard]] std::size_t largest_query() const noexcept { return largest_query_; }
     /// Empty if the server's kind and version have XA transactions that keep their promise.

@@ -1,7 +1,6 @@
 #include "participant-sdk/src/participant/database_check.hpp"
 
 #include "participant-sdk/base/wire/database_ids.hpp"
-#include "participant-sdk/base/wire/log_lines.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -23,38 +22,35 @@ std::expected<std::vector<std::string>, std::string> DatabaseCheck::read() {
     lock.unlock();
     auto found = resource_.database_ids(earlier);
     lock.lock();
+    if (found) {
+        obstacle_.clear();
+        ids_ = std::move(*found);
+    } else if (found.error().kind == NotDone::Kind::refused) {
+        obstacle_ = found.error().reason;
+        is_known_ = false;
+    }
     if (!found && !is_known_) {
         return std::unexpected(std::move(found.error().reason));
-    }
-    const bool has_changed = found && ids_ != *found;
-    if (has_changed) {
-        ids_ = std::move(*found);
     }
     is_known_ = true;
     std::vector<std::string> ids = ids_.value_or(std::vector<std::string>{});
     if (!ids.empty() && std::ranges::find(ids, earlier_) == ids.end()) {
         earlier_ = ids.front();
     }
-    lock.unlock();
-    if (has_changed && ids.empty()) {
-        wire::log({LogLevel::warning, "database_without_id",
-                   "concordat_identity or concordat_use is missing or not granted, so coordinators "
-                   "cannot tell this database from another: run `concordat schema apply --database "
-                   "URL --grant service=ROLE`"});
-    }
     return ids;
 }
 
 std::optional<DatabaseCheck::Refusal>
 DatabaseCheck::cached_refusal_of(std::string_view wanted) const {
-    if (wanted.empty()) {
+    const std::lock_guard lock(mutex_);
+    if (wanted.empty() && obstacle_.empty()) {
         return std::nullopt;
     }
-    const std::lock_guard lock(mutex_);
     Refusal refusal;
     if (!is_known_) {
         refusal.answer.status = 503;
-        refusal.answer.reason = "the id of the database is not known yet";
+        refusal.answer.reason =
+            obstacle_.empty() ? "the id of the database is not known yet" : obstacle_;
         refusal.answer.retry_after = pause_between_reads;
         return refusal;
     }

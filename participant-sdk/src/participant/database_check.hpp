@@ -29,7 +29,8 @@ public:
 
     explicit DatabaseCheck(Resource& resource, Clock now = std::chrono::steady_clock::now);
 
-    /// Reads the ids, or returns the cached ones if that fails. Error: there are none yet.
+    /// Reads the ids, or returns the cached ones if that fails. Error: there are none yet, or the
+    /// store refuses its database.
     std::expected<std::vector<std::string>, std::string> read();
     /// Compares a call's header, which may be empty, with the cache. Never blocks.
     [[nodiscard]] std::optional<Refusal> cached_refusal_of(std::string_view wanted) const;
@@ -43,6 +44,7 @@ private:
     const Clock now_;
     mutable std::mutex mutex_;
     bool is_known_ = false;
+    std::string obstacle_; ///< why the store refuses to serve this database, or empty
     DatabaseIds ids_;
     std::string earlier_; ///< refills an emptied table
     std::chrono::steady_clock::time_point next_read_;

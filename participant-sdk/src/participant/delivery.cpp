@@ -108,7 +108,7 @@ bool Delivery::announce(std::vector<wire::BranchRequest>&& prepares) {
 wire::BranchAnswer Delivery::run(wire::BranchRequest&& request, bool is_announced) {
     const bool has_use = !request.use.empty();
     wire::BranchAnswer answer = carry_out(std::move(request), is_announced);
-    if (!has_use) { // coordinators before 0.3.0 reject members that they do not know
+    if (!has_use) { // as the SQL functions do, it names the first use only to a call with a use
         answer.use.clear();
         answer.state.reset();
     }

@@ -2,7 +2,6 @@
 
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
-#include "participant-sdk/src/participant/reasons.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -159,7 +158,7 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
                 .tell =
                     [batch, index, is_step](wire::BranchAnswer done) {
                         if (!is_step) {
-                            drop_members_of_steps(done);
+                            done.result.clear(); // only a saga keeps results
                         }
                         batch->set(index, std::move(done));
                     },

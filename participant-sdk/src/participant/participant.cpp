@@ -13,7 +13,6 @@
 #include "participant-sdk/src/participant/facts.hpp"
 #include "participant-sdk/src/participant/operations.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
-#include "participant-sdk/src/participant/reasons.hpp"
 #include "participant-sdk/src/participant/recovery.hpp"
 
 #include <concordat/participant.hpp>
@@ -140,9 +139,11 @@ public:
             answer(std::move(*refusal));
             return;
         }
-        const std::string_view wanted = route->kind == BranchRoute::Kind::facts
-                                            ? std::string_view()
-                                            : header_of(request, wire::database_header);
+        if (route->kind == BranchRoute::Kind::facts) {
+            dispatch(*route, request, std::move(answer));
+            return;
+        }
+        const std::string_view wanted = header_of(request, wire::database_header);
         // In this order, because a read may end between the two.
         const bool may_read = !wanted.empty() && database_.is_worth_a_read(wanted);
         const auto refusal = database_.cached_refusal_of(wanted);
@@ -274,7 +275,12 @@ public:
                 return wrong;
             }
         }
-        return resource_->problem();
+        std::string wrong = resource_->problem();
+        if (wrong.empty() && database_.cached_refusal_of({})) { // so that ready means serving
+            const auto ids = database_.read();
+            wrong = ids ? "" : ids.error();
+        }
+        return wrong;
     }
 
 private:
@@ -336,7 +342,7 @@ private:
         order->is_step = is_about_steps(request);
         const auto tell = [answer, is_step = order->is_step](wire::BranchAnswer done) {
             if (!is_step) {
-                participant::drop_members_of_steps(done);
+                done.result.clear(); // only a saga keeps results
             }
             answer(response_of(done));
         };

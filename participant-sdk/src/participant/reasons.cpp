@@ -14,7 +14,6 @@ std::string escaped_reason(std::string reason) {
     // Answers have spaces in the place of control characters.
     const std::string sent = wire::plain_text(reason, wire::max_reason_characters);
     const RefusalKind kind = vocabulary::kind_of_reason(sent);
-    // Coordinators before 0.5.0 compare only the beginning with "settled".
     if (kind == RefusalKind::settled || kind == RefusalKind::undone ||
         sent.starts_with(vocabulary::settled_mark)) {
         reason.insert(0, "refused: ");
@@ -30,11 +29,6 @@ void participant::set_refusal(wire::BranchAnswer& answer, std::string stored_rea
     // Versions before 0.5.0 and Resources of services may have stored the text unescaped.
     answer.reason = answer.kind == RefusalKind::service ? escaped_reason(std::move(stored_reason))
                                                         : std::move(stored_reason);
-}
-
-void participant::drop_members_of_steps(wire::BranchAnswer& answer) {
-    answer.result.clear();
-    answer.kind.reset();
 }
 
 } // namespace concordat

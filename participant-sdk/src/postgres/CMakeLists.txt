@@ -1,7 +1,6 @@
 set(migrations "${PROJECT_SOURCE_DIR}/migrations/participant")
 file(GLOB migration_files CONFIGURE_DEPENDS "${migrations}/*.up.sql")
-set(texts "${migrations}.sql" "${PROJECT_SOURCE_DIR}/migrations/installed.sql"
-          "${PROJECT_SOURCE_DIR}/migrations/functions/postgresql/clean_up.sql")
+set(texts "${migrations}.sql" "${PROJECT_SOURCE_DIR}/migrations/installed.sql")
 set(generated "${CMAKE_CURRENT_BINARY_DIR}/migrations.cpp")
 add_custom_command(
     OUTPUT "${generated}"

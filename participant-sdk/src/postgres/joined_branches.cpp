@@ -311,7 +311,7 @@ private:
 } // namespace
 
 std::expected<VoteCast, NotDone> JoinableBranches::vote_joined(const PrepareOrder& order) {
-    return store_.with_storable(order, [this](const PrepareOrder& one) { return store_vote(one); });
+    return store_vote(order);
 }
 
 // The branch may be prepared, so an error of the database must never become a refusal.

@@ -4,7 +4,7 @@
 // branch has a number, and the vote on it.
 //
 // It takes the same locks as the functions of migration 000021, but does not call them. So it keeps
-// PostgresOptions::gid_prefix and the SDK's guard, and works with the tables of earlier versions.
+// PostgresOptions::gid_prefix and the SDK's guard.
 //
 // Threading: any thread.
 

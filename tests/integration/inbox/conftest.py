@@ -27,11 +27,16 @@ def server(request):
 
 
 @pytest.fixture
-def released(server):
-    """Has the tables of 0.5.0."""
+def empty(server):
     with closing((OnPostgres if isinstance(server, PostgresCluster) else OnMysql)(server)) as database:
-        database.install_released()
         yield database
+
+
+@pytest.fixture
+def released(empty):
+    """Has the tables of 0.5.0."""
+    empty.install_released()
+    return empty
 
 
 @pytest.fixture

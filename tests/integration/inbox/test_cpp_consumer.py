@@ -1,6 +1,7 @@
 """The C++ consumer with real Kafka, on each database."""
 
 import json
+import subprocess
 from collections import Counter, defaultdict
 from contextlib import closing, contextmanager
 from dataclasses import replace
@@ -12,10 +13,13 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from inbox_databases import DAY, NEW, REPEAT, OnPostgres
 from inbox_model import Model, Record, Topics
 from kafka import KafkaBroker
+from mysql_server import PASSWORD
 from relay_process import Worker, probe
+from released import commit_of, release_of
 from run_seed import generator
-from stack import DEADLINE_SECONDS, SOURCE, free_ports, wait_until
+from stack import DEADLINE_SECONDS, SOURCE, free_ports, program, wait_until
 from test_inbox_commands import concordat
+from test_inbox_old_rows import last_migration
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
 
@@ -282,6 +286,68 @@ def test_an_unknown_record_stops_only_a_strict_consumer(shipping, inbox):
         inbox.settle(2)
         shipping.finish(worker)
     assert shipping.effects() == ["3", "0", "1"]
+
+
+def as_new_role(inbox, lacks):
+    """Gives the consumer a role that owns nothing, and has no privileges on the table `lacks`. Returns its name."""
+    role = inbox.name[:20]
+    if isinstance(inbox, OnPostgres):
+        inbox.run(f"CREATE ROLE {role} LOGIN; GRANT ALL ON effect_n_seq TO {role}")
+        tables = inbox.run("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")
+        inbox.url = inbox.url.replace("concordat@", f"{role}@")
+    else:
+        inbox.server.create_user(role, "EXECUTE")
+        tables = inbox.run("SHOW TABLES")
+        inbox.url = inbox.server.url(inbox.name, login=f"{role}:{PASSWORD}")
+    for table in {name for (name,) in tables} - {lacks}:
+        inbox.run(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {role}")
+    return role
+
+
+@pytest.mark.parametrize(("version", "lacks"), [("0.5.0", ""), ("0.8.0", ""), ("0.9.0", "concordat_inbox_state")])
+def test_the_consumer_waits_for_newer_tables_and_privileges(empty, kafka, tmp_path, version, lacks):
+    inbox = empty
+    inbox.install(last=last_migration(inbox, release_of(commit_of(version))))
+    owner = inbox.url if isinstance(inbox, OnPostgres) else inbox.server.root_url(inbox.name)
+    with closing(Shipping(inbox, kafka, tmp_path)) as shipping:
+        role = as_new_role(inbox, lacks)
+        shipping.create("order")
+        shipping.send("one")
+        with shipping.worker("--park", "--attempts", 1) as worker:
+            wait_until(lambda: "retrying" in worker.log(), worker.log)
+            assert "older than version 0.9.0. As the tables' owner, run: concordat schema apply --grant" in worker.log()
+            assert (shipping.effects(), inbox.run("SELECT * FROM concordat_inbox_position")) == ([], [])
+            command = [program("concordat"), "schema", "apply", "--database", owner, "--grant", f"service={role}"]
+            subprocess.run(command, check=True, timeout=120)
+            assert shipping.finish(worker)["handled"] == 1
+
+
+def test_the_consumer_works_on_the_schema_of_0_9_0_and_through_its_migration(empty, kafka, tmp_path):
+    inbox, last = empty, last_migration(empty, release_of(commit_of("0.9.0")))
+    inbox.install(last=last)
+    with closing(Shipping(inbox, kafka, tmp_path)) as shipping:
+        as_new_role(inbox, "")
+        shipping.create("order")
+        shipping.send("one", headers={"id": "1"})
+        with shipping.worker() as worker:
+            wait_until(shipping.effects, worker.log)
+            inbox.install(first=last + 1)
+            shipping.send("again", headers={"id": "1"})
+            shipping.send("two", headers={"id": "2"})
+            shipping.finish(worker)
+        assert shipping.effects() == ["one", "two"]
+
+
+def test_a_checkpoint_of_0_5_0_shows_lost_commits(shipping, inbox):
+    """The group had reached offset 3, and the database is from a backup that has only the first record."""
+    shipping.create("order")
+    for value in "0123":
+        shipping.send(value, timestamp=inbox.now)
+    inbox.receive_released(Record(0, inbox.now, topic=shipping.topics[0]))
+    checkpoint = f"concordat-inbox-1 0 {inbox.now} {inbox.now} 3 shipping"
+    probe("reset", shipping.brokers, shipping.topics[0], inbox.name, 3, checkpoint)  # Python's client appends a NUL.
+    assert shipping.read_all()["rewinds"] == 1
+    assert shipping.effects() == ["1", "2", "3"]
 
 
 def test_an_emptied_database_gets_all_records_again(shipping, inbox):

@@ -1,14 +1,11 @@
 """The inbox stores each id once, and still reads the rows that earlier versions have stored in concordat_inbox."""
 
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 from dataclasses import replace
 
 import pytest
 from inbox_databases import DAY, NEW, REPEAT, UNKNOWN, OnMysql, OnPostgres
 from inbox_model import Model, Record, Topics
-from postgres import PostgresCluster
 from released import RELEASES, Release
 from run_seed import generator
 from stack import wait_until
@@ -17,12 +14,6 @@ from test_inbox_schedules import deliver, let_time_pass
 
 Database = OnPostgres | OnMysql
 WITH_OFFSETS = [one for one in RELEASES if one.last_migration >= 27]
-
-
-@pytest.fixture
-def empty(server: object) -> Iterator[Database]:
-    with closing((OnPostgres if isinstance(server, PostgresCluster) else OnMysql)(server)) as database:
-        yield database
 
 
 def last_migration(inbox: Database, release: Release) -> int:
@@ -36,7 +27,9 @@ def rows(inbox: Database) -> list[int]:
 def test_each_id_is_stored_once(inbox: Database) -> None:
     for day in range(3):
         inbox.set_clock(inbox.now + DAY)
-        for n, (age, has_id, created_ms) in enumerate([(0, 1, None), (0, 1, None), (0, 0, None), (DAY, 1, None), (0, 1, 0)]):
+        for n, (age, has_id, created_ms) in enumerate(
+            [(0, 1, None), (0, 1, None), (0, 0, None), (DAY, 1, None), (0, 1, 0)]
+        ):
             record = Record(5 * day + n, inbox.now - age, b"%d %d" % (day, n) if has_id else None)
             assert [inbox.receive(record, created_ms=created_ms) for _ in range(2)] == [NEW, REPEAT]
     assert rows(inbox) == [15, 0]

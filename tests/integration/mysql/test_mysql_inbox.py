@@ -78,5 +78,5 @@ def test_status_shows_what_consumers_remember(inbox):
 def test_the_statements_of_the_guide_run(inbox):
     inbox.execute(statement("events", "INSERT INTO concordat_outbox"))
     assert inbox.count() == 1
-    call = statement("events", "CALL concordat_receive_23")
+    call = statement("events", "CALL concordat_receive_")
     assert [inbox.execute(call)[0][0] for _ in range(2)] == [0, 1]

@@ -9,7 +9,7 @@ from mysql_branches import new_name, work
 from mysql_server import PASSWORD, SCHEMA
 from page_participant import Participant
 from pymysql.constants import CLIENT
-from stack import SOURCE, program
+from stack import SOURCE, program, wait_until
 
 SQL = SCHEMA.read_text(encoding="utf-8")
 NAMES = set(re.findall(r"^CREATE \w+ IF NOT EXISTS (\w+)", SQL, re.MULTILINE))
@@ -105,6 +105,58 @@ def test_a_released_database_keeps_its_rows_and_works(database, commit):
     assert page.answer("abort", "d")["outcome"] == "aborted"
     assert ([database.count(xid) for xid in "abcde"], database.undecided()) == ([1, 0, 1, 0, 1], [])
     assert database.execute("SELECT payload FROM concordat_outbox") == [(b"x",)]
+
+
+def install_release(database, commit):
+    for path in released.paths(commit, "migrations/participant-mysql"):
+        if path.endswith(".up.sql"):
+            run_whole(database, released.text(commit, path))
+
+
+@pytest.mark.parametrize("commit", released.since("0.4.0"))
+@pytest.mark.sampled("style")
+def test_the_rows_of_every_release_survive_the_migration(database, commit):
+    install_release(database, commit)
+    now = "UTC_TIMESTAMP(6)"
+    for xid, outcome in (("done", "committed"), ("undone", "aborted")):
+        key = f"xid = '{xid}', branch = 0, reason = ''"
+        database.execute(
+            f"INSERT INTO concordat_outcome SET {key}, outcome = '{outcome}', decided_at = {now}",
+            f"INSERT INTO concordat_reservation SET {key}, state = '{outcome}', changed_at = {now}",
+        )
+    database.execute(
+        "INSERT INTO concordat_branch SET xid = 'promised', branch = 0, promised_round = 3",
+        f"INSERT INTO concordat_alarm VALUES ('lost', 0, 'prepared_branch_lost', 'gone', 1, {now})",
+    )
+    tables = [name for (name,) in database.execute("SHOW TABLES LIKE 'concordat%'")]
+    before = [database.execute(f"SELECT * FROM {name}") for name in tables]
+    assert schema("apply", "--database", database.server.url(database.name)).returncode == 0
+    assert [database.execute(f"SELECT * FROM {name}") for name in tables] == before
+    service = database.service(make_tables=False)
+    assert (service.problem(), service.ask("commit", "done").outcome) == ("", "committed")
+    assert [service.ask("prepare", xid, work(xid)).vote for xid in ("undone", "new")] == ["no", "yes"]
+    assert (service.ask("commit", "new").outcome, database.count("new")) == ("committed", 1)
+
+
+@pytest.mark.parametrize("version", ["0.5.0", "0.9.0"], ids=["old_tables", "old_privileges"])
+def test_a_service_waits_for_newer_tables_and_privileges(database, version):
+    install_release(database, released.commit_of(version))
+    user = new_name()
+    database.server.create_user(user, "XA_RECOVER_ADMIN" if database.style == "xa" else "USAGE")
+    for table in ("item", *(f"concordat_{name}" for name in ("outcome", "branch", "reservation", "alarm"))):
+        database.execute(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}")
+    url = database.server.url(database.name, login=f"{user}:{PASSWORD}")
+    service = database.service(url=url, make_tables=False, interval_ms=50)
+    assert "older than version 0.9.0. As the tables' owner, run: concordat schema apply --grant" in service.problem()
+    wait_until(lambda: service.state("a") == 503, "the service has read its database")
+    assert (service.once("prepare", "a", work("a")).status, database.undecided()) == (503, [])
+
+    assert (
+        schema("apply", "--database", database.server.root_url(database.name), "--grant", f"service={user}").returncode
+        == 0
+    )
+    wait_until(lambda: not service.problem(), "the service is ready", explain=service.problem)
+    assert (service.ask("prepare", "a", work("a")).vote, service.ask("commit", "a").outcome) == ("yes", "committed")
 
 
 def test_apply_without_a_server_shows_no_password():

@@ -51,5 +51,4 @@ def test_replicas_share_one_id_and_refill_its_table(database, pool, has_procedur
     database.execute("DELETE FROM concordat_identity")
     assert wait_until(ids, "the table is filled again") == [(first,)]
     database.execute("DROP TABLE concordat_identity")
-    wait_until(lambda: ask(replicas[0], first).status == 421, "the replica has noticed")
-    assert replicas[0].ask("commit-one-phase", "y", {}).outcome == "committed"
+    wait_until(lambda: ask(replicas[0], first).status == 503, "the replica has noticed")

@@ -7,7 +7,7 @@ import use_stories as stories
 from branch_process import exchange
 from branch_schedules import over_http
 from modelled_subjects import Functions
-from stack import SOURCE, wait_until
+from stack import wait_until
 from use_stories import COMMITTED, FIRST, FIRST_UNDO, NO_USE, OTHER_REQUEST, PREPARED, REPEATED, RESTORED, STEP
 
 STYLES = ["prepared", "reservation"]
@@ -72,24 +72,3 @@ def test_a_use_lasts_as_long_as_its_outcome(database):
     wait_until(lambda: len(database.execute("TABLE concordat_use")) == 1, "the service has deleted the other use")
     story.expect("prepare", OTHER_REQUEST, COMMITTED | {"status": 409}, payload={})
     story.expect("prepare", RESTORED, COMMITTED | {"vote": "yes"})
-
-
-@pytest.mark.parametrize("style", STYLES)
-def test_a_database_without_the_migration_works_without_ids(database, style):
-    def has_no_id():
-        answer = exchange(service.port, "GET", "/v1/branches/x/0", headers={"Concordat-Database": "f" * 16})
-        return answer.status == 421 and "has no id" in answer.reason
-
-    service = database.service(style=style, interval_ms=50)
-    first = wait_until(lambda: database.execute("TABLE concordat_identity"), "the database has an id")
-    later = [one for one in (SOURCE / "migrations/participant").glob("*.down.sql") if one.name >= "000024"]
-    for script in sorted(later, reverse=True):
-        database.execute(script.read_text(encoding="utf-8"))
-    wait_until(has_no_id, "the service has noticed")
-    story = story_of(database, over_http(service.port))
-    story.expect("prepare", FIRST, NO_USE | {"vote": "yes"})
-    story.expect("seal", FIRST, NO_USE | {"status": 409})
-    story.expect("abort", RESTORED, {"outcome": "aborted"})
-    story.expect(STEP, FIRST, NO_USE | {"outcome": "committed"}, FIRST_UNDO)
-    database.execute((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
-    wait_until(lambda: database.execute("TABLE concordat_identity") == first, "the database has its id again")

@@ -3,13 +3,12 @@
 import json
 import re
 
-import pytest
-from aged_postgres import install_release
 import use_stories as stories
+from aged_postgres import install_release
 from modelled_subjects import Functions
 from sql_service import Calls
 from stack import SOURCE, wait_until
-from use_stories import COMMITTED, FIRST, NO_USE, OTHER_REQUEST, PREPARED, REPEATED, RESTORED, STEP
+from use_stories import COMMITTED, FIRST, OTHER_REQUEST, PREPARED, REPEATED, RESTORED, STEP
 
 
 def story_of(subject):
@@ -99,14 +98,15 @@ def test_replicas_that_start_together_get_one_id(database, calls, pool):
 def test_the_migration_extends_the_privileges_of_a_role_and_waits_for_no_prepared_branch(empty_database):
     database, role = empty_database, f"shop_of_{empty_database.name}"
     install_release(database.execute, "0.5.0")
-    subject = Functions(database, reserves=False)
-    held = story_of(subject)
-    held.expect("prepare", None, {"vote": "yes"})
+    old = Calls(database.url)
+    with old.connection:
+        old.prepare("held", 0, {"operation": "prepare", "epoch": 1, "payload": {"steps": [], "vote": "yes"}})
     database.execute(f"CREATE ROLE {role} LOGIN")
     database.execute(f"GRANT ALL ON item, concordat_outcome, concordat_branch, concordat_alarm TO {role}")
     database.execute((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
-    held.expect("commit", None, {})
-    subject.idle.get().connection.close()
+    assert database.prepared() == ["concordat:held:0"]
+    database.execute("COMMIT PREPARED 'concordat:held:0'")
+    subject = Functions(database, reserves=False)
     subject.url = database.url.replace("concordat@", f"{role}@")
     story, calls = story_of(subject), Calls(subject.url)
     story.expect("prepare", FIRST, PREPARED)

@@ -4,7 +4,6 @@ import json
 from contextlib import contextmanager
 
 import psycopg
-import pytest
 from aged_postgres import TABLES, add_expiring, expired_rows, install_release, live_through, pages_of, pages_of_clean_up
 from branch_process import CONTRACT, exchange
 from checks import concordat
@@ -107,18 +106,6 @@ def test_no_retention_keeps_all_outcomes_and_zero_days_keep_none(database):
     assert expired_rows(sql) == [0, 5, 5]
     sql("SELECT concordat_forget(0)")
     assert sql("TABLE concordat_outcome") == []
-
-
-@pytest.mark.parametrize("version", ["0.1.0", "0.7.0"])
-def test_the_sdk_cleans_an_older_schema(empty_database, version):
-    sql = empty_database.execute
-    install_release(sql, version)
-    sql(f"{MIDDLE_AGED}; {OLD_OUTCOMES}")
-    with psycopg.connect(empty_database.url, autocommit=True) as installer:
-        installer.execute("SELECT pg_advisory_lock(hashtextextended('concordat schema', 0))")  # Migrations must wait.
-        empty_database.service(interval_ms=5)
-        wait_until(lambda: sql("SELECT xid FROM concordat_outcome") == [("middle",)], "the old outcomes are gone")
-        assert sql("SELECT to_regproc('concordat_clean_up')") == [(None,)]
 
 
 def test_the_facts_show_a_failure_until_it_ends(database):

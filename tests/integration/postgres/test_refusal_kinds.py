@@ -10,7 +10,6 @@ import pytest
 from branch_process import Answer, Database, exchange
 from sql_service import SqlService
 from stack import Cluster, call, register_participant, wait_until
-from test_migrations import run
 
 LIKE_MARKS = ["settled payments cannot be voided", "settled", "undone", "the transaction was aborted"]
 STYLES = ["prepared", "reservation", "functions"]
@@ -87,7 +86,8 @@ def test_answers_name_the_kind_of_the_stored_reason(database: Database, style: s
             for operation in ("prepare", "commit-one-phase"):
                 xid = f"{operation}-{number}"
                 refused = send(port, operation, xid, of_saga=False, payload=refusal(style, reason))
-                assert reason_and_kind(refused) == (stored, None), "coordinators before 0.3.0 reject a kind"
+                has_kind = (style, operation) != ("functions", "prepare")  # There the mark gives the kind.
+                assert reason_and_kind(refused) == (stored, kind if has_kind else None)
             assert reason_and_kind(send(port, "seal", xid)) == (stored, kind)
             refused = send(port, "commit-one-phase", xid, UNDO, payload=undo_of(refusal(style, reason)))
             assert reason_and_kind(refused) == (stored, kind)

@@ -148,12 +148,6 @@ class Outbox:
         self.execute("CREATE TABLE effect (consumer text, message_id text, topic text, part int, off bigint, key text, "
                      "value text, at timestamptz DEFAULT clock_timestamp(), n bigserial)")
 
-    def set_inbox_functions(self, direction):
-        """After "down", a consumer works as 0.5.0 did."""
-        scripts = [path for path in MIGRATIONS.glob(f"*.{direction}.sql") if path.name >= "000027"]
-        for script in sorted(scripts, reverse=direction == "down"):
-            self.execute(script.read_text(encoding="utf-8"))
-
     def records(self, *topics):
         return records(self.kafka.bootstrap, *(f"outbox.event.{topic}" for topic in topics))
 

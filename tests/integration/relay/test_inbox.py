@@ -109,7 +109,7 @@ def test_ids_of_other_producers_are_told_apart_whatever_they_are(effects):
         counts = worker.terminate()
     assert (counts["handled"], counts["duplicates"], counts["failures"]) == (len(ids) + 2, len(ids), 0)
     assert {value for (value,) in effects.execute("SELECT value FROM effect")} == set(repeated)
-    assert effects.execute("SELECT count(*) FROM concordat_inbox WHERE message_id = 'plain'") == [(1,)]
+    assert effects.execute("SELECT count(*) FROM effect WHERE message_id = 'plain'") == [(1,)]
 
 
 def test_failing_record_blocks_only_its_partition(effects):
@@ -192,14 +192,16 @@ def test_dead_letters_go_on_after_a_fatal_error_of_their_producer(effects):
             assert worker.terminate()["dead_lettered"] == 1
 
 
-def test_id_is_kept_under_the_day_of_the_row_also_after_a_long_wait_in_the_outbox(effects):
-    """A repeat after midnight bears another time stamp than the first delivery, and has to be known by its id still."""
-    topic = effects.topic()
+def test_an_id_of_an_earlier_version_is_found_under_the_day_of_its_row(effects):
+    """After a long wait in the outbox, the record's time stamp has another day."""
+    topic = effects.topic(partitions=1)
+    effects.execute("WITH event AS (INSERT INTO concordat_outbox (topic, key, payload, created_at) VALUES (%s, 'k', 'old', "
+                    "now() - interval '3 days') RETURNING *) INSERT INTO concordat_inbox "
+                    "SELECT (created_at AT TIME ZONE 'UTC')::date, %s, event_id FROM event", (topic, f"worker-{effects.number}"))
+    effects.publish(topic, "k", "new")
     with effects.relay(), effects.worker(topic) as worker:
-        [(day,)] = effects.execute("INSERT INTO concordat_outbox (topic, key, payload, created_at) VALUES (%s, 'k', 'x', "
-                                   "now() - interval '3 days') RETURNING (created_at AT TIME ZONE 'UTC')::date", (topic,))
-        wait_until(lambda: count(effects) == 1, worker.log)
-    assert effects.execute("SELECT day FROM concordat_inbox") == [(day,)]
+        wait_until(lambda: count(effects), worker.log)
+    assert effects.execute("SELECT value FROM effect") == [("new",)]
 
 
 @pytest.mark.parametrize("preset", ["debezium", "cloudevents"])
@@ -215,7 +217,6 @@ def test_two_messages_are_two_whatever_their_rows_say(effects, preset):
         effects.publish(topic, "k", "sent")
         wait_until(lambda: effects.execute("SELECT 1 FROM effect WHERE value = 'sent'"), worker.log)
     assert [value for (value,) in effects.execute("SELECT value FROM effect ORDER BY n")] == ["placed", "paid", "sent"]
-    assert effects.execute("SELECT bool_and(day > now() - interval '2 days') FROM concordat_inbox") == [(True,)]
 
 
 def test_partitions_that_wait_during_a_rebalance_go_on(effects):

@@ -107,14 +107,12 @@ def test_partitions_are_made_beside_a_dump(effects):
 def test_consumer_that_may_not_make_partitions_says_so_when_they_are_missing(effects):
     """Somebody else may look after them: as long as there is one for tomorrow, nothing is wrong."""
     topic = effects.topic()
-    effects.execute("CREATE ROLE reader LOGIN; GRANT SELECT, INSERT ON concordat_inbox TO reader; "
-                    "GRANT SELECT, INSERT, UPDATE ON concordat_inbox_position TO reader")
+    effects.execute("CREATE ROLE reader LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO reader")
     url = effects.url.replace("concordat@", "reader@")
     try:
         with Worker(effects.folder, effects.kafka.bootstrap, url, f"outbox.event.{topic}") as worker:
             wait_until(lambda: "assigned" in worker.log(), worker.log)
-            [warning] = re.findall("trouble .*", worker.log())
-            assert "lacks rights on the tables of migration 000026" in warning
+            assert "trouble" not in worker.log()
         for name, in partitions(effects)[2:]:
             effects.execute(f"DROP TABLE {name}")
         with Worker(effects.folder, effects.kafka.bootstrap, url, f"outbox.event.{topic}") as worker:

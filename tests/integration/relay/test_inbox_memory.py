@@ -1,25 +1,19 @@
-"""What an inbox knows of the past: ids for some days, positions for ever, and beside replicas of a released version."""
+"""What an inbox knows of the past: ids for some days, and positions for ever."""
 
 import json
 import time
 
 import pytest
-from conftest import MIGRATIONS
 from relay_process import probe
 from stack import wait_until
 
 DAY_MS = 24 * 60 * 60 * 1000
-# A replica of a released version writes the id, and nothing else.
-RELEASED = ("INSERT INTO concordat_inbox (day, consumer, message_id) VALUES ((now() AT TIME ZONE 'UTC')::date, %s, %s) "
-            "ON CONFLICT DO NOTHING RETURNING 1")
 
 
-@pytest.fixture(params=["functions", "legacy"])
-def effects(outbox, request):
+@pytest.fixture
+def effects(outbox):
     """The outbox with the table that inbox_worker writes to."""
     outbox.make_effect_table()
-    if request.param == "legacy":
-        outbox.set_inbox_functions("down")
     return outbox
 
 
@@ -55,8 +49,8 @@ def test_no_effect_twice_when_ids_and_offsets_are_forgotten(effects):
     topic = effects.topic(partitions=1, retention_ms=-1)
     send(effects, topic, "one", "two", age_days=10)
     handle(effects, topic, "one", "two")
-    effects.execute("SELECT concordat_inbox_maintain()")
-    assert effects.execute("SELECT 1 FROM concordat_inbox") == []
+    effects.execute("UPDATE concordat_inbox_id SET day = day - 10; SELECT concordat_inbox_maintain()")
+    assert effects.execute("SELECT 1 FROM concordat_inbox_id") == []
     send(effects, topic, "three")
     # A new group has no offsets, like one whose offsets have expired.
     assert handle(effects, topic, "one", "two", "three", arguments=["--group", "again"])["duplicates"] == 2
@@ -86,43 +80,3 @@ def test_ids_are_those_of_their_source_and_topic(effects):
         wait_until(lambda: len(acted_on(effects)) == 3, worker.log)
         assert worker.terminate()["duplicates"] == 1
     assert sorted(acted_on(effects)) == ["/north", "/south", "elsewhere"]
-
-
-def test_replicas_of_a_released_version_work_beside_new_ones(effects):
-    """Whichever of them has acted on a message, the other one skips it."""
-    topic = effects.topic(partitions=1)
-    consumer = f"worker-{effects.number}"
-    assert effects.execute(RELEASED, (consumer, "1")) == [(1,)]
-    send(effects, topic, "theirs", ce_id="1", ce_source="/north")
-    send(effects, topic, "ours", ce_id="2", ce_source="/north")
-    assert handle(effects, topic, "ours")["duplicates"] == 1
-    assert effects.execute(RELEASED, (consumer, "2")) == []
-
-
-@pytest.mark.parametrize("effects", ["legacy"], indirect=True)
-def test_strict_consumer_waits_for_the_migration(effects):
-    topic = effects.topic(partitions=1)
-    send(effects, topic, "one")
-    with effects.worker(topic, "--strict") as worker:
-        wait_until(lambda: "retrying" in worker.log(), worker.log)
-        assert "migration 000027" in worker.log() and not acted_on(effects)
-        effects.set_inbox_functions("up")
-        wait_until(lambda: acted_on(effects) == ["one"], worker.log)
-
-
-@pytest.mark.parametrize("effects", ["legacy"], indirect=True)
-def test_inbox_works_in_a_database_without_positions(effects):
-    """The tables of a released version do, as long as nobody has made newer ones; the consumer says what it goes without."""
-    down = next(path for path in MIGRATIONS.glob("000010_*.down.sql"))
-    up = next(path for path in MIGRATIONS.glob("000010_*.up.sql"))
-    effects.execute(down.read_text(encoding="utf-8"))
-    topic = effects.topic(partitions=1)
-    send(effects, topic, "one", "one", id="1")
-    with effects.worker(topic) as worker:
-        wait_until(lambda: acted_on(effects) == ["one"], worker.log)
-        assert "concordat_inbox_position is missing" in worker.log()
-        assert worker.terminate()["duplicates"] == 1
-    effects.execute(up.read_text(encoding="utf-8"))
-    send(effects, topic, "one", id="1")
-    send(effects, topic, "two", id="2")
-    assert handle(effects, topic, "one", "two")["duplicates"] == 1

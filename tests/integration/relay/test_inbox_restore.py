@@ -47,24 +47,9 @@ class Shipping:
             return worker.terminate()["rewinds"], worker.log()
 
 
-@pytest.fixture(params=["functions", "legacy"])
-def shipping(outbox, request):
-    if request.param == "legacy":
-        outbox.set_inbox_functions("down")
+@pytest.fixture
+def shipping(outbox):
     return Shipping(outbox)
-
-
-@pytest.mark.parametrize("shipping", ["legacy"], indirect=True)
-def test_restores_across_the_migration(shipping):
-    """First Kafka has a checkpoint of 0.5.0. Then it has a newer one, and the backup has the old schema."""
-    shipping.run("0", "0")
-    shipping.back_up()
-    shipping.run("1", "01")
-    for direction, expected in (("up", "012"), ("down", "0123")):
-        shipping.restore()
-        shipping.outbox.set_inbox_functions(direction)
-        rewinds, log = shipping.run(expected[-1], expected)
-        assert rewinds >= 1 and ("migration 000027" in log) == (direction == "down")
 
 
 def test_restored_database_gets_what_kafka_still_has(shipping):
@@ -74,13 +59,11 @@ def test_restored_database_gets_what_kafka_still_has(shipping):
     assert shipping.run("3456", "0123456")[0] == 0
     shipping.restore()
     rewinds, log = shipping.run("", "0123456")
-    assert rewinds >= 1 and re.search(
-        "lost commits: going back from offset 7 to 3|offset 3, because .* lost commits", log
-    )
+    assert rewinds >= 1 and re.search("offset 3, because .* lost commits", log)
     shipping.restore()
     shipping.probe("trim", 5)
     _, log = shipping.run("7", "012567", "--property", "auto.offset.reset=latest")
-    assert re.search("Kafka has deleted offsets 3 to 4|offsets 3 to 4: Kafka has deleted them", log)
+    assert "offsets 3 to 4: Kafka has deleted them" in log
 
 
 def test_failover_under_a_running_consumer(shipping):
@@ -127,6 +110,6 @@ def test_operator_skips_records_by_resetting_the_offset(shipping):
     assert lines == [(f"outbox.event.{shipping.topic},0,1",)]
     shipping.reset(3)
     rewinds, log = shipping.run("3", "03")
-    assert rewinds == 0 and re.search("skipping offsets 1 to 2|offset 3, because another program", log)
+    assert rewinds == 0 and "offset 3, because another program" in log
     shipping.reset(1)
     assert shipping.run("4", "03124")[0] == 0

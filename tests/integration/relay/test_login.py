@@ -44,7 +44,7 @@ def test_password_is_replaced_while_relay_and_inbox_run(login):
     """As tokens are that last for minutes: connections that are there stay, and new ones use what the file says now."""
     topic = login.topic()
     login.make_effect_table()
-    login.execute("GRANT SELECT, INSERT ON effect, concordat_inbox TO relay; GRANT USAGE ON SEQUENCE effect_n_seq TO relay")
+    login.execute("GRANT shop TO relay; GRANT SELECT, INSERT ON effect TO relay; GRANT USAGE ON SEQUENCE effect_n_seq TO relay")
     file = login.folder / "password"
     url = login.url.replace("concordat@", "relay@")
     file.write_text(f"{PASSWORD}\n")

@@ -55,22 +55,19 @@ def test_each_event_takes_effect_once_whatever_the_settings(effects):
                        lambda settings=settings: f"{settings}\n{relay.log()}\n{worker.log()}")
         assert worker.terminate()["handled"] == turn
     assert {(header(record, "type"), header(record, "note")) for record in effects.records(topic)} == {(NOTE, NOTE)}
-    assert effects.execute("SELECT count(*) FROM concordat_inbox i JOIN effect USING (message_id) "
+    assert effects.execute("SELECT count(*) FROM concordat_inbox_id JOIN effect ON record_offset = off "
                            "WHERE day BETWEEN (at AT TIME ZONE 'UTC')::date - 1 AND (at AT TIME ZONE 'UTC')::date") == [(turn,)]
 
 
-@pytest.mark.parametrize("is_legacy", [False, True])
-def test_message_is_a_repeat_only_if_its_id_is_there(effects, is_legacy):
+def test_message_is_a_repeat_only_if_its_id_is_there(effects):
     """A trigger that keeps the inbox's rows out keeps the messages waiting; it does not make them disappear."""
-    if is_legacy:
-        effects.set_inbox_functions("down")
     topic = effects.topic(partitions=1)
     effects.execute("CREATE FUNCTION keep_out() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
-    effects.execute("CREATE TRIGGER keep_out BEFORE INSERT ON concordat_inbox FOR EACH ROW EXECUTE FUNCTION keep_out()")
+    effects.execute("CREATE TRIGGER keep_out BEFORE INSERT ON concordat_inbox_id FOR EACH ROW EXECUTE FUNCTION keep_out()")
     with effects.relay(), effects.worker(topic) as worker:
         effects.publish_many(topic, 3)
-        wait_until(lambda: "look for triggers" in worker.log(), worker.log)
-        effects.execute("DROP TRIGGER keep_out ON concordat_inbox")
+        wait_until(lambda: "a trigger keeps it out" in worker.log(), worker.log)
+        effects.execute("DROP TRIGGER keep_out ON concordat_inbox_id")
         wait_until(lambda: count(effects) == 3, worker.log)
         counts = worker.terminate()
     assert (counts["handled"], counts["duplicates"], counts["failures"]) == (3, 0, 0)

@@ -22,8 +22,9 @@ TEST(InboxCheckpoint, gives_the_offset_to_read_again) {
 // Purpose: a tool that moves an offset and keeps its metadata does not cause a rewind.
 TEST(InboxCheckpoint, belongs_to_one_offset_and_consumer) {
     const std::string text = "concordat-inbox-1 5 500 800 9 shipping";
-    EXPECT_EQ(to_metadata(five_to_nine, "shipping"), text);
-    EXPECT_TRUE(from_metadata({9, text}, "shipping"));
+    const Checkpoint read = from_metadata({9, text}, "shipping").value_or(Checkpoint{});
+    EXPECT_TRUE(read.first_offset == 5 && read.first_ms == 500 &&
+                read.reached == five_to_nine.reached);
     EXPECT_FALSE(from_metadata({10, text}, "shipping"));
     EXPECT_FALSE(from_metadata({9, text}, "billing"));
     EXPECT_FALSE(from_metadata({9, ""}, "shipping"));

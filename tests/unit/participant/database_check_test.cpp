@@ -48,6 +48,19 @@ TEST_F(DatabaseCheckTest, a_database_that_is_away_leaves_the_cached_ids) {
     EXPECT_EQ(status_of(other), 421);
 }
 
+TEST_F(DatabaseCheckTest, a_refused_database_gets_no_call_until_a_read_succeeds) {
+    store.ids = Ids{own};
+    EXPECT_TRUE(check.read());
+    store.ids = std::unexpected(NotDone{.kind = NotDone::Kind::refused, .reason = "too old"});
+    EXPECT_EQ(check.read(), std::unexpected("too old"));
+    const auto refusal = check.refusal_of("");
+    EXPECT_TRUE(refusal && refusal->answer.status == 503 && refusal->answer.reason == "too old");
+    EXPECT_EQ(status_of(own), 503);
+    store.ids = Ids{own};
+    EXPECT_TRUE(check.read());
+    EXPECT_EQ(status_of(""), 200);
+}
+
 TEST_F(DatabaseCheckTest, only_a_store_that_cannot_have_ids_ignores_the_header) {
     EXPECT_EQ(status_of(other), 200);
     store.ids = Ids{};

@@ -1,10 +1,11 @@
 // The inbox on MySQL and MariaDB.
 
-#include "participant-sdk/src/inbox/cursors.hpp"
+#include "participant-sdk/src/inbox/store.hpp"
 #include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/mysql/address.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
+#include "participant-sdk/src/store/outdated_schema.hpp"
 
 #include <concordat/mysql_inbox.hpp>
 
@@ -18,12 +19,10 @@
 namespace concordat::inbox {
 namespace {
 
-constexpr std::array procedures{"concordat_receive", "concordat_inbox_resume",
-                                "concordat_inbox_advance", "concordat_inbox_park",
-                                "concordat_inbox_maintain"};
-constexpr std::array state_procedures{"concordat_inbox_locate",      "concordat_inbox_fail",
-                                      "concordat_inbox_park_record", "concordat_inbox_next_retry",
-                                      "concordat_inbox_health",      "concordat_inbox_trim"};
+constexpr std::array procedures{
+    "concordat_receive",          "concordat_inbox_advance", "concordat_inbox_maintain",
+    "concordat_inbox_locate",     "concordat_inbox_fail",    "concordat_inbox_park_record",
+    "concordat_inbox_next_retry", "concordat_inbox_health",  "concordat_inbox_trim"};
 
 // Beyond those of MysqlError::may_pass.
 constexpr auto faults_of_the_server = std::to_array<unsigned>({
@@ -82,23 +81,24 @@ public:
     [[nodiscard]] bool is_open() const override { return session_ && !session_->was_closed(); }
     void close() noexcept override { session_.reset(); }
 
-    std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
-        // The consumer works without the newer procedures, so it tries only once to install them.
-        if (!read_revisions(procedures) || (!has_tracker && !read_revisions(state_procedures))) {
+    void examine() override {
+        if (!read_revisions()) {
             const auto made = database_.make_tables ? complete_mysql_schema(database_)
                                                     : std::expected<void, MysqlError>();
-            if (!read_revisions(procedures)) {
-                throw std::runtime_error("the procedures of migration 000019 are missing, or the "
-                                         "user lacks EXECUTE: run "
-                                         "`concordat schema apply --database URL`" +
-                                         (made ? "" : " (" + made.error().detail + ")"));
+            if (!read_revisions()) {
+                const bool has_none =
+                    or_throw(session_->revision_of("concordat_inbox_maintain")) == 0;
+                throw std::runtime_error(
+                    (has_none ? "the procedures of the inbox are missing, or the user lacks "
+                                "EXECUTE: run `concordat schema apply --database URL`"
+                              : store::outdated_schema()) +
+                    (made ? "" : " (" + made.error().detail + ")"));
             }
         }
-        has_state_ = read_revisions(state_procedures) && may_use_state();
-        return has_tracker ? nullptr : std::make_unique<Cursors>(options_, source, *this);
+        if (!may_use_state()) {
+            throw std::runtime_error(store::outdated_schema());
+        }
     }
-
-    [[nodiscard]] bool has_state() const noexcept override { return has_state_; }
 
     // The procedure has no slices, so it runs on a second connection, for one replica at a time.
     Maintenance maintain(std::optional<std::chrono::days> retention) override {
@@ -237,13 +237,16 @@ private:
         return tried.has_value();
     }
 
-    // Returns whether all procedures exist. The name of each ends with its revision.
-    bool read_revisions(std::span<const char* const> names) {
-        constexpr std::uint64_t needed = 19;
-        return std::ranges::all_of(names, [this](const char* name) {
+    // Returns whether the database has migration 000025, whose last procedure is concordat_facts.
+    // The name of each procedure ends with its revision.
+    bool read_revisions() {
+        const auto exists = [this](const char* name) {
             revisions_[name] = or_throw(session_->revision_of(name));
-            return revisions_[name] >= needed;
-        });
+            return revisions_[name] > 0;
+        };
+        constexpr std::uint64_t needed = 25;
+        return or_throw(session_->revision_of("concordat_facts", needed)) >= needed &&
+               std::ranges::all_of(procedures, exists);
     }
 
     [[nodiscard]] mysql::Query call_of(const std::string& name,
@@ -264,7 +267,6 @@ private:
     std::map<std::string, std::uint64_t> revisions_;
     MysqlTransaction* transaction_ = nullptr; // during transact()
     bool is_to_blame_ = false;
-    bool has_state_ = false;
 };
 
 } // namespace

@@ -12,10 +12,6 @@ constexpr const char* sql_take_turn =
     "SELECT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')), "
     "set_config('lock_timeout', '1s', true)";
 
-constexpr const char* sql_may_expire =
-    "SELECT (to_regproc('concordat_inbox_expire') IS NOT NULL "
-    "AND has_table_privilege(to_regclass('concordat_inbox_id')::oid, 'DELETE')) IS TRUE";
-
 constexpr const char* sql_expire_slice =
     "SELECT concordat_inbox_expire(make_interval(hours => $1), 5000) > 0";
 
@@ -33,8 +29,7 @@ Maintenance look_after_partitions(PqxxConnection& connection, std::chrono::hours
     pqxx::work work(connection);
     const bool may_maintain = holds(work.exec(sql_may_maintain));
     if (may_maintain && holds(work.exec(sql_take_turn))) {
-        if (holds(work.exec(sql_may_expire)) &&
-            holds(work.exec_params(sql_expire_slice, keep.count()))) {
+        if (holds(work.exec_params(sql_expire_slice, keep.count()))) {
             work.commit();
             return {.has_more = true};
         }

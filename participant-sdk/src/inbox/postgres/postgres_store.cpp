@@ -1,12 +1,11 @@
 // The inbox on PostgreSQL.
 
 #include "participant-sdk/base/wire/hex.hpp"
-#include "participant-sdk/src/inbox/cursors.hpp"
 #include "participant-sdk/src/inbox/postgres/array.hpp"
 #include "participant-sdk/src/inbox/postgres/database.hpp"
-#include "participant-sdk/src/inbox/postgres/legacy/legacy_tracker.hpp"
 #include "participant-sdk/src/inbox/postgres/partitions.hpp"
 #include "participant-sdk/src/inbox/postgres/skipped.hpp"
+#include "participant-sdk/src/store/outdated_schema.hpp"
 
 #include <fmt/format.h>
 
@@ -32,10 +31,15 @@ SELECT concordat_receive($1::text, topic, part, place, ms, decode(nullif(id, '')
               $20::boolean[])
        AS r (topic, part, place, ms, id, source, created, o_topic, o_part, o_place, o_ms, old_id, moves))";
 
-constexpr const char* sql_has_state = R"(
-SELECT to_regproc('concordat_inbox_locate') IS NOT NULL
+constexpr const char* sql_may_check = R"(
+SELECT (has_function_privilege(to_regproc('concordat_revision'), 'EXECUTE')
+        AND has_function_privilege(to_regproc('concordat_may_receive'), 'EXECUTE')) IS TRUE)";
+
+constexpr const char* sql_is_current = R"(
+SELECT concordat_revision() >= 35 AND concordat_may_receive()
        AND bool_and(has_table_privilege(to_regclass(name)::oid, privilege) IS TRUE)
-  FROM (VALUES ('concordat_inbox_state', 'INSERT'), ('concordat_inbox_state', 'UPDATE'),
+  FROM (VALUES ('concordat_inbox_position', 'UPDATE'),
+               ('concordat_inbox_state', 'INSERT'), ('concordat_inbox_state', 'UPDATE'),
                ('concordat_inbox_retry', 'UPDATE'), ('concordat_inbox_retry', 'DELETE'),
                ('concordat_inbox_retention', 'SELECT')) AS needed (name, privilege))";
 
@@ -74,7 +78,7 @@ std::vector<bool> find_movers(const Stretches& stretches, std::span<const Arriva
 class PostgresStore final : public Store {
 public:
     PostgresStore(const Options& options, Handler handler)
-        : options_(options), handler_(std::move(handler)), database_(options), ledger_(options) {}
+        : options_(options), handler_(std::move(handler)), database_(options) {}
 
     void open() override {
         if (const auto opened = database_.open(); !opened) {
@@ -84,28 +88,11 @@ public:
     [[nodiscard]] bool is_open() const override { return database_.is_open(); }
     void close() noexcept override { database_.close(); }
 
-    std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
-        const std::string lack = find_lack();
-        if ((options_.strict || is_strict()) && !lack.empty()) {
-            throw std::runtime_error("a strict consumer waits, because " + lack);
+    void examine() override {
+        if (!holds(sql_may_check) || !holds(sql_is_current)) {
+            throw std::runtime_error(store::outdated_schema(database_.connection().username()));
         }
-        if (options_.id_of && !lack.empty()) {
-            throw std::runtime_error("a consumer with id_of waits, because " + lack);
-        }
-        has_state_ = lack.empty() && holds(sql_has_state);
-        if (!lack.empty() && lack != lack_) {
-            options_.on_event({.kind = Event::Kind::trouble, .detail = lack});
-        }
-        if (std::exchange(lack_, lack).empty() == lack.empty() && has_tracker) {
-            return nullptr;
-        }
-        if (lack.empty()) {
-            return std::make_unique<Cursors>(options_, source, *this);
-        }
-        return std::make_unique<LegacyTracker>(options_, source, database_, ledger_);
     }
-
-    [[nodiscard]] bool has_state() const noexcept override { return has_state_; }
 
     Maintenance maintain(std::optional<std::chrono::days> retention) override {
         const std::chrono::hours stored = retention.value_or(std::chrono::days(0));
@@ -197,22 +184,6 @@ private:
         return pqxx::nontransaction(database_.connection()).exec(sql).at(0).at(0).as<bool>();
     }
 
-    // Why the consumer cannot use the SQL functions, or an empty text.
-    std::string find_lack() {
-        if (const std::string missing = ledger_.examine(database_.connection()); !missing.empty()) {
-            return fmt::format("a repeat is known for as long as its id is kept, not by its "
-                               "position as well: {} (migration 000010)",
-                               missing);
-        }
-        const std::string effect = "the inbox knows an id only within its day: ";
-        if (holds("SELECT to_regproc('concordat_receive') IS NULL")) {
-            return effect + "run `concordat schema apply --database URL` for migration 000027";
-        }
-        return holds("SELECT concordat_may_receive()")
-                   ? ""
-                   : effect + "the role lacks rights on the tables of migration 000026";
-    }
-
     pqxx::result call_receive(const Stretches& stretches, std::span<const Arrival> arrivals,
                               const std::vector<bool>& moves) {
         const auto hex = [&](auto bytes) {
@@ -243,9 +214,6 @@ private:
     const Options& options_;
     const Handler handler_;
     Database database_;
-    Ledger ledger_;
-    std::string lack_;
-    bool has_state_ = false;
 };
 
 } // namespace

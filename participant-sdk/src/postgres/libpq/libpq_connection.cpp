@@ -22,8 +22,7 @@ constexpr std::size_t most_unwrappable = 200;
 
 // The guard keeps the work from ending its transaction. PostgreSQL evaluates a cursor WITH HOLD at
 // COMMIT, and this one fails then. It ends with its transaction, so closing it also proves that the
-// transaction is still the same. After a ROLLBACK, the setting lets the work write no more. The
-// guard needs no function, because the SDK works with the tables of earlier versions.
+// transaction is still the same. After a ROLLBACK, the setting lets the work write no more.
 constexpr const char* sql_guard_cursor =
     "DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT "
     "pg_catalog.current_setting('concordat_guard: the work of a branch must not commit')";

@@ -84,12 +84,8 @@ Commands BranchStore::look(const BranchKey& key, Looked& looked) const {
                     name_of_branch(key)};
         prepared.values.emplace_back(begun_mark);
     }
-    Commands commands{into(looked.prepared, std::move(prepared)),
-                      into(looked.outcome, read_outcome(key))};
-    if (identity_ == Identity::present) {
-        commands.push_back(into(looked.use, read_use(key)));
-    }
-    return commands;
+    return {into(looked.prepared, std::move(prepared)), into(looked.outcome, read_outcome(key)),
+            into(looked.use, read_use(key))};
 }
 
 BranchFacts Looked::facts() const {
@@ -115,9 +111,6 @@ std::expected<BranchFacts, SqlError> BranchStore::facts(Connection& connection,
 
 std::expected<AcceptorState, NotDone>
 BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule) {
-    if (const auto keeps = keeps_uses(); !keeps) {
-        return std::unexpected(keeps.error());
-    }
     auto lease = connect();
     if (!lease) {
         return std::unexpected(nothing_done(lease.error()));

@@ -3,7 +3,6 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
-#include "participant-sdk/src/postgres/protocol/clean_up_sql.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/service_work.hpp"
 
@@ -18,20 +17,6 @@
 namespace concordat::postgres {
 
 namespace {
-
-// Does the work of concordat_clean_up() in a schema that lacks it. The arguments are literals.
-std::string clean_up_block(std::string_view retention, std::string_view prefix) {
-    std::string_view body = clean_up_sql();
-    body.remove_prefix(body.find("$$") + 2);
-    const std::string block = fmt::format(
-        "DECLARE retention interval := {}; gid_prefix text := {}; deleted integer; BEGIN {}; "
-        "PERFORM set_config('concordat.deleted', deleted::text, true); END",
-        retention, prefix, body.substr(0, body.find("$$")));
-    return fmt::format("SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; "
-                       "SET LOCAL enable_mergejoin = off; SET LOCAL jit = off; "
-                       "DO {}; SELECT current_setting('concordat.deleted')",
-                       quoted_literal(block));
-}
 
 // Returns an array for each column of the rows, which have no NULL.
 Values arrays_of(std::span<const Values> rows) {
@@ -367,7 +352,7 @@ BranchStore::in_doubt(std::chrono::milliseconds min_age, std::size_t limit) {
     return branches;
 }
 
-// As concordat_blockers() does it, which an older database lacks.
+// As concordat_blockers() does it.
 Blockers BranchStore::blockers() {
     const auto answer =
         ask("WITH locks AS MATERIALIZED (SELECT granted, virtualtransaction AS holder, "
@@ -426,16 +411,8 @@ std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
     const std::string retention = outcome_retention_.count() > 0
                                       ? fmt::format("'{} hours'", outcome_retention_.count())
                                       : "NULL";
-    const std::string prefix = quoted_literal(prefix_);
-    auto answer =
-        (*lease)->run("SELECT has_function_privilege("
-                      "to_regprocedure('concordat_clean_up(interval, text)'), 'EXECUTE')");
-    if (answer) {
-        answer =
-            (*lease)->run(answer->front().is_true(0, 0)
-                              ? fmt::format("SELECT concordat_clean_up({}, {})", retention, prefix)
-                              : clean_up_block(retention, prefix));
-    }
+    const auto answer = (*lease)->run(
+        fmt::format("SELECT concordat_clean_up({}, {})", retention, quoted_literal(prefix_)));
     if (!answer) {
         return std::unexpected(not_done(answer.error(), NotDone::Kind::unknown));
     }

@@ -85,13 +85,14 @@ class BranchStore {
 public:
     BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style);
 
+    /// Both fail while the tables or the role's privileges are outdated.
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> connect() {
-        return pool_.acquire();
+        return acquire(ConnectionPool::Use::other);
     }
 
     /// For the service's work, which may wait for a row.
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> connect_for_work() {
-        return pool_.acquire(ConnectionPool::Use::work);
+        return acquire(ConnectionPool::Use::work);
     }
 
     /// `<prefix>:<xid>:<branch>`.
@@ -154,23 +155,6 @@ public:
     /// See Resource.
     [[nodiscard]] std::expected<std::string, NotDone> database_facts();
     [[nodiscard]] std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier);
-    /// Whether the database has the tables of ids and uses, as database_ids() has last seen it.
-    /// Call it without a connection: the first call needs one.
-    [[nodiscard]] std::expected<bool, NotDone> keeps_uses();
-    /// Calls `act` with the order, which loses its use if the database cannot keep it.
-    template <class Act>
-    auto with_storable(const PrepareOrder& order, const Act& act) -> decltype(act(order)) {
-        const auto keeps = order.context.use.empty() ? true : keeps_uses();
-        if (!keeps) {
-            return std::unexpected(keeps.error());
-        }
-        if (*keeps) {
-            return act(order);
-        }
-        PrepareOrder plain = order;
-        plain.context.use.clear();
-        return act(plain);
-    }
     /// Precedes an abort with a use, and refuses one for another use. It aborts an unknown branch,
     /// so that no other use can prepare it before the caller's ROLLBACK PREPARED.
     [[nodiscard]] std::expected<BranchFacts, NotDone> check_abort(const BranchKey& key,
@@ -179,8 +163,7 @@ public:
     [[nodiscard]] std::optional<Command> look_for_step(const PrepareOrder& order) const;
 
 private:
-    enum class Identity : std::uint8_t { unknown, missing, present };
-
+    [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> acquire(ConnectionPool::Use use);
     /// One statement that changes nothing. It is sent again when the connection was a stale one.
     [[nodiscard]] SqlResult ask(const std::string& query);
     [[nodiscard]] std::expected<AcceptorState, SqlError>
@@ -194,7 +177,7 @@ private:
     const std::size_t least_prepared_; ///< what max_prepared_transactions must allow
     const Isolation isolation_;
     const std::chrono::hours outcome_retention_;
-    std::atomic<Identity> identity_ = Identity::unknown;
+    std::atomic<bool> has_current_schema_ = false; ///< database_ids() notices when that ends
     ConnectionPool pool_;
 };
 

@@ -162,16 +162,13 @@ FirstPhase::FirstPhase(BranchStore& store, store::BranchHooks& hooks,
 template <class Result>
 Result FirstPhase::serve(const PrepareOrder& order, Phases phases,
                          Result (FirstPhase::*attempt)(const Call&)) {
-    return store_.with_storable(order, [&](const PrepareOrder& storable) {
-        return store::twice([&]() -> Result {
-            const auto lease = store_.connect_for_work();
-            if (!lease) {
-                return std::unexpected(nothing_done(lease.error()));
-            }
-            return (*lease)->with_retry([&] {
-                return (this->*attempt)({**lease, storable, phases, storable.context.use});
-            });
-        });
+    return store::twice([&]() -> Result {
+        const auto lease = store_.connect_for_work();
+        if (!lease) {
+            return std::unexpected(nothing_done(lease.error()));
+        }
+        return (*lease)->with_retry(
+            [&] { return (this->*attempt)({**lease, order, phases, order.context.use}); });
     });
 }
 
@@ -340,10 +337,6 @@ Commands FirstPhase::undo_work(const BranchKey& key) const {
 }
 
 bool FirstPhase::announce(std::span<const PrepareOrder> orders) {
-    const auto has_use = [](const PrepareOrder& order) { return !order.context.use.empty(); };
-    if (std::ranges::any_of(orders, has_use) && !store_.keeps_uses().value_or(false)) {
-        return false;
-    }
     const auto lease = store_.connect();
     return lease && (*lease)->execute(BranchStore::remember_new(orders)).has_value();
 }

@@ -2,6 +2,7 @@
 // of migrations/functions/postgresql/identity.sql.
 
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
+#include "participant-sdk/src/store/outdated_schema.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
 #include <fmt/format.h>
@@ -10,32 +11,63 @@
 #include <utility>
 
 namespace concordat::postgres {
+namespace {
+
+// It calls none of our functions, so it leaves no error in the log of a server that lacks them.
+// A database without any tables passes, because problem() has a better text for it.
+constexpr const char* sql_check_schema =
+    "SELECT to_regclass('concordat_branch') IS NULL OR ("
+    "(SELECT substring(prosrc FROM '[0-9]+')::integer >= 35 FROM pg_proc "
+    "WHERE oid = to_regprocedure('concordat_revision()')) "
+    "AND (SELECT bool_and(has_function_privilege(to_regproc('concordat_' || name), 'EXECUTE')) "
+    "FROM unnest('{revision,has_identity,identify}'::text[]) name) "
+    "AND (SELECT bool_and(has_table_privilege(to_regclass('concordat_' || name), wanted) IS TRUE) "
+    "FROM unnest('{identity,identity,use,use,use,use}'::text[], "
+    "'{SELECT,INSERT,SELECT,INSERT,UPDATE,DELETE}'::text[]) w (name, wanted))), current_user";
+
+} // namespace
+
+std::expected<ConnectionPool::Lease, SqlError> BranchStore::acquire(ConnectionPool::Use use) {
+    auto lease = pool_.acquire(use);
+    if (!lease || has_current_schema_) {
+        return lease;
+    }
+    const SqlResult answer = (*lease)->run(sql_check_schema);
+    if (!answer) {
+        return std::unexpected(answer.error());
+    }
+    if (!answer->front().is_true(0, 0)) {
+        SqlError refusal;
+        refusal.message = store::outdated_schema(answer->front().text(0, 1));
+        return std::unexpected(std::move(refusal));
+    }
+    has_current_schema_ = true;
+    return lease;
+}
 
 Values row_of_use(const PrepareOrder& order) {
     return name_of_branch(order.key, {order.context.use});
 }
 
-// The first question spares the log of a server without the migration an error each second.
 std::expected<DatabaseIds, NotDone> BranchStore::database_ids(const std::string& earlier) {
-    SqlResult answer;
-    const bool was_present = identity_ == Identity::present;
-    if (!was_present) {
-        answer = ask("SELECT to_regprocedure('concordat_identify(text)')");
+    const std::string query =
+        fmt::format("SELECT CASE WHEN concordat_has_identity() AND concordat_revision() >= 35 "
+                    "THEN concordat_identify({}) END",
+                    quoted_literal(earlier));
+    SqlResult answer = ask(query);
+    if (answer ? answer->front().is_null(0, 0)
+               : not_voted(answer.error()).kind == NotDone::Kind::refused) {
+        has_current_schema_ = false; // a restore can bring an old schema back
+        answer = ask(query);
     }
-    if (was_present || (answer && !answer->front().is_null(0, 0))) {
-        answer = ask(
-            fmt::format("SELECT CASE WHEN concordat_has_identity() THEN concordat_identify({}) END",
-                        quoted_literal(earlier)));
-    }
-    if (!answer && not_voted(answer.error()).kind != NotDone::Kind::refused) {
-        return std::unexpected(nothing_done(answer.error()));
+    if (!answer) {
+        NotDone failure = nothing_done(answer.error());
+        if (failure.reason.starts_with(store::outdated_schema(""))) {
+            failure.kind = NotDone::Kind::refused;
+        }
+        return std::unexpected(std::move(failure));
     }
     std::vector<std::string> ids;
-    if (!answer || answer->front().is_null(0, 0)) {
-        identity_ = Identity::missing;
-        return ids;
-    }
-    identity_ = Identity::present;
     for (const auto id : std::views::split(answer->front().text(0, 0), ',')) {
         ids.emplace_back(id.begin(), id.end());
     }
@@ -57,15 +89,6 @@ std::expected<std::string, NotDone> BranchStore::database_facts() {
                                      "schema apply --database URL --grant service=ROLE`"));
     }
     return std::unexpected(nothing_done(answer.error()));
-}
-
-std::expected<bool, NotDone> BranchStore::keeps_uses() {
-    if (identity_ == Identity::unknown) {
-        if (auto ids = database_ids({}); !ids) {
-            return std::unexpected(std::move(ids.error()));
-        }
-    }
-    return identity_ == Identity::present;
 }
 
 FirstUse BranchFacts::first_use() const {
@@ -114,9 +137,6 @@ Command read_use(const BranchKey& key) {
 
 std::expected<BranchFacts, NotDone> BranchStore::check_abort(const BranchKey& key,
                                                              const std::string& use) {
-    if (const auto keeps = keeps_uses(); !keeps) {
-        return std::unexpected(keeps.error());
-    }
     auto lease = connect();
     if (!lease) {
         return std::unexpected(nothing_done(lease.error()));

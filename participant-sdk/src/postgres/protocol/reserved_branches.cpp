@@ -69,10 +69,8 @@ public:
           after_commit_(std::move(after_commit)) {}
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
-        return store_.with_storable(order, [this](const PrepareOrder& one) {
-            Attempt attempt{.order = one, .failure = not_voted};
-            return vote(attempt);
-        });
+        Attempt attempt{.order = order, .failure = not_voted};
+        return vote(attempt);
     }
 
     std::expected<void, NotDone> commit(const BranchKey& key) override {
@@ -90,9 +88,6 @@ public:
     }
 
     std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
-        if (const auto keeps = store_.keeps_uses(); !keeps || !*keeps) {
-            return keeps ? abort(key) : std::unexpected(keeps.error());
-        }
         const auto act = [&](Connection& connection,
                              LockedBranch& branch) -> std::expected<void, NotDone> {
             if (auto refusal = store::refusal_of_abort(branch.first_use(), use)) {
@@ -105,8 +100,7 @@ public:
     }
 
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        return store_.with_storable(
-            order, [this](const PrepareOrder& one) { return reserve_and_confirm(one); });
+        return reserve_and_confirm(order);
     }
 
     // A commit in one phase is decided once it is reserved, so a seal must learn that it is done.

@@ -95,8 +95,8 @@ std::expected<void, PostgresError> apply_participant_schema(const std::string& u
     }
     if (!made && made.error().error.sqlstate == postgres::sqlstate::insufficient_privilege) {
         wire::log({LogLevel::warning, "schema_outdated",
-                   "the role may not upgrade Concordat's tables, so the service uses them as they "
-                   "are; let their owner run `concordat schema apply --database URL`"});
+                   "the role may not upgrade Concordat's tables; "
+                   "let their owner run `concordat schema apply --database URL`"});
     } else if (!made) {
         postgres::upgrade_schema_later(place);
     }

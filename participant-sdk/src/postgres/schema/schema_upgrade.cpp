@@ -23,8 +23,8 @@ namespace concordat::postgres {
 
 namespace {
 
-// Version 0.1.0 had these. What services, relays and inboxes need must work with them: later
-// migrations may wait for days. A test runs all of them on such tables.
+// With these, a service can start. It leaves the later migrations to a thread, because they may
+// wait for days, and stays unready until BranchStore finds the schema new enough.
 constexpr int always_there = 6;
 
 // Whoever wants a table waits behind a migration that waits for it.
@@ -41,6 +41,11 @@ constexpr const char* sql_try_turn =
     "SET client_min_messages = warning; "
     "SELECT pg_try_advisory_lock(hashtextextended('concordat schema', 0))";
 constexpr const char* other_is_at_it = "another process is still making the tables; try again";
+
+constexpr const char* end_branches =
+    ". Let the service that has prepared a transaction finish it. If that service no longer runs, "
+    "take the xid from the name PREFIX:XID:BRANCH, and run `concordat txn get XID`. Then run "
+    "COMMIT PREPARED 'NAME' if it is committed, or ROLLBACK PREPARED 'NAME' if it is aborted";
 
 constexpr const char* sql_create_record =
     "CREATE TABLE IF NOT EXISTS concordat_schema_version (version integer PRIMARY KEY, "
@@ -114,8 +119,9 @@ std::string describe_wait(Connection& connection) {
         return "a table was locked by others";
     }
     const Rows& rows = answer->back();
-    return fmt::format("no lock within {}: {}; nothing was changed, try again", rows.text(0, 0),
-                       rows.is_null(0, 1) ? "a table was in use" : rows.text(0, 1));
+    const std::string_view holders = rows.is_null(0, 1) ? "a table was in use" : rows.text(0, 1);
+    return fmt::format("no lock within {}: {}; nothing was changed, try again{}", rows.text(0, 0),
+                       holders, holders.contains("the prepared transaction") ? end_branches : "");
 }
 
 // One replica migrates at a time. The session keeps the turn until it ends.
@@ -197,10 +203,10 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
     if (missing->empty()) {
         return {};
     }
-    const bool is_served = missing->front()->version > always_there;
-    const bool waits = urgency == Urgency::at_once || !is_served;
-    const auto fail = [is_served](PostgresError error) {
-        const bool may_wait = is_served && may_pass(error.sqlstate);
+    const bool can_start = missing->front()->version > always_there;
+    const bool waits = urgency == Urgency::at_once || !can_start;
+    const auto fail = [can_start](PostgresError error) {
+        const bool may_wait = can_start && may_pass(error.sqlstate);
         return std::unexpected(UpgradeFailure{std::move(error), may_wait});
     };
     if (auto turn = take_turn(connection, waits); !turn) {

@@ -4,7 +4,7 @@
 //
 // Why attempts, and two kinds of them: a migration needs tables for itself, and a prepared branch
 // keeps them until the service that prepared it has finished it. So a service must never wait for
-// new tables before it serves; a program that only makes tables may, and tells what it waits for.
+// new tables before it starts; a program that only makes tables may, and tells what it waits for.
 //
 // Threading: any thread. Effect of an error: migrations that were committed stay, the one that
 // failed left nothing.
@@ -35,7 +35,7 @@ enum class Urgency : std::uint8_t {
 
 struct UpgradeFailure {
     PostgresError error;
-    /// The tables are there in an earlier form, which this version works with, and the attempt may
+    /// The tables are there in an earlier form, with which a service can start, and the attempt may
     /// succeed later or under another role.
     bool may_wait = false;
 };

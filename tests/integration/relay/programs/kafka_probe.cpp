@@ -14,7 +14,8 @@
 //                                              a line
 //   kafka_probe tail BOOTSTRAP NAME OFFSET...  the same, from these offsets of partition 0, 1, ...
 //   kafka_probe trim BOOTSTRAP NAME OFFSET     deletes earlier records of partition 0
-//   kafka_probe reset BOOTSTRAP NAME GROUP OFFSET   sets a stopped group's offset of partition 0
+//   kafka_probe reset BOOTSTRAP NAME GROUP OFFSET [METADATA]
+//                                              sets a stopped group's offset of partition 0
 //   kafka_probe mock PARTITIONS NAME...        a mock cluster until standard input ends; see
 //                                              run_mock()
 //
@@ -366,11 +367,14 @@ void dump(const std::string& bootstrap, const std::vector<std::string>& topics,
 }
 
 void reset(const std::string& bootstrap, const std::string& topic, const std::string& group,
-           const std::string& offset) {
+           const std::string& offset, std::string metadata) {
     const Handle handle =
         make_handle(RD_KAFKA_CONSUMER, {{"bootstrap.servers", bootstrap}, {"group.id", group}});
-    const auto code =
-        rd_kafka_commit(handle.get(), offset_in_first_partition(topic, offset).get(), 0);
+    const auto list = offset_in_first_partition(topic, offset);
+    list->elems[0].metadata = metadata.data();
+    list->elems[0].metadata_size = metadata.size();
+    const auto code = rd_kafka_commit(handle.get(), list.get(), 0);
+    list->elems[0].metadata = nullptr; // the list would free it
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         throw Failure{rd_kafka_err2str(code)};
     }
@@ -504,7 +508,7 @@ int run(const std::vector<std::string>& arguments) {
     } else if (verb == "trim") {
         Admin(target).trim(rest.at(0), rest.at(1));
     } else if (verb == "reset") {
-        reset(target, rest.at(0), rest.at(1), rest.at(2));
+        reset(target, rest.at(0), rest.at(1), rest.at(2), rest.size() > 3 ? rest[3] : "");
     } else if (verb == "topics") {
         list_topics(target);
     } else if (verb == "mock") {
