@@ -152,7 +152,7 @@ def groups(group, tmp_path_factory):
 @pytest.fixture(scope="session")
 def grouped_stores(server_of, group, groups, tmp_path_factory):
     """The stores with a client once more, in services that take part in all `groups`."""
-    listed = [{"name": name, "coordinators": [one.url], "adding": name == "c"} for name, one in groups.items()]
+    listed = [{"name": name, "coordinators": [one.url]} for name, one in groups.items()]
     everything = []
     with contextlib.ExitStack() as stack:
         for language, declared in stage.declarations().items():

@@ -1,21 +1,17 @@
-"""Several groups as one. The groups a and b are established, and c is being added."""
+"""Several groups as one. The nodes have no list of groups, so only the clients choose."""
 
 import hashlib
 import itertools
 import json
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from partners import LOST
 from stack import SOURCE, Cluster, Program, call, free_ports, program, wait_until
 from stage import new_id
 
 pytestmark = pytest.mark.timeout(func_only=True)
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/group-vectors.json").read_text(encoding="utf-8"))
 CLAIM = VECTORS["claim"] | {"metadata": {"moved_to_group": "c"}}
-OLD, ADDING, NEW = "a b", "a b +c", "a b c"
-UNDECIDED = (202, {"outcome": "undecided"})
+OLD, NEW = "a b", "a b c"
 
 
 def order_of(key, names="abc"):
@@ -42,16 +38,13 @@ def post(store, groups, method, deadline_ms=60_000, **members):
 
 
 class Caller:
-    """Calls the store's client with a list such as "a b +c". Each transaction adds a note with its xid."""
+    """Calls the store's client with a list such as "a b c". Each transaction adds a note with its xid."""
 
     def __init__(self, store, nodes):
         self.store, self.nodes = store, nodes
 
     def call(self, names, method, **members):
-        groups = [
-            {"name": name[-1], "coordinators": [self.nodes[name[-1]].url], "adding": name[0] == "+"}
-            for name in names.split()
-        ]
+        groups = [{"name": name, "coordinators": [self.nodes[name].url]} for name in names.split()]
         answer = post(self.store, groups, method, **members)
         return answer["result"], answer.get("xid")
 
@@ -92,99 +85,25 @@ def test_all_clients_choose_alike(play_grouped, nobody):
 
 
 @pytest.mark.parametrize("previous", "ab")
-def test_a_request_of_an_old_client_stays_with_its_group(play_callers, previous):
+def test_a_longer_list_finds_a_request_in_its_group(play_callers, previous):
     def scene(caller):
         xid = key_for("c" + previous)
-        for names in (OLD, ADDING, OLD):
-            assert caller.submit(names, xid) == caller.find(names, xid) == ("committed", placed(xid, previous))
-        assert caller.effects(xid) == 1
+        assert caller.find(NEW, xid) == "not_found"
+        assert caller.submit(OLD, xid) == caller.find(NEW, xid) == ("committed", placed(xid, previous))
 
     play_callers(scene)
 
 
 @pytest.mark.parametrize("previous", "ab")
-def test_a_request_of_a_new_client_is_refused_to_an_old_one(play_callers, groups, previous):
+def test_a_search_skips_a_claim(play_callers, groups, previous):
     def scene(caller):
         xid = key_for("c" + previous)
-        assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
-        claim = groups[previous].requests[placed(xid, previous)][0].body
-        assert {name: value for name, value in claim.items() if value != []} == CLAIM
-        assert caller.submit(OLD, xid)[0] == "not_begun"
+        call("PUT", f"{groups[previous].direct}/v1/transactions/{placed(xid, previous)}", CLAIM)
+        for repeated in (xid, f"{xid}._c"):
+            assert caller.submit(NEW, repeated) == caller.find(NEW, repeated) == ("committed", f"{xid}._c")
         assert caller.find(OLD, xid) == "unknown"  # and not "aborted", which the claim is
-        for names, repeated in itertools.product((ADDING, NEW), (xid, f"{xid}._c")):
-            assert caller.submit(names, repeated) == caller.find(names, repeated) == ("committed", f"{xid}._c")
         assert caller.submit(OLD, f"{xid}._c")[0] == "not_begun"
         assert caller.effects(xid) == 1
-
-    play_callers(scene)
-
-
-def test_a_delayed_first_attempt_has_no_effect(play_callers, groups):
-    def scene(caller):
-        xid, has_arrived, may_pass = key_for("ca"), threading.Event(), threading.Event()
-
-        def delay(request):
-            if request.body.get("branches"):
-                has_arrived.set()
-                may_pass.wait(120)
-
-        groups["a"].scripts[xid] = delay
-        with ThreadPoolExecutor() as pool:
-            first = pool.submit(caller.submit, OLD, xid)
-            try:
-                assert has_arrived.wait(120)
-                assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
-            finally:
-                may_pass.set()
-            assert first.result()[0] in ("not_begun", "unknown")
-        assert caller.effects(xid) == 1
-
-    play_callers(scene)
-
-
-def test_a_branch_of_a_failed_leader_is_no_part_of_the_repetition(play_callers, groups):
-    """A leader of 0.6.0 can lose the BEGIN of a branch. Its group later aborts that branch, whatever c has decided."""
-
-    def scene(caller):
-        xid, store, old = key_for("ca"), caller.store, groups["a"]
-        old.scripts[xid] = lambda request: UNDECIDED if "inquiry" in request.path else None
-        store.prepare(xid, note(xid), coordinators=[old.stamped_url()])
-        assert caller.submit(ADDING, xid)[0] == "committed"
-        del old.scripts[xid]
-        wait_until(lambda: not store.prepared(), "the old branch has ended")
-        assert store.state(xid) != "committed"
-        assert caller.effects(xid) == 1
-
-    play_callers(scene)
-
-
-def test_an_xid_that_an_inquiry_has_aborted_stays_aborted(play_callers, groups):
-    def scene(caller):
-        xid = key_for("ca")
-        assert call("GET", f"{groups['a'].direct}/v1/inquiry/{xid}").member("outcome") == "aborted"
-        assert caller.submit(ADDING, xid) == caller.find(ADDING, xid) == ("aborted", xid)
-        assert caller.effects(xid) == 0
-
-    play_callers(scene)
-
-
-@pytest.mark.parametrize("answer", [LOST, (200, "<h1>Welcome</h1>"), (403, {"code": "forbidden"})], ids=str)
-def test_nothing_is_sent_without_an_answer_to_the_claim(play_callers, groups, answer):
-    def scene(caller):
-        xid = key_for("ca")
-        groups["a"].scripts[xid] = lambda _: answer
-        assert caller.submit(ADDING, xid, deadline_ms=300) == ("not_begun", xid)
-        assert not groups["c"].requests[f"{xid}._c"]
-        assert not any(request.body.get("branches") for request in groups["a"].requests[xid])
-
-    play_callers(scene)
-
-
-def test_a_read_claims_nothing(play_callers):
-    def scene(caller):
-        xid = key_for("cb")
-        assert caller.find(ADDING, xid) == "not_found"
-        assert caller.submit(OLD, xid) == ("committed", f"{xid}._b")
 
     play_callers(scene)
 
@@ -200,10 +119,10 @@ def test_a_claim_is_recognized_after_its_record_is_dropped(play_grouped, groups,
 
         def scene(store):
             caller, xid = Caller(store, groups | {"a": forgetful}), key_for("ca")
-            assert caller.call(ADDING, "route", xid=xid) == ("routed", f"{xid}._c")
+            call("PUT", f"{forgetful.url}/v1/transactions/{xid}", CLAIM)
             wait_until(lambda: is_dropped(xid), "only the outcome is known")
-            assert caller.find(ADDING, xid) == "unknown"
-            assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
+            assert caller.find(NEW, xid) == "unknown"
+            assert caller.submit(NEW, xid) == ("committed", f"{xid}._c")
 
         play_grouped(scene)
 
@@ -213,14 +132,14 @@ def test_a_key_chooses_the_group_and_locks_stay_with_the_first(play_callers, gro
         xid, locked = key_for("a"), key_for("cb")
         assert caller.submit(NEW, xid, key=key_for("b")) == caller.find(NEW, xid) == ("committed", f"{xid}._b")
         assert caller.call(NEW, "route", xid=f"{xid}._b.2") == ("routed", f"{xid}._b.2")
-        assert caller.submit(ADDING, locked, locks=[{"name": locked}]) == ("committed", locked)
-        assert caller.find(ADDING, locked) == ("committed", locked)
+        assert caller.submit(NEW, locked, locks=[{"name": locked}]) == ("committed", locked)
+        assert caller.find(NEW, locked) == ("committed", locked)
         assert [one.method for one in groups["b"].requests[f"{locked}._b"]] == ["GET"]
 
     play_callers(scene)
 
 
-def test_joined_transactions_use_the_established_groups(play_grouped, grouped_stores, groups):
+def test_joined_transactions_use_all_groups(play_grouped, grouped_stores, groups):
     """The callee is the service of the next language."""
 
     def owner_of(xid):
@@ -241,15 +160,15 @@ def test_joined_transactions_use_the_established_groups(play_grouped, grouped_st
             return owner
 
         def without_database():
-            return owner_of(Caller(store, groups).call(ADDING, "transaction")[1])
+            return owner_of(Caller(store, groups).call(NEW, "transaction")[1])
 
         for run in (with_database, without_database):
             owners = set()
-            for _ in range(40):
+            for _ in range(60):
                 owners.add(run())
-                if len(owners) > 1:
+                if len(owners) == 3:
                     break
-            assert owners == {"a", "b"}
+            assert owners == {"a", "b", "c"}
 
     play_grouped(scene)
 
@@ -281,7 +200,7 @@ def test_the_service_of_the_cpp_sdk_takes_part_in_each_group(groups, postgres, t
     [port], (a, b, c) = free_ports(1), (one.url for one in groups.values())
     url = f"http://127.0.0.1:{port}"
     command = [program("inventory-service"), "--listen", f"127.0.0.1:{port}", "--database", postgres.url("inventory")]
-    command += ["--group", f"a={a},{a}/,b={b}", "--group", f"+c={c}"]
+    command += ["--group", f"a={a},{a}/,b={b}", "--group", f"c={c}"]
     command += ["--recovery-grace-ms", "100", "--recovery-interval-ms", "100"]
     service = Program("inventory-service", command, tmp_path / "log")
 

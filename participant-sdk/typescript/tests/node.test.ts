@@ -22,8 +22,7 @@ test("a node that is not stopped lets the process end", async () => {
   assert.match(stdout, /^http:/);
 });
 
-test("a key is a string, and `adding` a boolean", async () => {
+test("a key is a string", async () => {
   const group = { name: "a", coordinators: ["http://127.0.0.1:1"] };
   await assert.rejects(new Groups([group]).route("order-17", { key: 17 as any }), /a key is a string, not number/);
-  assert.throws(() => new Groups([{ ...group, adding: "false" as any }]), /must be true or false/);
 });

@@ -21,12 +21,10 @@ class Group:
 
     name: decides which keys the group gets, so it must never change.
     coordinators: the base URLs of the group's nodes.
-    adding: True while requests that the group would get may have gone to another group.
     """
 
     name: str
     coordinators: Sequence[str]
-    adding: bool = False
 
     def __post_init__(self) -> None:
         if not NAME.fullmatch(self.name):
@@ -43,8 +41,6 @@ def checked(groups: Iterable[Group]) -> tuple[Group, ...]:
         raise ValueError("the list needs at least one group")
     if not all(isinstance(group, Group) for group in listed):
         raise TypeError("groups is a list of Group objects: write [Group('a', ['http://a1:8700'])]")
-    if listed[0].adding:
-        raise ValueError("the first group keeps the locks, so it cannot be new: add groups at the end of the list")
     words = [word for group in listed for word in (group.name, *set(group.coordinators))]
     if twice := next((word for word in words if words.count(word) > 1), None):
         raise ValueError(f"{twice} is listed twice: give each group its own name and nodes")
@@ -54,11 +50,6 @@ def checked(groups: Iterable[Group]) -> tuple[Group, ...]:
 def ranked(groups: Iterable[Group], key: str) -> list[Group]:
     """Returns the groups by falling score. The first owns the key."""
     return sorted(groups, key=lambda group: hashlib.sha256(f"{group.name}:{key}".encode()).digest(), reverse=True)
-
-
-def established_owner(groups: Iterable[Group], key: str) -> Group:
-    """Returns the owner of the key among the groups that are not being added."""
-    return ranked((group for group in groups if not group.adding), key)[0]
 
 
 def placed(groups: Sequence[Group], group: Group, xid: str) -> str:
@@ -82,7 +73,7 @@ def named_by(groups: Sequence[Group], xid: str) -> Group | None:
 def new_joined_xid(groups: Sequence[Group]) -> str:
     """Returns a random xid of a random group. The list may be empty."""
     xid = uuid.uuid4().hex
-    return placed(groups, established_owner(groups, xid), xid) if groups else xid
+    return placed(groups, ranked(groups, xid)[0], xid) if groups else xid
 
 
 def joined_owner(groups: Sequence[Group], xid: str) -> Group:

@@ -6,13 +6,11 @@ import ssl
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, Unpack
 
-from concordat_sdk import codec
-from concordat_sdk._internal import outages
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.client import AsyncClient, Client
 from concordat_sdk.concurrency import run
 from concordat_sdk.exchange import Submission, check_xid
-from concordat_sdk.group_list import SUFFIX, Group, checked, established_owner, joined_owner, named_by, placed, ranked
+from concordat_sdk.group_list import SUFFIX, Group, checked, joined_owner, named_by, placed, ranked
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.joining.member import Member
 from concordat_sdk.metrics import Metrics
@@ -21,7 +19,8 @@ from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown
 C = TypeVar("C", Client, AsyncClient)
 
 MOVED_TO = "moved_to_group"
-# An empty transaction that aborts at once. Its rare protocol identifies it after the group has dropped its metadata.
+# The empty transaction that reserves an xid which runs in another group. Its rare protocol identifies it after the
+# group has dropped its metadata.
 CLAIM = {"protocol": "3pc", "mode": "interactive", "timeout": "1ms"}
 
 
@@ -105,21 +104,8 @@ class _Groups(Generic[C]):
             raise NotBegun._invalid(xid, f"the xid {xid} names a group that is not in the list")
         return None
 
-    async def _route(self, xid: str, key: str | None) -> Route[C]:
-        if fixed := self._fixed(xid):
-            return fixed
-        owner = ranked(self._groups, _key_of(xid, key))[0]
-        if not owner.adding:
-            return self._in(owner, xid)
-        previous = established_owner(self._groups, _key_of(xid, key))
-        old, body = self._in(previous, xid), codec.encode({**CLAIM, "metadata": {MOVED_TO: owner.name}})
-        path = f"/v1/transactions/{old.xid}"
-        response = await old.client._exchange.request("PUT", path, body, expects=("state", "outcome"))
-        if not response.is_success and response.code not in ("xid-reused", "xid-closed"):
-            reason = f"the group {previous.name} has not released the xid: {response.detail}"
-            raise outages.after(response.status, response.code, NotBegun(xid, reason))
-        # A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
-        return self._in(owner, xid) if response.is_success and _is_claim(response.body) else old
+    def _route(self, xid: str, key: str | None) -> Route[C]:
+        return self._fixed(xid) or self._in(ranked(self._groups, _key_of(xid, key))[0], xid)
 
     async def _find(self, xid: str, key: str | None) -> Route[C] | None:
         fixed, is_claimed = self._fixed(xid), False
@@ -151,11 +137,8 @@ class Groups(_Groups[Client]):
         return client.submit(xid, **submission)
 
     def route(self, xid: str, *, key: str | None = None) -> Route[Client]:
-        """Returns the client and the xid with which to begin or repeat a transaction. Raises NotBegun.
-
-        For a group that is being added, it first claims the xid at the previous owner.
-        """
-        return run(self._route(xid, key))
+        """Returns the client and the xid with which to begin or repeat a transaction. Raises NotBegun."""
+        return self._route(xid, key)
 
     def find(self, xid: str, *, key: str | None = None) -> Route[Client] | None:
         """Returns the route of an existing transaction, or None. It only reads. Raises OutcomeUnknown."""
@@ -183,7 +166,7 @@ class AsyncGroups(_Groups[AsyncClient]):
 
     async def route(self, xid: str, *, key: str | None = None) -> Route[AsyncClient]:
         """Returns a route as `Groups.route` does."""
-        return await self._route(xid, key)
+        return self._route(xid, key)
 
     async def find(self, xid: str, *, key: str | None = None) -> Route[AsyncClient] | None:
         """Returns a route as `Groups.find` does."""

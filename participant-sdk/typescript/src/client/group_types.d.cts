@@ -6,8 +6,6 @@ export interface Group {
   name: string;
   /** The base URLs of the group's nodes. */
   coordinators: Iterable<string>;
-  /** True while requests that the group would get may have gone to another group. */
-  adding?: boolean | undefined;
 }
 
 export interface RouteOptions {
@@ -34,10 +32,7 @@ export class Groups {
   owner(key: string): string;
   /** Does what `Client.submit` does, at the xid's group. A transaction with locks goes to the first group. */
   submit(xid: string, submission: Submission, options?: RouteOptions): Promise<Result>;
-  /**
-   * Returns the client and the xid with which to begin or repeat a transaction. For a group that is being added, it
-   * first claims the xid at the previous owner. Rejects with `NotBegun`.
-   */
+  /** Returns the client and the xid with which to begin or repeat a transaction. Rejects with `NotBegun`. */
   route(xid: string, options?: RouteOptions): Promise<Route>;
   /** Returns the route of an existing transaction, or undefined. It only reads. Rejects with `OutcomeUnknown`. */
   find(xid: string, options?: RouteOptions): Promise<Route | undefined>;

@@ -1,20 +1,20 @@
 // Spreads transactions over several groups of coordinators. docs/guides/groups.md has the rules.
 const { Joining } = require("../joining/joining.cjs");
-const { Exchange, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { GroupList, groupNameIn } = require("../shared/coordinators/group_list.cjs");
-const { NotBegun, OutcomeUnknown, checkXid, markedBy } = require("../shared/outcomes.cjs");
+const { NotBegun, OutcomeUnknown, checkXid } = require("../shared/outcomes.cjs");
 const { Client } = require("./client.cjs");
 
 /** @import { Listed } from "../shared/coordinators/group_list.cjs" */
 /** @import { ClientOptions, Group, Groups as Declared, RouteOptions, Submission } from "../index.cjs" */
 
-/** An empty transaction that aborts at once. Its rare protocol identifies it after the group has dropped its metadata. */
-const CLAIM = { protocol: "3pc", mode: "interactive", timeout: "1ms" };
-
-/** @param {Record<string, any>} transaction */
+/**
+ * A claim is an empty transaction that reserves an xid which runs in another group. Its rare protocol identifies it
+ * after the group has dropped its metadata.
+ * @param {Record<string, any>} transaction
+ */
 const isClaim = ({ protocol, mode, outcome, branches, metadata }) =>
-  protocol === CLAIM.protocol &&
-  mode === CLAIM.mode &&
+  protocol === "3pc" &&
+  mode === "interactive" &&
   ((outcome === "aborted" && !branches?.length) || metadata?.moved_to_group !== undefined);
 
 /** Other languages would write a number or an object differently. @param {string} xid @param {unknown} key */
@@ -27,19 +27,14 @@ function keyOf(xid, key) {
 class Groups {
   #list;
   #options;
-  #links;
+  #clients;
 
   /** @param {Iterable<Group>} groups @param {ClientOptions} [options] */
   constructor(groups, options = {}) {
-    /** @param {Listed} group */
-    const connect = ({ coordinators }) => ({
-      client: new Client(coordinators, options),
-      exchange: new Exchange(coordinators, options),
-    });
     this.#list = new GroupList(groups);
     this.#options = options;
-    this.#links = new Map(this.#list.all.map((group) => [group, connect(group)]));
-    this.first = this.#link(this.#list.first).client;
+    this.#clients = new Map(this.#list.all.map((group) => [group, new Client(group.coordinators, options)]));
+    this.first = this.#client(this.#list.first);
   }
 
   /** @param {string} key */
@@ -56,22 +51,7 @@ class Groups {
 
   /** @param {string} xid @param {RouteOptions} [options] */
   async route(xid, { key } = {}) {
-    const fixed = this.#fixed(xid);
-    if (fixed) return fixed;
-    const [owner] = this.#list.ranked(keyOf(xid, key));
-    if (!owner.adding) return this.#in(owner, xid);
-    const previous = this.#list.establishedOwner(keyOf(xid, key));
-    const old = this.#in(previous, xid);
-    const body = JSON.stringify({ ...CLAIM, metadata: { moved_to_group: owner.name } });
-    const path = `/v1/transactions/${old.xid}`;
-    const answer = await this.#link(previous).exchange.request({ method: "PUT", path, body });
-    if (!answer.ok && answer.body.code !== "xid-reused" && answer.body.code !== "xid-closed")
-      throw markedBy(
-        answer,
-        new NotBegun(xid, `the group ${previous.name} has not released the xid: ${reasonOf(answer)}`),
-      );
-    // A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
-    return answer.ok && isClaim(answer.body) ? this.#in(owner, xid) : old;
+    return this.#fixed(xid) ?? this.#in(this.#list.ranked(keyOf(xid, key))[0], xid);
   }
 
   /** @param {string} xid @param {RouteOptions} [options] */
@@ -93,13 +73,13 @@ class Groups {
   }
 
   /** @param {Listed} group */
-  #link(group) {
-    return /** @type {{ client: Client, exchange: Exchange }} */ (this.#links.get(group));
+  #client(group) {
+    return /** @type {Client} */ (this.#clients.get(group));
   }
 
   /** @param {Listed} group @param {string} xid */
   #in(group, xid) {
-    return { client: this.#link(group).client, xid: this.#list.placed(group, xid) };
+    return { client: this.#client(group), xid: this.#list.placed(group, xid) };
   }
 
   /** Returns the route of an xid that a result or an error has given, if that names a group. @param {string} xid */
@@ -107,7 +87,7 @@ class Groups {
     checkXid(xid);
     const group = this.#list.namedBy(xid);
     if (!group && groupNameIn(xid)) throw new NotBegun(xid, `the xid ${xid} names a group that is not in the list`);
-    return group && { client: this.#link(group).client, xid };
+    return group && { client: this.#client(group), xid };
   }
 }
 

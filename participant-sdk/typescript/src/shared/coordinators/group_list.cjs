@@ -5,7 +5,7 @@ const { Exchange } = require("./exchange.cjs");
 const { Interactive } = require("./interactive.cjs");
 
 /** @import { ClientOptions, Group } from "../../index.cjs" */
-/** @typedef {{ name: string, coordinators: string[], adding: boolean }} Listed */
+/** @typedef {{ name: string, coordinators: string[] }} Listed */
 
 const NAME = /^[a-z0-9-]{1,16}$/;
 const SUFFIX = /\._([a-z0-9-]{1,16})(?:\.[0-9]+)?$/; // the number is that of a run after a conflict
@@ -18,13 +18,12 @@ const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 const groupNameIn = (xid) => SUFFIX.exec(xid)?.[1];
 
 /** @param {Group} group @returns {Listed} */
-function checked({ name, coordinators, adding = false }) {
+function checked({ name, coordinators }) {
   if (typeof name !== "string" || !NAME.test(name))
     throw new TypeError(`the group's name ${JSON.stringify(name)} does not match [a-z0-9-]{1,16}`);
-  if (typeof adding !== "boolean") throw new TypeError(`\`adding\` of the group ${name} must be true or false`);
   const urls = baseUrls(coordinators ?? []);
   if (urls.length === 0) throw new TypeError(`the group ${name} needs the URL of a coordinator`);
-  return { name, coordinators: urls, adding };
+  return { name, coordinators: urls };
 }
 
 class GroupList {
@@ -33,8 +32,6 @@ class GroupList {
     this.all = [...groups].map(checked);
     if (!this.all[0]) throw new TypeError("the list needs at least one group");
     this.first = this.all[0];
-    if (this.first.adding)
-      throw new TypeError("the first group keeps the locks, so it cannot be new: add groups at the end of the list");
     const words = this.all.flatMap(({ name, coordinators }) => [name, ...new Set(coordinators)]);
     const twice = words.find((word, index) => words.indexOf(word) < index);
     if (twice) throw new TypeError(`${twice} is listed twice: give each group its own name and nodes`);
@@ -45,11 +42,6 @@ class GroupList {
     const scored = this.all.map((group) => ({ group, score: sha256(`${group.name}:${key}`) }));
     scored.sort((one, other) => (one.score < other.score ? 1 : -1));
     return /** @type {[Listed, ...Listed[]]} */ (scored.map(({ group }) => group));
-  }
-
-  /** Returns the owner of the key among the groups that are not being added. @param {string} key */
-  establishedOwner(key) {
-    return this.ranked(key).find(({ adding }) => !adding) ?? this.first;
   }
 
   /**
@@ -79,7 +71,7 @@ class GroupList {
       (others.get(groupNameIn(what.path.split("/")[3] ?? "") ?? "") ?? first).request(what, limit);
     return new Interactive({ deadline: first.deadline, request }, () => {
       const xid = randomUUID();
-      return this.placed(this.establishedOwner(xid), xid);
+      return this.placed(this.ranked(xid)[0], xid);
     });
   }
 }
