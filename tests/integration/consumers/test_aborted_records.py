@@ -1,4 +1,4 @@
-"""Records of aborted Kafka transactions have no effect. KafkaJS by itself lets some of them through."""
+"""Records of aborted Kafka transactions have no effect."""
 
 import json
 
@@ -23,9 +23,7 @@ def put_out_of_range(shop, partition):
 
 
 @pytest.mark.parametrize("shipping", ["typescript"], indirect=True)
-@pytest.mark.parametrize("source", ["shipping.ts", "shipping_kafkajs.ts"])
-def test_aborted_records_have_no_effect(shipping, source):  # noqa: F811
-    shipping.replicas[0].command[-1] = source
+def test_aborted_records_have_no_effect(shipping):  # noqa: F811
     first, second = shipping.producer, Producer({"bootstrap.servers": shipping.bootstrap, "transactional.id": "two"})
     second.init_transactions(PATIENCE)
     write(first, "outer")

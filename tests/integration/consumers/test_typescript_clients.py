@@ -1,4 +1,4 @@
-"""What the two TypeScript consumers add to their Kafka clients."""
+"""What the TypeScript consumer adds to its Kafka client."""
 
 import subprocess
 
@@ -33,24 +33,10 @@ def test_an_older_replica_leaves_an_added_topic_alone(shipping):  # noqa: F811
     assert subprocess.check_output(line, cwd=folder, text=True, timeout=PATIENCE) == TOPIC
 
 
-def test_a_group_moves_from_kafkajs_to_the_maintained_client(scenes):  # noqa: F811
-    shop, (old, new) = scenes.shop, scenes.shop.replicas
-    old.command[-1] = "shipping_kafkajs.ts"
-    shop.create_topic({"cleanup.policy": "compact"})
-    with shop.offline():
-        shop.cluster.create_database("backup", template="shipping")
-    old.start()
+def test_a_running_consumer_reads_an_added_partition(scenes):  # noqa: F811
+    scenes.consumer.start()
     scenes.ship("old")
-    scenes.wait_for_log(f"the topic {TOPIC} is compacted")
-    shop.restore()
-    scenes.wait_for_shipment("old")
-    scenes.wait(lambda: shop.committed()[0] == 1, "KafkaJS commits its checkpoint")
-    shop.stop()
-
-    shop.restore()  # only the checkpoint of KafkaJS shows the loss
-    new.start()
-    scenes.wait_for_shipment("old")
     add_partition(scenes)  # the client itself would not rebalance
     scenes.ship("new", PARTITIONS)
-    shop.stop()
+    scenes.shop.stop()
     assert sorted(scenes.shipments()) == ["new", "old"]

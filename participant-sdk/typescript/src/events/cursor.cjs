@@ -8,13 +8,11 @@ const { inboxOf } = require("./inbox.cjs");
 const { Delivery } = require("./records.cjs");
 
 /** @import { ConsumedRecord, ConsumerOptions, Handler } from "../adapters/kafka.cjs" */
-/** @import { Explanation, KafkaMessage, Log, OnceOptions, Store } from "../index.cjs" */
+/** @import { Explanation, Log, OnceOptions, Store } from "../index.cjs" */
 /** @import { RecentIds } from "./recent_ids.cjs" */
 
 /** @typedef {Pick<ConsumerOptions, "idOf"> & { recentIds?: RecentIds }} Ids */
 /** @typedef {OnceOptions & Ids & { name: string, maxAttempts: number, log: Log }} Settings */
-/** @typedef {KafkaMessage & { key: Buffer | null, value: Buffer | null }} KafkaJsMessage */
-/** @typedef {ConsumedRecord | KafkaJsMessage} Message */
 
 /**
  * @typedef {object} Origin either an offset with its checkpoint, or the range of the partition
@@ -109,7 +107,7 @@ class Cursor {
   }
 
   /**
-   * Does the work of locate() for KafkaJS, and on the schema of 0.6.0. Changes nothing if neither the caller nor the
+   * Does the work of locate() on the schema of 0.6.0. Changes nothing if neither the caller nor the
    * database has an offset.
    */
   async resume(offset = this.offset, checkpoint = this.checkpoint) {
@@ -121,7 +119,7 @@ class Cursor {
     if (reason === "lost") metricsOf(this.#store).count("rewinds", this.#settings.name);
   }
 
-  /** Processes a record, or parks it after the last attempt. @param {Message} message @param {(tx: any) => unknown} effect */
+  /** Processes a record, or parks it after the last attempt. @param {ConsumedRecord} message @param {(tx: any) => unknown} effect */
   async take(message, effect) {
     const [{ name }, offset] = [this.#settings, String(message.offset)];
     const { delivery, failInstead } = this.#identify(message);
@@ -202,12 +200,11 @@ class Cursor {
 
   /**
    * If idOf() throws, the record is identified by its position, and fails as if its handler had thrown.
-   * @param {Message} message
+   * @param {ConsumedRecord} message
    * @returns {{ delivery: Delivery, failInstead?: () => Promise<never> }}
    */
   #identify(message) {
     const [[name, topic, partition], settings] = [this.#place, this.#settings];
-    if (!("headerEntries" in message)) return { delivery: new Delivery(name, { topic, partition, message }, settings) };
     const record = { ...message, headers: [message.headerEntries] };
     const options = { ...settings, logAppendTime: message.isAppendTime };
     try {
@@ -221,7 +218,7 @@ class Cursor {
     }
   }
 
-  /** @param {unknown} tx @param {Delivery} delivery @param {Message} message */
+  /** @param {unknown} tx @param {Delivery} delivery @param {ConsumedRecord} message */
   async #park(tx, delivery, message) {
     const { key, value } = message;
     const packet = this.#store.dialect === "mysql" && (await this.#store.query("SELECT @@max_allowed_packet", [], tx));
@@ -229,7 +226,7 @@ class Cursor {
     let room = (Math.min(Number(packet || Infinity), LONGEST_STATEMENT) - 8192) / 2;
     const parts = [delivery.id, key, value].map((part) => ((room -= part?.length ?? 0) >= 0 ? part : null));
     const values = [...delivery.place, ...parts, reasonBytes(this.#failed.reason)];
-    if ("headerEntries" in message && !this.#inbox.upkeep.hasOldSchema) {
+    if (!this.#inbox.upkeep.hasOldSchema) {
       // A row without headers is incomplete, so its retry reads the record from Kafka.
       const headers = JSON.stringify(message.headerEntries.map((pair) => pair.map(toHex)));
       const rest = [Number(message.isAppendTime), headers.length <= room ? headers : null];
