@@ -132,6 +132,9 @@ class Mysql(Dialect):
     def create(self):
         self.server.create_database(self.name)
         self.server.apply_schema(self.name)
+        self.create_own_tables()
+
+    def create_own_tables(self):
         self.sql(
             "CREATE TABLE item (id varchar(100) PRIMARY KEY, quantity int NOT NULL DEFAULT 0, "
             "version int NOT NULL DEFAULT 0) CHARSET utf8mb4",

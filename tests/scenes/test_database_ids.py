@@ -5,11 +5,10 @@ from collections import defaultdict
 
 import pytest
 import stage
-from stack import SOURCE, call, free_ports, wait_until
+from stack import call, free_ports, wait_until
 from stage import new_id, repeat
 from stub import Stub
 from test_facts import facts
-from use_stories import FIRST
 
 pytestmark = pytest.mark.timeout(func_only=True)
 HEADER, PROBE, OTHER = "Concordat-Database", "f" * 16, "0123456789abcdef"
@@ -90,7 +89,7 @@ def test_a_peer_with_another_database_is_silent(play, protocol, last_segment):
 
 @pytest.fixture
 def newcomers(server_of, group, node, tmp_path):
-    """A service of each language that registers. Its database is that of version 0.5.0, and cannot be read yet."""
+    """A service of each language that registers. Its database cannot be read yet."""
     stores, server = [], server_of("postgresql")
     with contextlib.ExitStack() as running:
         for language, declared in stage.declarations().items():
@@ -100,8 +99,6 @@ def newcomers(server_of, group, node, tmp_path):
             chosen = {name: declared["stores"][name]}
             store = stage.Store(language, name, chosen[name], free_ports(1)[0], server, group, "-new")
             store.dialect.create()
-            for script in sorted((SOURCE / "migrations/participant").glob("*.down.sql"))[:21:-1]:
-                store.sql(script.read_text(encoding="utf-8"))
             store.sql("ALTER FUNCTION concordat_ready RENAME TO away")
             arguments = declared | {"stores": chosen}, [store], [node.url], tmp_path / f"{language}.log"
             service = stage.scene_service(language, *arguments, groups=[{"name": "a", "coordinators": [node.url]}])
@@ -113,22 +110,17 @@ def newcomers(server_of, group, node, tmp_path):
 
 def test_a_service_registers_with_the_ids_that_its_database_has(newcomers, node):
     def scene(store):
-        requests, xid = node.requests[store.participant], new_id()
+        requests = node.requests[store.participant]
         store.service.wait_for_url(f"{store.url}/metrics", stage.START_SECONDS)
         assert (ask(store, OTHER).member("retry_after_ms") > 0, requests) == (True, [])
 
-        store.sql("ALTER FUNCTION away RENAME TO concordat_ready")
-        wait_until(lambda: len(requests) > 1, "the service registers and renews")
-        assert ({one.headers.get(HEADER) for one in requests}, probe(store)) == ({None}, None)
-        assert store.vote(xid, ["insert", xid], use=FIRST).json == {"status": 200, "vote": "yes"}
-        store.end("abort", xid, use=FIRST)
-
         node.scripts[store.participant] = lambda _: (409, {"code": "database-mismatch", "detail": "it has a holder"})
-        store.sql((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
+        store.sql("ALTER FUNCTION away RENAME TO concordat_ready")
         own = wait_until(lambda: store.dialect.database_id(), "the service draws an id")
-        wait_until(lambda: [one.headers.get(HEADER) for one in requests[-3:]] == [own] * 3, "it keeps trying")
+        wait_until(lambda: len(requests) > 2, "it keeps trying")
+        assert {one.headers.get(HEADER) for one in requests} == {own}
         log = store.service.log_tail(1000)
-        assert (log.count("the database has no id"), log.count("it has a holder")) == (1, 1), log
+        assert log.count("it has a holder") == 1, log
 
         [failure] = [one for one in facts(store)["failed_registrations"] if "it has a holder" in one["error"]]
         assert (failure["status"], facts(store)["registers"]) == (409, True)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import json
-import subprocess
 import uuid
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import needs
 import psycopg
 import sqlalchemy as sa
 from concordat_sdk import Participants, Reply
@@ -71,7 +69,16 @@ def send(service: Participants, operation: str, xid: str = "", headers: dict | N
     return service.serve("POST", f"/v1/branches/{xid or uuid.uuid4()}/0/{operation}", headers or {}, body.encode())
 
 
-def released(path: str) -> str:
-    """The text of a file in version 0.4.0."""
-    needs.history("e141d34")
-    return subprocess.check_output(["git", "show", f"e141d34:{path}"], cwd=SOURCE, text=True)
+def leave_branch_on_old_tables(database: psycopg.Connection, work: str = "SELECT 1") -> None:
+    """Replaces Concordat's tables by those of version 0.8.0, and prepares a branch as a service of that version."""
+    for (drop,) in database.execute(
+        "SELECT 'DROP ROUTINE IF EXISTS ' || oid::regprocedure FROM pg_proc WHERE proname ~ '^concordat_' "
+        "UNION ALL SELECT 'DROP TABLE IF EXISTS ' || tablename FROM pg_tables WHERE tablename ~ '^concordat_'"
+    ).fetchall():
+        database.execute(f"{drop} CASCADE")
+    for path in sorted((SOURCE / "migrations/participant").glob("*.up.sql"))[:34]:
+        database.execute(path.read_text())
+    database.execute("SELECT concordat_enter('left', 0, %s, 'null', NULL)", ['{"participant": "a", "epoch": 1}'])
+    database.execute("BEGIN")
+    [ending] = database.execute("SELECT concordat_claim('left', 0, false)").fetchone()
+    database.execute(f"{work}; {ending}; ROLLBACK")

@@ -104,14 +104,6 @@ def test_one_failed_commit_changes_no_other_answer(stored, database):  # noqa: F
     assert 'outcomes_total{outcome="committed"} 6' in service.metrics()
 
 
-def test_a_database_without_blockers_gets_no_prepares_in_batches(empty_url):
-    service = orders_on(empty_url, batches=True)
-    with psycopg.connect(empty_url, autocommit=True) as database:
-        database.execute(schema_sql())
-        database.execute("DROP FUNCTION concordat_blockers")
-    assert (service.problem(), service.reply_headers) == (None, {"Concordat-Batch": "requests"})
-
-
 @pytest.mark.usefixtures("patient_batches")
 def test_one_failed_asynchronous_commit_changes_no_other_answer(url, database):
     xids = sorted(uuid.uuid4().hex for _ in range(9))

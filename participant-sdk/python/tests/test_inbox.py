@@ -234,23 +234,27 @@ def test_an_unknown_record_is_reported(shop, caplog):
 
 
 @on_both_servers
-def test_the_rights_of_the_last_release_keep_working(shop, caplog, monkeypatch):
+def test_old_privileges_are_refused_until_the_grant(shop):
     if shop.is_mysql:
         shop.server.create_user("modest", "EXECUTE")
     else:
         shop.sql("CREATE ROLE modest LOGIN")
     for table in ("concordat_inbox", "concordat_inbox_position"):
         shop.sql(f"GRANT ALL ON {table} TO modest")
-    store = SQLAlchemyStore(sa.create_engine(shop.app.engine.url.set(username="modest"), poolclass=sa.NullPool))
+    engine = sa.create_engine(shop.app.engine.url.set(username="modest"))
     record = record_at(0, time_ms=int(time.time() * 1000), headers={"id": b"\xff\0"})
-    with pytest.raises(RuntimeError, match="concordat schema apply"):
-        shop.once(record, events=Events(store, strict=True))
-    assert [shop.once(record, events=Events(store)) for _ in range(2)] == [True, False]
-    assert caplog.text.count("concordat schema apply") == 1
+    events = Events(SQLAlchemyStore(engine))
+    with pytest.raises(RuntimeError, match=r"older than version 0\.9\.0"):
+        events.once(shop.consumer, record, lambda *_: pytest.fail("the effect has run"))
     shop.sql(f"GRANT ALL ON {'shop.*' if shop.is_mysql else 'ALL TABLES IN SCHEMA public'} TO modest")
-    monkeypatch.setattr("concordat_sdk._internal.revisions.LONGEST_AGE", 0)
-    assert not shop.once(record | {"offset": 1}, events=Events(store))
-    assert shop.sql(f"SELECT 1 FROM concordat_inbox_id WHERE consumer = '{shop.consumer}'")
+
+    def is_handled():
+        with contextlib.suppress(RuntimeError):  # a pooled session of MySQL fails once more
+            return shop.once(record, events=events)
+
+    assert is_handled() or is_handled()
+    assert not shop.once(record, events=events)
+    engine.dispose()
 
 
 def start_cursor(shop, id_of=None, first=0):

@@ -151,8 +151,8 @@ def test_old_functions_name_the_remedy(empty_url):
         for path in sorted((SOURCE / "migrations/participant").glob("*.up.sql"))[:16]:
             database.execute(path.read_text())
     with JoinedRehearsal(service := orders_on(empty_url, name="orders")):
-        assert "need newer functions" in service.problem()
-        with pytest.raises(Aborted, match="need newer functions"), service.transaction():
+        assert "older than version 0.9.0" in service.problem()
+        with pytest.raises(Aborted, match="older than version 0.9.0"), service.transaction():
             pytest.fail("the block has run")
 
 

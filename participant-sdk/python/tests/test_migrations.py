@@ -19,9 +19,8 @@ import sqlalchemy as sa
 from concordat_sdk import Client, Participants
 from concordat_sdk.httpx import instrument
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
-from concordat_sdk.testing import Rehearsal
 from stack import wait_until
-from support import SOURCE, engine_of, prepared
+from support import SOURCE, engine_of, leave_branch_on_old_tables, prepared
 
 PROJECT = Path(__file__).parent / "project"
 ENV = """
@@ -143,14 +142,12 @@ def test_a_django_project_is_deployed(environment, empty_url, node):
         assert "notified anna" in output[0]  # the stop has asked for the outcome, and run on_commit
         assert database.execute("SELECT balance::text FROM bank_account").fetchall() == [("99.90",)]
 
-        database.execute("CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 35'")
-        database.execute("DELETE FROM concordat_schema_version WHERE version > 35")
         service = Participants(SQLAlchemyStore(engine_of(empty_url, poolclass=sa.NullPool)))
-        service.on("bank")(lambda session, _: session.execute(sa.text("UPDATE bank_account SET balance = 0")))
-        Rehearsal(service).prepare("bank", None)
+        leave_branch_on_old_tables(database, "UPDATE bank_account SET balance = 0")
+        assert "older than version 0.9.0" in service.problem()
         manage(environment, "migrate", "bank", "zero")
         assert prepared(database) == []
-        assert database.execute("SELECT concordat_revision()").fetchone()[0] > 35
+        assert service.problem() is None
 
 
 def test_a_django_project_joins_with_settings_alone(environment, database, coordinators, tmp_path):

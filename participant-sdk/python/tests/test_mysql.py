@@ -341,17 +341,6 @@ def test_a_redirect_after_a_write_has_a_receipt(store, lamps):
     assert (answer.status_code, "Concordat-Steps" in answer.headers, lamps()) == (302, True, 9)
 
 
-def test_old_procedures_name_the_remedy(server):
-    server.create_database("old")
-    server.apply_schema("old")
-    server.execute("old", "DROP PROCEDURE concordat_open_part_20")
-    service = Participants(MySQLStore(connector(server, database="old")), name="shop")
-    with JoinedRehearsal(service) as caller:
-        answer = endpoint_of(service).post("/200", headers=caller.headers)
-        assert (answer.status_code, "concordat schema apply" in answer.json["detail"]) == (503, True)
-        assert service.problem() is None
-
-
 def test_endpoints_without_xa_work_but_do_not_join(store, lamps, caplog):
     service = Participants(store, name="shop", prepared_transactions=False)
     client, reason = endpoint_of(service), "endpoints need prepared transactions to join: this service has switched"

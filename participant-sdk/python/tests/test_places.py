@@ -179,13 +179,3 @@ def test_only_the_same_prepare_gets_the_answer_of_the_first(url):
     admissions.end(first, vote := Reply(200, "the vote"))
     assert (json.loads(given_up.waiting.result(0).body)["reason"], latest.waiting.result(0)) == ("still running", vote)
     assert admit().may_run
-
-
-def test_old_functions_cause_no_error_and_newer_ones_need_no_restart(empty_url):
-    service = orders_on(empty_url)
-    with psycopg.connect(empty_url, autocommit=True) as database:
-        database.execute(schema_sql())
-        database.execute("ALTER FUNCTION concordat_blockers RENAME TO hidden")
-        assert (service.problem(), run(service._runtime.database._blockers())) == (None, Answer())
-        database.execute("ALTER FUNCTION hidden RENAME TO concordat_blockers")
-    assert service._runtime.branches._blockers.ask().result() == Answer(is_known=True)

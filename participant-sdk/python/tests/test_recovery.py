@@ -16,7 +16,7 @@ from concordat_sdk.recovery import Recovery
 from concordat_sdk.registration import check_url
 from concordat_sdk.store import run
 from stack import wait_until
-from support import Node, orders_on, prepared, rows, send
+from support import Node, leave_branch_on_old_tables, orders_on, prepared, rows, send
 
 
 def prepare(service: Participants, order: str, **context: object) -> str:
@@ -169,3 +169,13 @@ def test_an_unspecified_address_needs_coordinators_on_this_machine(own: str) -> 
     check_url(own, ["http://localhost:1", "http://[::1]:1"])
     with pytest.raises(ValueError, match="set url"):
         check_url(own, ["http://127.0.0.1:1", "http://c1.invalid"])
+
+
+def test_recovery_during_a_migration_ends_a_branch_on_old_tables(empty_url, node):
+    service = orders_on(empty_url, coordinators=[node.url], grace=0)
+    node.answers = [(200, {"outcome": "aborted"})]
+    with psycopg.connect(empty_url, autocommit=True) as database:
+        leave_branch_on_old_tables(database)
+        assert (len(prepared(database)), "older than version 0.9.0" in service.problem()) == (1, True)
+        with service.recovering():
+            wait_until(lambda: not prepared(database), "recovery ends the branch")

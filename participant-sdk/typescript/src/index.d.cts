@@ -385,7 +385,7 @@ export interface OnceOptions {
   logAppendTime?: boolean;
   /** For how long the inbox keeps ids. Default: 8. */
   keepDays?: number;
-  /** Rejects instead of warning: with `UnknownRecord`, and on an old schema. */
+  /** Rejects with `UnknownRecord` instead of warning. */
   strict?: boolean | undefined;
   /** Default: `console`. */
   log?: Log | undefined;

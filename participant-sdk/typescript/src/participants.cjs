@@ -212,10 +212,10 @@ class Participants {
 
   async #installationProblem() {
     const { database, functions, store } = this.#protocol;
-    const other = (await secretProblem(this.#secretFile)) ?? (await database.problem(functions.reservations.size > 0));
+    const other = (await secretProblem(this.#secretFile)) ?? (await database.problem());
     const problem = (await hookProblem(store)) ?? other; // some hooks show only after the first connection
     if (problem || functions.joined.size === 0) return problem;
-    return this.#groups || this.#options.coordinators.length > 0 ? database.joiningProblem() : NO_COORDINATORS;
+    return this.#groups || this.#options.coordinators.length > 0 ? undefined : NO_COORDINATORS;
   }
 
   #warnings() {

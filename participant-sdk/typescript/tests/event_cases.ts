@@ -24,7 +24,7 @@ import {
 } from "concordat-sdk";
 import type { ConsumedRecord } from "concordat-sdk/kafka";
 import { Rehearsal } from "concordat-sdk/testing";
-import { recorder } from "./database.js";
+import { recorder, until } from "./database.js";
 import type { Application } from "./scene_stores.js";
 
 const load = createRequire(createRequire(import.meta.url).resolve("concordat-sdk"));
@@ -165,8 +165,8 @@ export const testEvents = (
       assert.match(log.lines.join("\n"), /^.*offset 3 of order\[0\].*concordat inbox settle.*$/);
     });
 
-    await t.test("the rights of the last release keep working", async (t) => {
-      const [username, log, { password }] = [`old_${name}`, recorder(), new URL(url)];
+    await t.test("old privileges are refused", async (t) => {
+      const [username, { password }] = [`old_${name}`, new URL(url)];
       await cells(`CREATE USER ${username}${isMysql ? ` IDENTIFIED BY '${password}'` : ""}`);
       if (isMysql) await cells(`GRANT EXECUTE ON * TO ${username}`);
       for (const table of ["inbox", "inbox_position"]) await cells(`GRANT ALL ON concordat_${table} TO ${username}`);
@@ -175,18 +175,18 @@ export const testEvents = (
       t.after(() => cells(`${isMysql ? "" : `DROP OWNED BY ${username}; `}DROP USER ${username}`));
       await old.connect?.();
       const record = { ...recordAt(0), timestamp: Date.now(), headers: { id: new Uint8Array([0, 255]) } };
-      await assert.rejects(once(old.store, username, record, nothing, { strict: true }), /schema apply/);
-      const isNew = () => once(old.store, username, record, nothing, { log });
-      assert.deepEqual([await withTransaction(old.store, isNew), await isNew(), log.lines.length], [true, false, 1]);
-      assert.equal(await once(store, username, { ...record, offset: 1 }, nothing), false);
+      const isNew = () => once(old.store, username, record, () => assert.fail("the effect has run"));
+      await assert.rejects(isNew(), /older than version 0\.9\.0/);
+      await assert.rejects(withTransaction(old.store, isNew), /older than version 0\.9\.0/);
+      await cells(`GRANT ALL ON ${isMysql ? "*" : "ALL TABLES IN SCHEMA public"} TO ${username}`);
+      await until(() => once(old.store, username, record, nothing).catch(() => false));
+      assert.equal(await once(store, username, record, nothing), false);
     });
 
     await t.test("only failures of the record count as attempts", async () => {
       const consumer = randomUUID();
       const cursor = new Cursor(store, { name: consumer, maxAttempts: 1, log: recorder() }, "order", 0);
-      await cursor.resume();
-      assert.equal(cursor.offset, null);
-      await cursor.resume("0");
+      await cursor.locate({ offset: "0" });
       if (isMysql)
         await cells("CREATE PROCEDURE IF NOT EXISTS fail(n int) SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = n");
       const outages = isMysql
@@ -197,7 +197,8 @@ export const testEvents = (
       const poison = running(...(isMysql ? [insert("d")] : deferred));
       for (const effect of [...outages.map((sql) => running(sql)), running(insert("d")), fail, fail, poison, poison]) {
         const value = effect === poison ? Buffer.alloc(9_000_000) : bytes("ff");
-        await cursor.take({ ...recordAt(cursor.offset), key: null, value }, effect).catch(() => cursor.resume());
+        const record = { ...consumed(Number(cursor.offset), "a"), key: null, value, headerEntries: [] };
+        await cursor.take(record, effect).catch(() => cursor.locate(cursor));
       }
       const parked = `SELECT payload FROM concordat_inbox_parked WHERE consumer = '${consumer}' ORDER BY record_offset`;
       assert.deepEqual([cursor.offset, await cells(parked)], ["3", [bytes("ff"), null]]);

@@ -303,10 +303,6 @@ test("a service without functions registers, and names what it lacks", () => {
       await assert.rejects(alone!.joining("stock").transaction(assert.ifError), /^NotBegun: .*set `coordinators`/);
       assert.match((await alone!.problem())!, /set `coordinators`/);
       known!.joining("stock");
-      await pool.query("ALTER FUNCTION concordat_open_part RENAME TO hidden");
-      const problem = await known!.problem();
-      await pool.query("ALTER FUNCTION hidden RENAME TO concordat_open_part");
-      assert.match(problem!, /newer SQL functions: run schemaSql/);
       known!.start();
       await until(async () => !(await known!.problem()));
       await Promise.all([alone!.stop(), known!.stop()]);

@@ -58,7 +58,8 @@ async function node(context: TestContext) {
     if (body.locks?.[0].name === "busy") return;
     const locks = body.locks?.map((one: object) => ({ ...one, token: 7 }));
     const token = request.method === "GET" && Math.ceil(++reads / 2);
-    response.end(JSON.stringify({ session: "s", state: "held", claims, locks, token, holders: [{ owner: "a" }] }));
+    const lock = { token, version: `v${token}`, holders: [{ owner: "a" }] };
+    response.end(JSON.stringify({ session: "s", state: "held", claims, locks, ...lock }));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const coordinators = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];

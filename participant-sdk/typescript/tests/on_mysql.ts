@@ -294,18 +294,6 @@ await test("a store whose library lacks a private hook takes no work", async (t)
   }
 });
 
-await test("a database without the newest procedures names the remedy, and its functions work", async (t) => {
-  const old = new Mysql2Store(pool);
-  await pool.query("DROP PROCEDURE concordat_open_part_20");
-  t.after(() => pool.query("DROP PROCEDURE concordat_ready_1").then(() => installSchema(store)));
-  const joining = serviceOn(old).joining("shop");
-  await assert.rejects(
-    rehearseJoining([joining], () => joining.transaction(() => {})),
-    /concordat schema apply/,
-  );
-  assert.equal(await step(old, () => withTransaction(old, () => 7)), 7);
-});
-
 await test("streams and callbacks of a pool take part", async () => {
   const [joining, id, core] = [serviceOn(store).joining("shop"), randomUUID(), pool.pool];
   const work = async () => {

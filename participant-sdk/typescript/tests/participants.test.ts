@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -15,6 +17,7 @@ import {
   currentBranch,
   once,
   publish,
+  withRecovery,
   type ParticipantOptions,
   type Store,
 } from "concordat-sdk";
@@ -308,22 +311,26 @@ test("readiness names autocommit, and another kind of database", async () => {
   );
 });
 
-test("with the functions of 0.4.0 the service works, warns once, and notices the upgrade", () =>
+test("a restore of old tables stops the work, but not the recovery of a migration", () =>
   withOrders(async () => {
-    const [[current]] = (await rows("SELECT pg_get_functiondef('concordat_ready'::regproc)")) as [[string]];
-    const [log, nothing] = [recorder(), () => {}];
-    const service = serviceWith(place, { log });
-    await pool.query(current.replace("'version', 2", "'version', 1"));
+    const [[current]] = (await rows("SELECT pg_get_functiondef('concordat_revision'::regproc)")) as [[string]];
+    const service = serviceWith(place);
+    const group = createServer((_, response) => response.end('{"outcome": "committed"}')).listen(0, "127.0.0.1");
+    await new Promise((resolve) => group.on("listening", resolve));
+    const coordinators = [`http://127.0.0.1:${(group.address() as AddressInfo).port}`];
+    const body = { operation: "prepare", epoch: 1, participant: "orders", payload: ORDER, coordinators };
+    const prepare = async () => (await service.carryOut("prepare", randomUUID(), 0, body)).status;
+    assert.equal(await prepare(), 200);
+    await pool.query(current.replace(/SELECT \d+/, "SELECT 34"));
     try {
-      assert.deepEqual([await service.problem(), await service.problem()], [undefined, undefined]);
-      await rehearse(service, async (rehearsal) => (await rehearsal.prepare("orders", ORDER)).commit());
-      service.reservation("seats", { reserve: nothing, confirm: nothing, release: nothing });
-      await assert.rejects(new Rehearsal(service).step("seats", null), /reservations need newer SQL functions/);
+      assert.match((await service.problem())!, /older than version 0\.9\.0/);
+      assert.equal(await prepare(), 503);
+      await withRecovery(new PgStore(pool), () => until(async () => (await rows()).length === 1), { grace: 0 });
     } finally {
       await pool.query(current);
+      group.close();
     }
-    await new Rehearsal(service).step("seats", null);
-    assert.match(log.lines.join("\n"), /^.*those of 0.4.0.*$/);
+    assert.equal(await service.problem(), undefined);
   }));
 
 test("the wait for a pool without a time-out ends with a later call", (context) =>

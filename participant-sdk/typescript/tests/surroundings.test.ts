@@ -134,7 +134,7 @@ test("a caller's hooks do not wait for recovery if another replica gets the deci
     const work = () => rows(insert("a")).then(() => currentBranch().afterCommit(hook));
     await rehearseJoining([joining], () => joining.transaction(work));
     assert.equal(hook.mock.callCount(), 1);
-    assert.ok(poll.mock.calls.some((call: any) => call.arguments[2]?.length === 1));
+    assert.ok(poll.mock.calls.some((call: any) => call.arguments[1]?.length === 1));
   }));
 
 for (const sql of ["SELECT id FROM orders FOR UPDATE", `${insert("b")};SELECT id FROM orders`])

@@ -225,28 +225,19 @@ def test_a_consumer_catches_up_with_what_happened_while_it_was_stopped(scenes):
     assert sorted(scenes.shipments()) == sorted(orders)
 
 
-def test_a_consumer_is_upgraded_before_its_schema(scenes):
-    """The schema of 0.6.0 stores no headers, so its parked record is read again from Kafka."""
-    scenes.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO shop")
-    scenes.sql(released.text(released.commit_of("0.6.0"), "migrations/participant.sql"))
-    scenes.sql(f"{SHIPMENT}; GRANT ALL ON ALL TABLES IN SCHEMA public TO shop")
-    scenes.send("unknown")
+@pytest.mark.parametrize("age", ["tables", "privileges"])
+def test_a_consumer_waits_for_newer_tables_and_privileges(scenes, age):
+    if age == "tables":
+        scenes.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO shop")
+        scenes.sql(released.text(released.commit_of("0.8.0"), "migrations/participant.sql"))
+        scenes.sql(f"{SHIPMENT}; GRANT ALL ON ALL TABLES IN SCHEMA public TO shop")
+    else:
+        scenes.sql("REVOKE ALL ON concordat_inbox_state, concordat_inbox_retry FROM shop")
+    scenes.send("waiting")
     scenes.consumer.start()
-    scenes.ship("with the old schema")
-    assert scenes.count("concordat_inbox_parked") == 1
-    scenes.wait_for_log("concordat schema apply")
+    scenes.wait_for_log(r"older than version 0\.9\.0\. As the tables' owner, run: concordat schema apply --grant")
+    assert (scenes.shipments(), scenes.count("concordat_inbox_cursor")) == ([], 0)
+    scenes.concordat("schema", "apply", "--grant", "service=shop")
+    scenes.wait_for_shipment("waiting")
     scenes.shop.stop()
-
-    scenes.concordat("schema", "apply")
-    scenes.consumer.start()
-    scenes.ship("with the old grants")
-    scenes.shop.stop()
-
-    scenes.sql(printed_grants())
-    scenes.sql("ALTER TABLE shipment DROP CONSTRAINT known")
-    scenes.inbox("retry")
-    scenes.consumer.start()
-    scenes.ship("with the new grants")
-    scenes.wait_for_shipment("unknown")
-    scenes.shop.stop()
-    assert (len(scenes.shipments()), scenes.health("parked")) == (4, 0)
+    assert (scenes.shipments(), scenes.health("parked")) == (["waiting"], 0)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
@@ -31,13 +30,10 @@ PING = "SELECT 1"
 class SchemaInfo:
     """The result of concordat_ready()."""
 
-    version: int
     schema: str
     prefix: str  # the database's share of the ids of prepared transactions
     confirm: bool  # answers must wait for a synchronous standby
     refusal: str | None  # why the service prepares no transaction
-    identity: bool = False  # the database keeps ids and uses
-    claim: tuple[str, ...] = ()  # the result of concordat_claim_statements(), kept for compatibility
 
 
 class Attempt(ABC):
@@ -139,7 +135,7 @@ class Database(ABC):
         self._identity = Identity(self._identify)
         self._doubts = Doubts(settings.strict)
         self._is_part: Callable[[str, int], bool] = lambda _xid, _branch: False  # that this process has prepared
-        self._lacks_blockers = False  # the schema is older than concordat_blockers()
+        self._is_migrating = False  # only recovery runs: it must end the branches that block the upgrade of old tables
 
     def _inner(self, server: Server, work: WorkState, *, is_function: bool = False) -> InnerTransactions:
         return InnerTransactions(server, work, self._connections._scheduler, is_function=is_function)
@@ -149,10 +145,8 @@ class Database(ABC):
         if work is not None:
             work.fenced.add(lock)
 
-    async def _identify(self, earlier: str) -> str | None:
-        if self.info and not self.info.identity:
-            await self._read_info()  # a migration may have run
-        return str(await self._decide("identify", earlier)) if (await self.schema_info()).identity else None
+    async def _identify(self, earlier: str) -> str:
+        return str(await self._decide("identify", earlier))
 
     async def _facts(self) -> str:
         """Returns the result of concordat_facts()."""
@@ -162,9 +156,6 @@ class Database(ABC):
         """Returns the reply if an abort must not go on. MySQL's procedures check that as they abort."""
         return None
 
-    async def _look_for_blockers(self) -> None:
-        """Sets `_lacks_blockers`."""
-
     async def _blockers(self) -> Answer:
         """Asks which prepared transactions keep others waiting."""
         return Answer()
@@ -173,17 +164,9 @@ class Database(ABC):
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""
         refusals = self._connections._refusals
         problem = await self._read_info()
-        if not problem:
-            with contextlib.suppress(Exception):  # the last result stays
-                await self._look_for_blockers()
         if problem and self._connections._refusals == refusals:  # a full server would not grant them again
             await self._connections.close_idle()  # a corrected setting or a fail-over needs new sessions
         return self.store.configuration_problem() or problem
-
-    @property
-    def is_current(self) -> bool:
-        """Whether the database is known to have the SQL for ballots and reservations."""
-        return self.info is not None
 
     async def schema_info(self) -> SchemaInfo:
         """Returns the last known state of the schema. Raises Unavailable if there is none."""
@@ -191,10 +174,6 @@ class Database(ABC):
         if self.info is None:
             raise Unavailable(problem)
         return self.info
-
-    async def joining_problem(self) -> str | None:
-        """Returns what the schema lacks for joined work, or None."""
-        return None
 
     async def is_alive(self, tx: Any) -> bool:
         """Tells whether the server still answers on the connection of `tx`."""
@@ -275,7 +254,7 @@ class Database(ABC):
 
     @abstractmethod
     async def _read_info(self) -> str | None:
-        """Sets `info` if the database answers. Returns the problem."""
+        """Sets `info` if the database answers, or clears it if the schema is too old. Returns the problem."""
 
     @abstractmethod
     async def _decide(self, name: str, *values: Value) -> Any:

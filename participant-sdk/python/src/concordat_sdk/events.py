@@ -48,7 +48,7 @@ class Events(_Events, Generic[Tx]):
 
     `keep_days` is the time for which concordat_inbox_maintain() keeps ids. `metrics()` returns Prometheus text.
     `max_payload_bytes` is 900,000 by default. `strict` turns these warnings into errors: a record that the inbox cannot
-    judge, an old schema, a reserved header, an event outside a transaction, and a payload just above the limit.
+    judge, a reserved header, an event outside a transaction, and a payload just above the limit.
     """
 
     def __init__(

@@ -103,8 +103,6 @@ class Inquiry:
 
     async def _run_ballot(self, branch: Mapping[str, Any], overdue_ms: int) -> str | None:
         """Carries the messages of a ballot. The SQL functions make its decisions."""
-        if not self._database.is_current:
-            return None
         step = await self._database.propose(branch["xid"], branch["branch"], overdue_ms)
         if "requests" in step:
             self._metrics.record(metrics.BALLOTS)

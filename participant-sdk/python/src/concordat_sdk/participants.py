@@ -19,8 +19,6 @@ from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, run, uninterrupted
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.options import Options, Settings
-from concordat_sdk.recovery import Recovery
-from concordat_sdk.runtime import Runtime
 from concordat_sdk.service import Service
 from concordat_sdk.store import Adapter, AsyncStore, Store, Tx
 
@@ -76,8 +74,7 @@ class Participants(Service[Tx]):
     @contextlib.contextmanager
     def recovering(self) -> Iterator[None]:
         """Ends prepared branches in doubt during the block, for a process that only migrates. It does not register."""
-        recovery = Recovery(Runtime(self._store, self._settings, self._functions, self.metrics), serves=False)
-        recovery.start()
+        recovery = self._start_for_migration()
         try:
             yield
         finally:
@@ -202,8 +199,7 @@ class AsyncParticipants(Service[Tx]):
     @contextlib.asynccontextmanager
     async def recovering(self) -> AsyncIterator[None]:
         """Ends prepared branches in doubt during the block, for a process that only migrates. It does not register."""
-        recovery = Recovery(Runtime(self._store, self._settings, self._functions, self.metrics), serves=False)
-        recovery.start()
+        recovery = self._start_for_migration()
         try:
             yield
         finally:

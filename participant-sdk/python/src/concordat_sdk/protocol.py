@@ -8,22 +8,19 @@ from dataclasses import replace
 
 from concordat_sdk import errors, metrics
 from concordat_sdk._internal import standby
-from concordat_sdk.calls import COMMITTED, FIRST_UNDO_BRANCH, Call, Reply, later, member, rejection
+from concordat_sdk.calls import COMMITTED, Call, Reply, later, member, rejection
 from concordat_sdk.concurrency import Scheduler, pause
-from concordat_sdk.database import INSTALL, Database
+from concordat_sdk.database import Database
 from concordat_sdk.entries import Entries
 from concordat_sdk.errors import Conflict, Refused, TryLater, Unavailable, describe, error_code, first_line, message
 from concordat_sdk.functions import Function, Functions, Reservation
 from concordat_sdk.open_branches import OpenBranches
 from concordat_sdk.work import ReservationWork, Stage, Work
 
-__all__ = ["FIRST_UNDO_BRANCH", "OLD_FUNCTIONS", "Call", "Protocol", "Refused", "Reply"]
-
 log = logging.getLogger("concordat")
 
 YES = Reply(200, '{"status": 200, "vote": "yes"}')
 _YES_BEGINS = YES.body[:-1]
-OLD_FUNCTIONS = f"reservations need newer functions of Concordat: {INSTALL}"
 UNAVAILABLE_SECONDS = 0.25
 VOTE_PAUSES_MS = (1, 2, 4, 8, 16, 32, 64)
 
@@ -203,10 +200,10 @@ class Protocol:
         return await self._database.answer(call, reason, error)
 
     async def _serve_reservation(self, call: Call, reservation: Reservation) -> Reply:
-        if not self._database.is_current:
-            problem = await self._database.check()
-            if not self._database.is_current:
-                return later(problem or OLD_FUNCTIONS, 1)
+        try:
+            await self._database.schema_info()
+        except Unavailable as error:
+            return later(str(error), 1)
         if call.operation == "prepare":
             return await self._reserve(call, reservation)
         if call.operation != "commit-one-phase":

@@ -115,7 +115,7 @@ class Recovery:
 
     async def poll_reservations(self) -> None:
         """Confirms or releases the reservations in doubt. That opens the pool, which workers must not inherit."""
-        if self._runtime.functions.reservations and self._runtime.database.is_current and not forks.is_master():
+        if self._runtime.functions.reservations and self._runtime.database.info and not forks.is_master():
             await self._attempt("tasks", "reservations in doubt", self._end_reservations())
 
     async def _repeat(self, poll: Callable[[], Awaitable[None]]) -> None:

@@ -8,7 +8,6 @@ from typing import Any, Literal, TypeVar
 
 from concordat_sdk import codec
 from concordat_sdk._internal import numbers, outages
-from concordat_sdk.errors import CONFLICT_MARK
 
 T = TypeVar("T")
 
@@ -36,10 +35,7 @@ class Aborted(TransactionError):
     @property
     def is_conflict(self) -> bool:
         """Whether another transaction was in the way, so that the same work may succeed under a new xid."""
-        if self._conflict is not None:
-            return self._conflict
-        # Nodes before 0.5.0 say it only in the text, directly after the participant's name.
-        return self.reason.partition(": ")[2].startswith(CONFLICT_MARK)
+        return bool(self._conflict)
 
 
 class OutcomeUnknown(TransactionError):
@@ -114,8 +110,7 @@ def read_status(xid: str, answer: Mapping[str, Any]) -> Status:
     completed = outcome != "undecided" and answer.get("state", outcome) == outcome
     results = numbers.for_types(_results_in(answer))
     reason = (answer.get("detail") or answer.get("reason") or "") if outcome == "aborted" else ""
-    conflict = answer.get("conflict", None if answer.get("reason") == "participant_refused" else False)
-    is_conflict = outcome == "aborted" and Aborted(xid, reason, conflict).is_conflict
+    is_conflict = outcome == "aborted" and bool(answer.get("conflict"))
     return Status(xid, outcome, completed, results, reason, is_conflict, dict(answer))
 
 

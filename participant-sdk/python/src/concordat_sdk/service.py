@@ -26,7 +26,6 @@ from concordat_sdk.functions import Function, Functions, Reservation
 from concordat_sdk.joining.member import NO_COORDINATORS, Member
 from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.options import Settings
-from concordat_sdk.protocol import OLD_FUNCTIONS
 from concordat_sdk.recovery import Recovery
 from concordat_sdk.registration import check_url
 from concordat_sdk.runtime import Runtime
@@ -38,7 +37,6 @@ Decorated = TypeVar("Decorated", bound=Callable[..., Any])
 Incoming: TypeAlias = Call | list[Call | Reply] | Reply  # a call, a batch, or the rejection of either
 NOT_DONE = {409: "refused", 500: "unknown", 503: "later"}
 OUTER_TRANSACTION = "the work of a branch needs a transaction of its own, but this thread is inside another one"
-_PREPARES = "Concordat-Batch-Prepares"
 HOOK_SECONDS = 60  # that a test waits for hooks
 
 _services: weakref.WeakSet[Service[Any]] = weakref.WeakSet()
@@ -56,7 +54,9 @@ class Service(Generic[Tx]):
         if not isinstance(settings.coordinators, str):  # start() rejects a string
             settings = replace(settings, coordinators=list(settings.coordinators))
         self.metrics = metrics.Metrics(metrics.SERVICE_SERIES)
-        self.reply_headers = {"Concordat-Batch": "requests", _PREPARES: "1"} if settings.batches else {}
+        self.reply_headers = (
+            {"Concordat-Batch": "requests", "Concordat-Batch-Prepares": "1"} if settings.batches else {}
+        )
         self._outside_requests = contextvars.copy_context()  # each call of a batch gets a copy
         self._store = store
         self._settings = settings
@@ -181,6 +181,14 @@ class Service(Generic[Tx]):
             self._runtime._open_parts.has_stopped = False
             return True
 
+    def _start_for_migration(self) -> Recovery:
+        """Starts a recovery of its own, which serves no call and so accepts old tables."""
+        runtime = Runtime(self._store, self._settings, self._functions, self.metrics)
+        runtime.database._is_migrating = True
+        recovery = Recovery(runtime, serves=False)
+        recovery.start()
+        return recovery
+
     async def _log_problems(self) -> None:
         if problem := await self._own_problem():
             log.error("%s", problem)
@@ -205,12 +213,8 @@ class Service(Generic[Tx]):
         await branches.wait_for_hooks(max(end - time.monotonic(), 1))
 
     async def _own_problem(self) -> str | None:
-        database = self._runtime.database
-        problem = secret.secret_problem(self._settings.secret_file) or await database.check()
-        self._offer_prepares()
-        if self._settings.name and not problem:
-            problem = await database.joining_problem() if self._member.exchange("") else NO_COORDINATORS
-        return problem or (OLD_FUNCTIONS if self._functions.reservations and not database.is_current else None)
+        problem = secret.secret_problem(self._settings.secret_file) or await self._runtime.database.check()
+        return NO_COORDINATORS if self._settings.name and not problem and not self._member.exchange("") else problem
 
     async def _problem(self) -> str | None:
         recovery = self._recovery
@@ -241,8 +245,6 @@ class Service(Generic[Tx]):
         rejected = await identity.rejection(headers[HEADER.lower()])
         if identity.ids:
             self.reply_headers[HEADER] = identity.header
-        else:
-            self.reply_headers.pop(HEADER, None)
         return rejected or incoming
 
     async def _serve_incoming(self, incoming: Incoming, batches: Batches) -> Reply:
@@ -250,16 +252,7 @@ class Service(Generic[Tx]):
             return incoming
         if isinstance(incoming, Call):
             return await self._serve(incoming)
-        reply = await batches.answer(incoming)
-        self._offer_prepares()
-        return reply
-
-    def _offer_prepares(self) -> None:
-        """Without concordat_blockers(), a repeated prepare may find no place at another replica."""
-        if self._runtime.database._lacks_blockers:
-            self.reply_headers.pop(_PREPARES, None)
-        elif self._settings.batches:
-            self.reply_headers[_PREPARES] = "1"
+        return await batches.answer(incoming)
 
     async def _serve(self, call: Call) -> Reply:
         return await self._serve_admitted(self._runtime._admissions.admit(call))

@@ -75,7 +75,7 @@ class Consumer {
         log.warn(`concordat: consumer ${name} waits for Kafka: ${describeKafkaError(error)}`);
     };
     const stopRefreshing = repeat(() => client.refresh().catch(warn), REFRESH_INTERVAL);
-    const stopMeasuring = repeat(() => upkeep.measure(name, log), HEALTH_INTERVAL);
+    const stopMeasuring = repeat(() => upkeep.measure(name), HEALTH_INTERVAL);
     try {
       while (!this.#member.isStopped) {
         await this.#turn(handler);

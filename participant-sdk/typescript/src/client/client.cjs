@@ -6,15 +6,7 @@ const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
-const {
-  Aborted,
-  NotBegun,
-  OutcomeUnknown,
-  XID,
-  checkXid,
-  hasConflictMark,
-  markedBy,
-} = require("../shared/outcomes.cjs");
+const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, markedBy } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
 const { BLOCKER, checkNewXid, isReasonForgotten, nextXid, xidOfRun } = require("./runs.cjs");
@@ -262,7 +254,7 @@ class Client {
       outcome,
       completed: outcome !== "undecided" && (state === undefined ? status === 200 : state === outcome),
       reason: detail ?? reason,
-      isConflict: outcome === "aborted" && (conflict ?? (reason === "participant_refused" && hasConflictMark(detail))),
+      isConflict: outcome === "aborted" && conflict === true,
       results: Object.fromEntries(steps.map((one) => [one.step, one.result])),
       answer,
     };

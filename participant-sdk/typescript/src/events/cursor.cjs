@@ -3,7 +3,6 @@ const { explain, isStalePlan, showsLoss, summarize } = require("../shared/failur
 const { metricsOf } = require("../shared/metrics.cjs");
 const { asksToWait } = require("../shared/outcomes.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
-const { ignore } = require("../shared/waiting.cjs");
 const { inboxOf } = require("./inbox.cjs");
 const { Delivery } = require("./records.cjs");
 
@@ -27,12 +26,6 @@ const LONGEST_STATEMENT = 2 ** 24; // that all drivers send
 const OUTAGE_STATES = /^(25006|25P0[34]|28|3D|40|53|55P03|57|58|IN410)/;
 const MYSQL_CONFLICTS = [1020, 1205, 1206, 1213, 1969, 3024, 3101, 3572];
 const MYSQL_SHORTAGES = [3, 1021, 1030, 1037, 1040, 1041, 1114, 1180, 1203, 1226, 1792, 3100];
-/** @type {Record<string, string>} */
-const REASONS = {
-  lost: "the database has lost commits",
-  skipped: "another program has moved the group's offset past unprocessed records",
-  retry: "an operator retries parked records",
-};
 
 /** @param {Explanation} known */
 const isOutage = (known) =>
@@ -93,30 +86,10 @@ class Cursor {
   async locate({ offset = null, checkpoint = null, first = null, end = null, latestPartitions = null }) {
     const { log, name } = this.#settings;
     const values = [...this.#place, offset, checkpoint, first, end, latestPartitions];
-    const answer = await this.#inbox.upkeep.askIfInstalled("inbox_locate", values, log);
-    if (answer === undefined) {
-      if (first && this.offset && BigInt(this.offset) < BigInt(first))
-        log.error(`${this.name} cannot read offsets ${this.offset} to ${BigInt(first) - 1n}: Kafka has deleted them`);
-      await this.resume(offset ?? (latestPartitions === null ? first : null), checkpoint);
-      return this.offset === null ? this.resume(end, null) : undefined;
-    }
-    const { reason, message, ...found } = parseAnswer(answer);
+    const { reason, message, ...found } = parseAnswer(await this.#inbox.ask("inbox_locate", values));
     [this.offset, this.checkpoint, this.hasRetries] = [found.offset, found.checkpoint, Boolean(found.has_retries)];
     if (message) log[reason === "deleted" ? "error" : "warn"](`${this.name} ${message}`);
     if (reason === "lost") metricsOf(this.#store).count("rewinds", name);
-  }
-
-  /**
-   * Does the work of locate() on the schema of 0.6.0. Changes nothing if neither the caller nor the
-   * database has an offset.
-   */
-  async resume(offset = this.offset, checkpoint = this.checkpoint) {
-    const answer = await this.#inbox.ask("inbox_resume", [...this.#place, offset, checkpoint]);
-    if (answer === null) return;
-    const [reason = "", start = null, next = null] = String(answer).split(" ");
-    [this.offset, this.checkpoint] = [start, next];
-    if (REASONS[reason]) this.#settings.log.warn(`${this.name} reads from offset ${start}, because ${REASONS[reason]}`);
-    if (reason === "lost") metricsOf(this.#store).count("rewinds", this.#settings.name);
   }
 
   /** Processes a record, or parks it after the last attempt. @param {ConsumedRecord} message @param {(tx: any) => unknown} effect */
@@ -169,7 +142,10 @@ class Cursor {
   async fail(reason, record) {
     const blamed = record ? [String(record.offset), String(record.timestamp)] : [null, null];
     const values = [...this.#place, ...blamed, reasonBytes(reason)];
-    return Boolean(await this.#inbox.upkeep.askIfInstalled("inbox_fail", values, this.#settings.log).catch(ignore));
+    return this.#inbox.ask("inbox_fail", values).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** Applies one parked record from its row, if an operator has asked for that. @param {Handler<any>} handler */
@@ -204,7 +180,7 @@ class Cursor {
    * @returns {{ delivery: Delivery, failInstead?: () => Promise<never> }}
    */
   #identify(message) {
-    const [[name, topic, partition], settings] = [this.#place, this.#settings];
+    const [[name], settings] = [this.#place, this.#settings];
     const record = { ...message, headers: [message.headerEntries] };
     const options = { ...settings, logAppendTime: message.isAppendTime };
     try {
@@ -226,12 +202,10 @@ class Cursor {
     let room = (Math.min(Number(packet || Infinity), LONGEST_STATEMENT) - 8192) / 2;
     const parts = [delivery.id, key, value].map((part) => ((room -= part?.length ?? 0) >= 0 ? part : null));
     const values = [...delivery.place, ...parts, reasonBytes(this.#failed.reason)];
-    if (!this.#inbox.upkeep.hasOldSchema) {
-      // A row without headers is incomplete, so its retry reads the record from Kafka.
-      const headers = JSON.stringify(message.headerEntries.map((pair) => pair.map(toHex)));
-      const rest = [Number(message.isAppendTime), headers.length <= room ? headers : null];
-      await this.#inbox.call(tx, "inbox_park_record", [...values, ...rest]);
-    } else await this.#inbox.call(tx, "inbox_park", values);
+    // A row without headers is incomplete, so its retry reads the record from Kafka.
+    const headers = JSON.stringify(message.headerEntries.map((pair) => pair.map(toHex)));
+    const rest = [Number(message.isAppendTime), headers.length <= room ? headers : null];
+    await this.#inbox.call(tx, "inbox_park_record", [...values, ...rest]);
     return "parked";
   }
 }

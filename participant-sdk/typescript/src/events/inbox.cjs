@@ -1,17 +1,17 @@
 // Stores the id of a record in the transaction of its effect.
 const { revisionsOf } = require("../mysql/revisions.cjs");
-const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE, STANDBY_WAITS } = require("../postgres/statements.cjs");
+const { HAS_TABLES, PING, PROBE_NAME, READ_PROBE, SET_PROBE, STANDBY_WAITS } = require("../postgres/statements.cjs");
 const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { Unavailable } = require("../shared/errors.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { warnOfMisspellings } = require("../shared/options.cjs");
+const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_floor.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { LONGEST_STATEMENT } = require("../shared/stores/silence.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
-const { awaitQueries } = require("../shared/waiting.cjs");
-const { warnOnce } = require("../shared/warnings.cjs");
+const { awaitQueries, ignore } = require("../shared/waiting.cjs");
 const { Delivery } = require("./records.cjs");
 const { inSavepoint } = require("./savepoints.cjs");
 const { Upkeep } = require("./upkeep.cjs");
@@ -20,28 +20,26 @@ const { Upkeep } = require("./upkeep.cjs");
 
 /** @typedef {(tx: any) => unknown} Effect */
 
-const RECHECK_AFTER = 30_000;
-const MYSQL_MISSING = [1142, 1143, 1305, 1370]; // a procedure or a right
-const MAY_RECEIVE = "SELECT concordat_may_receive() AND $1::text = ''"; // without values some stores return nothing
+const MYSQL_DENIED = [1142, 1143, 1370];
+const MYSQL_HAS_TABLES =
+  "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'concordat_outcome'";
+// Without values some stores return nothing.
+const IS_CURRENT = `SELECT concordat_revision() >= ${POSTGRES_REVISION} AND concordat_may_receive()
+   AND has_table_privilege('concordat_inbox_state', 'UPDATE') AND has_table_privilege('concordat_inbox_retry', 'UPDATE')
+   AND has_table_privilege('concordat_inbox_retention', 'UPDATE') AND $1::text = ''`;
 const AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: begin a transaction";
-const OLD_SCHEMA =
-  "without concordat_receive() the inbox can repeat or skip records: " +
-  "run installSchema() or `concordat schema apply --database URL`, and grant the new tables";
 
 class UnknownRecord extends Error {
   name = "UnknownRecord";
 }
 
-/** The database lacks concordat_receive(), or the user lacks its rights. */
-class OldSchema extends Error {}
-
 class Inbox {
   #store;
   #revisions;
   #hasTransactions;
-  #canReceive = false;
+  /** On PostgreSQL: the tables and the privileges are new enough. */
+  #isCurrent = false;
   #hasAbandonedSessions = false;
-  #oldSince = -Infinity;
   /** The timers of a consumer's transactions whose handler is not running. @type {Map<unknown, NodeJS.Timeout>} */
   #timers = new Map();
 
@@ -54,7 +52,26 @@ class Inbox {
   }
 
   /** Calls a function or a procedure. @param {unknown} tx @param {string} name @param {(Value | Buffer)[]} values */
-  call(tx, name, values) {
+  async call(tx, name, values) {
+    if (!this.#revisions && !this.#isCurrent) await this.#checkPostgres(tx);
+    try {
+      return await this.#send(tx, name, values);
+    } catch (cause) {
+      this.#isCurrent = false; // a restore may have brought an older schema back
+      if (!MYSQL_DENIED.includes(explain(this.#store, cause)?.errno ?? 0)) throw cause;
+      await this.#reloadPrivileges(tx).catch(ignore); // the next attempt tries it again
+      throw new TooOld({ cause });
+    }
+  }
+
+  /** A session of MySQL sees new privileges on its database only after USE. @param {unknown} tx */
+  async #reloadPrivileges(tx) {
+    const name = String(await this.#store.query("SELECT DATABASE()", [], tx));
+    await this.#store.query(`USE \`${name.replaceAll("`", "``")}\``, [], tx);
+  }
+
+  /** @param {unknown} tx @param {string} name @param {(Value | Buffer)[]} values */
+  #send(tx, name, values) {
     if (this.#revisions) return this.#store.query(this.#revisions.call(name, values), [], tx);
     const marks = values.map((one, at) => (Buffer.isBuffer(one) ? `decode($${at + 1}, 'hex')` : `$${at + 1}`));
     const texts = values.map((one) => (Buffer.isBuffer(one) ? one.toString("hex") : one));
@@ -125,42 +142,20 @@ class Inbox {
 
   /** Expiry never runs in a transaction of the caller, whose locks it would prolong. */
   get mayTrim() {
-    return (
-      this.upkeep.isTrimDue &&
-      !currentContext()?.store &&
-      !currentPart() &&
-      performance.now() - this.#oldSince >= RECHECK_AFTER
-    );
+    return this.upkeep.isTrimDue && !currentContext()?.store && !currentPart();
   }
 
   /** Returns the label of the result. @param {Delivery} delivery @param {Effect} effect @param {OnceOptions} options */
   async once(delivery, effect, options) {
     const context = contextOf(this.#store);
-    /** @param {(task: (tx: any) => Promise<string>) => Promise<string>} atomically */
-    const run = async (atomically) => {
-      try {
-        if (options.strict || performance.now() - this.#oldSince >= RECHECK_AFTER)
-          return await atomically((tx) => this.process(tx, delivery, effect, options));
-      } catch (error) {
-        // The rollback has undone what a procedure wrote before it missed a right.
-        if (options.strict || !(error instanceof OldSchema)) throw error;
-        this.#oldSince = performance.now();
-        warnOnce(this.#store, options.log ?? console, OLD_SCHEMA);
-      }
-      return atomically(async (tx) =>
-        Number(await this.call(tx, "seen", delivery.forSeen())) ? "duplicate" : this.#apply(tx, effect),
-      );
-    };
-    if (!context) return run((task) => this.transaction(task));
+    if (!context) return this.transaction((tx) => this.process(tx, delivery, effect, options));
     // The query for the revisions fixes the snapshot, so it follows the effect. A savepoint fails in autocommit mode.
     return inOpenTransaction(context, () =>
-      run((task) =>
-        inSavepoint(context, async (tx) => {
-          const result = await task(tx);
-          await this.#readRevisions(tx);
-          return result;
-        }),
-      ),
+      inSavepoint(context, async (tx) => {
+        const result = await this.process(tx, delivery, effect, options);
+        await this.#readRevisions(tx);
+        return result;
+      }),
     );
   }
 
@@ -209,20 +204,21 @@ class Inbox {
 
   /** @param {unknown} tx @param {Delivery} delivery */
   async #receive(tx, delivery) {
-    const store = this.#store;
-    if (!this.#canReceive && !this.#revisions) {
-      const exists = await store.query(HAS_FUNCTION, ["concordat_receive"], tx);
-      if (!exists || !(await store.query(MAY_RECEIVE, [""], tx))) throw new OldSchema(OLD_SCHEMA);
-      this.#canReceive = true;
-    }
+    const values = delivery.forReceive(this.#revisions ? "\0" : traitsOf(this.#store).nul);
+    while (!this.#revisions && values.at(-1) === null) values.pop(); // defaults cost less than parameters
+    return Number(await this.call(tx, "receive", values));
+  }
+
+  /** Rejects with TooOld. Without any tables, the next call fails. @param {unknown} tx */
+  async #checkPostgres(tx) {
+    if (!(await this.#store.query(HAS_TABLES, [""], tx))) return;
     try {
-      const values = delivery.forReceive(this.#revisions ? "\0" : traitsOf(store).nul);
-      while (!this.#revisions && values.at(-1) === null) values.pop(); // defaults cost less than parameters
-      return Number(await this.call(tx, "receive", values));
-    } catch (cause) {
-      this.#canReceive = false; // a restore may have brought an older schema back
-      throw MYSQL_MISSING.includes(explain(store, cause)?.errno ?? 0) ? new OldSchema(OLD_SCHEMA, { cause }) : cause;
+      this.#isCurrent = Boolean(await this.#store.query(IS_CURRENT, [""], tx));
+    } catch (error) {
+      if (!MISSING_STATES.includes(explain(this.#store, error)?.sqlstate ?? "")) throw error;
+      this.#isCurrent = false;
     }
+    if (!this.#isCurrent) throw new TooOld();
   }
 
   /** @param {unknown} tx */
@@ -233,9 +229,12 @@ class Inbox {
     this.#hasTransactions = true;
   }
 
-  /** @param {unknown} [tx] */
+  /** Also does for MySQL what #checkPostgres() does. @param {unknown} [tx] */
   async #readRevisions(tx) {
-    if (this.#revisions?.isStale) await this.#revisions.read((sql) => this.#store.query(sql, [], tx));
+    const revisions = this.#revisions;
+    if (!revisions || (revisions.isCurrent && !revisions.isStale)) return;
+    await revisions.read((sql) => this.#store.query(sql, [], tx));
+    if (!revisions.isCurrent && Number(await this.#store.query(MYSQL_HAS_TABLES, [], tx))) throw new TooOld();
   }
 }
 

@@ -3,7 +3,7 @@ const { createHash } = require("node:crypto");
 const { metricsOf } = require("../shared/metrics.cjs");
 
 /** @import { Log } from "../index.cjs" */
-/** @import { Message } from "./cursor.cjs" */
+/** @import { ConsumedRecord } from "../adapters/kafka.cjs" */
 /** @import { Delivery } from "./records.cjs" */
 
 const MOST_IDS = 1024;
@@ -28,7 +28,7 @@ class RecentIds {
     this.#log = log;
   }
 
-  /** @param {Delivery} delivery @param {Message} message @param {string} result the label of the record's result */
+  /** @param {Delivery} delivery @param {ConsumedRecord} message @param {string} result the label of the record's result */
   note({ id, source, place }, { key, value }, result) {
     if (!id) return;
     const [consumer, topic, partition, offset] = place;

@@ -64,11 +64,6 @@ class Delivery {
     );
   }
 
-  /** Returns the arguments of concordat_seen(). */
-  forSeen() {
-    return [...this.place, ...this.#texts(), ...this.#times];
-  }
-
   /** Returns the arguments of concordat_receive(). @param {string} [nul] what the store can write for U+0000 */
   forReceive(nul) {
     const [exact, texts] = [this.#identity.map(toBytes), this.#texts()];

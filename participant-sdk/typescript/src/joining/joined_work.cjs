@@ -1,5 +1,5 @@
 // Runs a part in a transaction of the store: the work, its step, further requests, the prepare, and the vote.
-const { Unavailable } = require("../shared/errors.cjs");
+const { Unavailable, describe } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
@@ -71,7 +71,7 @@ class JoinedWork {
    */
   async run(group, part, work) {
     if (part.isFurther) return this.#continue(part, work);
-    const problem = (await this.protocol.database.joiningProblem()) ?? (await this.#refusal());
+    const problem = await this.protocol.database.info().then(() => this.#refusal(), describe);
     if (problem) throw new Rejection("unavailable", problem);
     const step = new Step(group, part);
     if (this.owner && part.mayStayOpen) return this.#runOpen(this.owner, step, work);
@@ -204,7 +204,7 @@ class JoinedWork {
     if (hooks.afterCommit.length + hooks.afterAbort.length > 0)
       part.awaitHooks = async () => {
         const id = { xid: part.xid, branch: step.branch };
-        if (prepared.has(id)) prepared.poll(database, false, [id]).catch(ignore); // another replica may have ended it
+        if (prepared.has(id)) prepared.poll(database, [id]).catch(ignore); // another replica may have ended it
         await part.outcome.promise;
         await prepared.awaitHooks(hooks);
       };

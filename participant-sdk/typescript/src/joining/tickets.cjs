@@ -55,7 +55,7 @@ class Tickets {
     return this.all.map(({ text }) => text).join(",") || "-";
   }
 
-  /** The member with which a caller closes the parts. Older nodes reject it, so it is absent without tickets. */
+  /** The member with which a caller closes the parts. It is absent without tickets. */
   get counts() {
     return this.#latest.size > 0 ? Object.fromEntries(this.all.map(({ id, count }) => [id, count])) : undefined;
   }

@@ -175,7 +175,7 @@ class Locks {
       };
       const found = await this.#request(poll).catch((error) => this.#outlast(error));
       if (!found) continue;
-      const next = found.version ? `?unless_version=${found.version}` : `?unless_token=${found.token}`;
+      const next = `?unless_version=${found.version}`;
       if (next !== query) yield stateOf(found);
       query = next;
     }

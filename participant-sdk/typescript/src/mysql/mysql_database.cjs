@@ -3,6 +3,7 @@
 const { outsideBranch } = require("../shared/context.cjs");
 const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
+const { TooOld } = require("../shared/schema_floor.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { FAILS_IF_READ_ONLY } = require("./mysql_transaction.cjs");
@@ -19,7 +20,7 @@ const { revisionsOf } = require("./revisions.cjs");
 /** @import { Revisions } from "./revisions.cjs" */
 
 /** @typedef {Record<"refusal" | "problem" | "warning", string | null>} Remarks */
-/** @typedef {{ tag: string, xa: boolean, identity?: boolean } & Remarks} Readiness */
+/** @typedef {{ tag: string, xa: boolean, identity: boolean } & Remarks} Readiness */
 
 const MOST_CALLS = 8;
 const WITH_HEARD = ["ready", "facts", "answer", "serve", "in_doubt", "propose", "tally"];
@@ -91,6 +92,7 @@ class MysqlDatabase {
 
   /** @param {string} name @param {Value[]} values */
   async #decide(name, values) {
+    if (name !== "ready" && name !== "facts") await this.info();
     try {
       return await this.#decisions.use((connection) => converse(connection, this.#revisions, name, values));
     } catch (error) {
@@ -125,11 +127,16 @@ class MysqlDatabase {
   }
 
   async #refresh() {
-    const { log } = this.#settings;
+    const { log, isMigrating } = this.#settings;
     const problem = this.store.check?.().problem;
     if (problem) throw new Error(problem);
     /** @type {Readiness} */
     const info = JSON.parse(await this.#inspect("ready"));
+    if (!isMigrating && !(this.#revisions.isCurrent && info.identity)) {
+      this.#info = undefined;
+      await this.#decisions.closeIdle(); // only a new session sees new privileges
+      throw new TooOld();
+    }
     if (info.warning && info.warning !== this.#info?.warning) log.warn(`concordat: ${info.warning}`);
     this.#info = info;
     if (info.problem) await this.#decisions.closeIdle();
@@ -154,28 +161,10 @@ class MysqlDatabase {
 
   /** @param {unknown} error */
   #problemOf(error) {
+    if (error instanceof TooOld) return error.message;
     const known = serverError(error);
     const problem = this.store.check?.().problem ?? PROBLEMS.get(known?.errno ?? 0);
     return problem ?? `the database does not answer: ${known?.message ?? describe(error)}`;
-  }
-
-  async joiningProblem() {
-    try {
-      await this.info();
-      if (!this.#revisions.has("open_part")) await this.#readRevisions();
-      return this.#revisions.has("open_part") ? undefined : `joined transactions need newer procedures: ${INSTALL}`;
-    } catch (error) {
-      return describe(error);
-    }
-  }
-
-  async isCurrent() {
-    await this.info();
-    return true;
-  }
-
-  async hasIdentity() {
-    return (await this.info()).identity || (await this.#refresh()).identity;
   }
 
   /** Leaves the check to the procedures that abort. */
@@ -209,6 +198,7 @@ class MysqlDatabase {
 
   /** @param {Entry} entry @param {boolean} countsAsBegun */
   async enterReservation(entry, countsAsBegun) {
+    await this.info();
     if (!countsAsBegun) return null;
     const { xid, branch, body, work, payload } = entry;
     const sql = this.#revisions.call("enter_reservation", [xid, branch, body, work, payload]);

@@ -1,4 +1,5 @@
 // Builds each CALL, with the highest revision of the procedure that the database has.
+const { MYSQL_REVISION } = require("../shared/schema_floor.cjs");
 const { literal } = require("./mysql_statements.cjs");
 
 /** @import { Value } from "../index.cjs" */
@@ -25,15 +26,16 @@ const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM i
 class Revisions {
   /** @type {Map<string, number>} */
   #highest = new Map();
+  #newest = 0;
   #readAt = -Infinity;
 
   get isStale() {
     return performance.now() - this.#readAt >= LONGEST_AGE;
   }
 
-  /** Tells whether the database has a procedure that came after the first release. @param {string} name */
-  has(name) {
-    return this.#highest.has(name);
+  /** The last read() has found a schema that the library accepts. */
+  get isCurrent() {
+    return this.#newest >= MYSQL_REVISION;
   }
 
   /** A slow answer does not replace a later one. @param {(sql: string) => Promise<unknown>} query */
@@ -41,7 +43,8 @@ class Revisions {
     const [begunAt, highest] = [performance.now(), new Map()];
     for (const [, name, revision] of String(await query(LATER_REVISIONS)).matchAll(/"concordat_(\w+)_(\d+)"/g))
       highest.set(name, Math.max(Number(revision), highest.get(name) ?? 1));
-    if (begunAt >= this.#readAt) [this.#highest, this.#readAt] = [highest, begunAt];
+    if (begunAt >= this.#readAt)
+      [this.#highest, this.#newest, this.#readAt] = [highest, Math.max(0, ...highest.values()), begunAt];
   }
 
   /** @param {string} name without the prefix and the revision @param {(Value | Buffer)[]} values */

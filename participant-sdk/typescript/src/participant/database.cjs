@@ -6,7 +6,10 @@ const { PgDatabase } = require("../postgres/pg_database.cjs");
 
 /** @typedef {ReturnType<typeof databaseOf>} Database */
 /** @typedef {ReturnType<Database["workIn"]>} WorkCalls the calls in the transaction of the work */
-/** @typedef {ParticipantOptions & { maxPrepares: number, log: Log }} Settings */
+/**
+ * With `isMigrating` only recovery runs. It accepts old tables, whose upgrade a prepared branch can block.
+ * @typedef {ParticipantOptions & { maxPrepares: number, log: Log, isMigrating?: boolean }} Settings
+ */
 /** @typedef {(sql: string, values: Value[]) => Promise<unknown>} Query */
 /**
  * A call, as the SQL takes it.

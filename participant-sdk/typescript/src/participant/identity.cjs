@@ -3,7 +3,7 @@ const { ignore } = require("../shared/waiting.cjs");
 const { reply } = require("./routes.cjs");
 
 /** @import { Database } from "./database.cjs" */
-/** @import { Log, Reply } from "../index.cjs" */
+/** @import { Reply } from "../index.cjs" */
 /** @import { IncomingHttpHeaders } from "node:http" */
 
 const MOST_IN_HEADER = 16;
@@ -11,9 +11,6 @@ const POLL_PAUSE = 4000;
 const MISS_PAUSE = 1000;
 const PROBE = "f".repeat(16); // no database has it, so the leader asks for the ids with it
 const VALID = /^[0-9a-f]{16}$/;
-const NO_IDS =
-  "the database has no id, so coordinators cannot tell it from another: " +
-  "run concordat schema apply --database URL --grant service=ROLE";
 
 /** @param {string | undefined} ids @returns {Record<string, string>} */
 const databaseHeader = (ids) => (ids ? { "Concordat-Database": ids } : {});
@@ -23,15 +20,13 @@ class Identity {
   #ids;
   #readAt = -Infinity;
   #database;
-  #log;
 
-  /** @param {Database} database @param {Log} log */
-  constructor(database, log) {
+  /** @param {Database} database */
+  constructor(database) {
     this.#database = database;
-    this.#log = log;
   }
 
-  /** The value of the header. It is empty without ids, and undefined until the database has answered. */
+  /** The value of the header. It is undefined until the database has answered. */
   get header() {
     return this.#ids?.slice(0, MOST_IN_HEADER).join(",");
   }
@@ -50,21 +45,18 @@ class Identity {
     if (!this.#ids) return reply(503, "the database is not available", { retry_after_ms: 250 });
     if (this.#ids.includes(wanted)) return undefined;
     const theirs = isValid ? `database ${wanted}` : "an invalid database id";
-    const own = this.header ? `this is database ${this.header}` : "this database has no id";
-    return { ...reply(421, `the call is for ${theirs}, and ${own}`), headers: databaseHeader(this.header) };
+    return {
+      ...reply(421, `the call is for ${theirs}, and this is database ${this.header}`),
+      headers: databaseHeader(this.header),
+    };
   }
 
   /** @param {number} pause since the last query */
   async #refresh(pause) {
     if (performance.now() - this.#readAt < pause) return;
     this.#readAt = performance.now();
-    if (await this.#database.hasIdentity()) {
-      const text = await this.#database.call("identify", [this.header ?? ""]);
-      if (text) this.#ids = String(text).split(",");
-    } else if (this.header !== "") {
-      this.#ids = [];
-      this.#log.warn(`concordat: ${NO_IDS}`);
-    }
+    const text = await this.#database.call("identify", [this.header ?? ""]);
+    if (text) this.#ids = String(text).split(",");
   }
 }
 

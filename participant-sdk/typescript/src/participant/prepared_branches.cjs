@@ -107,16 +107,11 @@ class PreparedBranches {
     await this.#runs.get(hooks);
   }
 
-  /** Learns the outcomes that other replicas have received. @param {Database} database @param {boolean} isStopping */
-  async poll(database, isStopping, ids = [...this.#branches.values()].map(({ id }) => id)) {
+  /** Learns the outcomes that other replicas have received. @param {Database} database */
+  async poll(database, ids = [...this.#branches.values()].map(({ id }) => id)) {
     if (ids.length === 0) return;
-    if (await database.isCurrent()) {
-      const ended = JSON.parse(await database.call("outcomes", [JSON.stringify(ids)]));
-      for (const one of ended) this.settle(one, one.outcome);
-    } else if (isStopping) {
-      const prepared = new Set(JSON.parse(await database.call("in_doubt", [0, MOST_BRANCHES])).map(nameOf));
-      for (const id of ids) if (!prepared.has(nameOf(id))) this.#forget(id);
-    }
+    const ended = JSON.parse(await database.call("outcomes", [JSON.stringify(ids)]));
+    for (const one of ended) this.settle(one, one.outcome);
   }
 
   /** Waits until all branches have ended. */

@@ -49,15 +49,15 @@ class Protocol {
   entries = new Entries(async (calls) => this.database.enterAll(calls.map((call) => this.entry(call))));
 
   /** @param {Store<any>} store @param {ParticipantOptions} options @param {number} maxPrepares */
-  constructor(store, options, maxPrepares) {
+  constructor(store, options, maxPrepares, isMigrating = false) {
     const { log = console, json = DEFAULT_JSON, strict } = options;
     this.store = store;
     this.log = log;
     this.json = json;
     this.strict = strict;
     this.metrics = metricsOf(store);
-    this.database = databaseOf(store, { ...options, maxPrepares, log });
-    this.identity = new Identity(this.database, log);
+    this.database = databaseOf(store, { ...options, maxPrepares, log, isMigrating });
+    this.identity = new Identity(this.database);
     this.prepared = new PreparedBranches(log);
   }
 

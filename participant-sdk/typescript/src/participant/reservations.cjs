@@ -52,7 +52,6 @@ class Reservations {
   async #reserve(call, reservation) {
     const protocol = this.#protocol;
     const { releaseWhenBegun = false } = reservation;
-    if (!(await protocol.database.isCurrent())) throw new TryLater(1000, await protocol.database.problem(true));
     // A payload that does not fit could never be released, so it does not count as begun.
     const fits = await payloadOf(call, reservation).then(
       () => true,
@@ -73,7 +72,6 @@ class Reservations {
   async #finish(call, reservation) {
     const protocol = this.#protocol;
     const name = call.operation === "commit" ? "confirm" : "release";
-    if (!(await protocol.database.isCurrent())) return protocol.recorded(call);
     const { failure, stage } = await this.#run(call, reservation, name);
     if (failure?.error instanceof TryLater) throw failure.error;
     if (failure) {

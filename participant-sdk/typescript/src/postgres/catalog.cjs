@@ -13,7 +13,7 @@ class CatalogCache {
   #readAt = 0;
   #load;
 
-  /** @param {() => Promise<string | undefined>} load returns undefined if the database lacks the function */
+  /** @param {() => Promise<string>} load */
   constructor(load) {
     this.#load = load;
   }
@@ -22,7 +22,7 @@ class CatalogCache {
   read(isStrict) {
     if (!this.#catalog || performance.now() - this.#readAt >= LONGEST_AGE) {
       this.#readAt = performance.now();
-      this.#catalog = outsideBranch(this.#load).then((text) => (text ? JSON.parse(text) : EMPTY));
+      this.#catalog = outsideBranch(this.#load).then((text) => JSON.parse(text));
     }
     return this.#catalog.catch((error) => {
       this.drop();

@@ -1,6 +1,7 @@
 // Calls Concordat's SQL functions in PostgreSQL, each on the kind of connection that it belongs on.
 const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs");
 const { explain, isUnavailable } = require("../shared/failures.cjs");
+const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_floor.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { Unanswered, inTime } = require("../shared/stores/silence.cjs");
@@ -10,10 +11,10 @@ const { HAS_PIPELINE } = require("./pg_driver.cjs");
 const { PgWork } = require("./pg_work.cjs");
 const { SharedCommits } = require("./shared_commits.cjs");
 const {
-  HAS_FUNCTION,
-  MAY_CALL,
+  HAS_TABLES,
   PROBE_NAME,
   READ_PROBE,
+  REVISION,
   SESSION,
   SET_PROBE,
   STANDBY_WAITS,
@@ -28,8 +29,7 @@ const {
 
 /**
  * What concordat_ready() says.
- * @typedef {{ version: number, schema: string, prefix: string, confirm: boolean, problem: string | null,
- *   identity?: boolean }} SchemaInfo
+ * @typedef {{ schema: string, prefix: string, confirm: boolean, problem: string | null }} SchemaInfo
  */
 
 // No such prepared transaction, it is another database's, or another replica is ending it.
@@ -40,34 +40,27 @@ const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --da
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
 class PgDatabase {
-  catalog = new CatalogCache(() =>
-    this.call("catalog", [], this.#decideWithoutValues).catch((error) =>
-      explain(this.store, error)?.sqlstate === "42883" ? undefined : Promise.reject(error),
-    ),
-  );
+  catalog = new CatalogCache(() => this.call("catalog", [], this.#decideWithoutValues));
   /** @type {SchemaInfo | undefined} */
   #info;
   #hasTransactions;
-  #canJoin = false;
   #hasAbandonedSessions = false;
-  /** Undefined until it is asked after a refresh. @type {boolean | undefined} */
-  #knowsBlockers;
   /** Set once a connection for decisions has a pipeline. @type {SharedCommits | undefined} */
   #commits;
   #decisions;
   #pool;
   #maxPrepares;
   #prepares;
-  #log;
+  #isMigrating;
 
   /** @param {Store<any>} store @param {Settings} settings */
-  constructor(store, { decisions, maxPrepares, preparedTransactions = true, log }) {
+  constructor(store, { decisions, maxPrepares, preparedTransactions = true, isMigrating }) {
     this.store = store;
     this.waits = new PoolWaits();
     this.#decisions = decisions;
     this.#prepares = preparedTransactions;
     this.#maxPrepares = preparedTransactions ? maxPrepares : 0;
-    this.#log = log;
+    this.#isMigrating = isMigrating;
     this.#hasTransactions = store.control !== undefined;
     this.#pool = store.openConnection && !decisions ? this.#newPool(store.openConnection.bind(store)) : undefined;
   }
@@ -135,17 +128,27 @@ class PgDatabase {
   /** A store need not return the value of a statement without parameters. @type {Query} */
   #decideWithoutValues = (sql) => this.#decide(`${sql} || $1::text`, [""]);
 
-  /** Reads what concordat_ready() says. @returns {Promise<SchemaInfo>} */
+  /** Reads what concordat_ready() says. Rejects with TooOld. @returns {Promise<SchemaInfo>} */
   async refresh() {
     const problem = this.store.check?.().problem;
     if (problem) throw new Error(problem);
+    const info = (this.#info = await this.#askReadiness());
+    if (!info) throw new TooOld();
+    return info;
+  }
+
+  /** @returns {Promise<SchemaInfo | undefined>} undefined if the tables or the privileges are too old */
+  async #askReadiness() {
     const values = [this.#maxPrepares];
-    /** @type {SchemaInfo} */
-    const info = JSON.parse(String(await this.#decide(functionCall("ready", values), values)));
-    if (info.version < 2 && !this.#info)
-      this.#log.warn(`concordat: the SQL functions are those of 0.4.0, without ballots and reservations: ${INSTALL}`);
-    this.#knowsBlockers = undefined;
-    return (this.#info = info);
+    try {
+      const info = JSON.parse(String(await this.#decide(functionCall("ready", values), values)));
+      if (this.#isMigrating) return info;
+      return info.identity && Number(await this.#decide(REVISION, [""])) >= POSTGRES_REVISION ? info : undefined;
+    } catch (error) {
+      const isMissing = MISSING_STATES.includes(explain(this.store, error)?.sqlstate ?? "");
+      if (isMissing && (await this.#decide(HAS_TABLES, [""]))) return undefined;
+      throw error;
+    }
   }
 
   /** Returns what is known of the schema. Rejects with Unavailable, or with what is wrong. */
@@ -157,21 +160,10 @@ class PgDatabase {
     }
   }
 
-  /** Tells whether the database has the functions of version 2. An upgrade needs no restart. */
-  async isCurrent() {
-    return (await this.info()).version >= 2 || (await this.refresh()).version >= 2;
-  }
-
-  /** Tells whether the database keeps ids and uses. An upgrade needs no restart. */
-  async hasIdentity() {
-    return (await this.info()).identity || (await this.refresh()).identity;
-  }
-
-  /** Returns what keeps the service from taking part, with the remedy. @param {boolean} needsCurrent */
-  async problem(needsCurrent) {
+  /** Returns what keeps the service from taking part, with the remedy. */
+  async problem() {
     try {
-      const { problem, version } = await this.refresh();
-      if (needsCurrent && version < 2) return `reservations need newer SQL functions: ${INSTALL}`;
+      const { problem } = await this.refresh();
       return problem ?? (await this.#autocommitProblem());
     } catch (error) {
       return this.#problemOf(error);
@@ -190,20 +182,9 @@ class PgDatabase {
     return this.call("facts", [], this.#decideWithoutValues);
   }
 
-  /** Returns what keeps endpoints from joining, with the remedy. An upgrade needs no restart. */
-  async joiningProblem() {
-    try {
-      this.#canJoin ||= Boolean(
-        await this.#decide(HAS_FUNCTION, [`${(await this.info()).schema}.concordat_open_part`]),
-      );
-      return this.#canJoin ? undefined : `joined transactions need newer SQL functions: ${INSTALL}`;
-    } catch (error) {
-      return describe(error);
-    }
-  }
-
   /** @param {any} error */
   #problemOf(error) {
+    if (error instanceof TooOld) return error.message;
     const known = explain(this.store, error);
     if (known?.sqlstate === "42883")
       return `the database lacks Concordat's functions, or search_path does not lead to them: ${INSTALL}`;
@@ -264,7 +245,7 @@ class PgDatabase {
 
   /** Tells whether a success counts only after answer(), which waits for the synchronous standby. */
   async needsConfirmation() {
-    return (await this.info()).confirm;
+    return this.#info?.confirm ?? true; // the work has ended, so this must not reject with TooOld
   }
 
   /** Returns the answer to a prepare that needs no work, or null. @param {Entry} entry */
@@ -278,7 +259,6 @@ class PgDatabase {
    * @returns {Promise<number[]>}
    */
   async enterAll(entries) {
-    if ((await this.info()).version < 2) return [];
     const listed = entries.map(({ xid, branch, body, payload, work }) => [xid, branch, body, payload, work]);
     return JSON.parse(String(await this.#enter("enter_all", [JSON.stringify(listed)])));
   }
@@ -307,28 +287,21 @@ class PgDatabase {
   async answer({ operation, xid, branch, body, hasUse }, refusal) {
     const why = refusal?.reason ?? (operation === "abort" ? "the transaction was aborted" : null);
     const values = [operation, xid, branch, why, refusal?.sqlstate ?? ""];
-    if (hasUse && (await this.info()).identity) return this.call("answer_call", [...values, body]);
+    if (hasUse) return this.call("answer_call", [...values, body]);
     return this.call("answer", values);
   }
 
   /** Returns the answer if an abort must not go on. @param {Entry} entry @returns {Promise<string | null>} */
   async checkAbort({ xid, branch, body, hasUse }) {
-    return hasUse && (await this.info()).identity ? this.call("check_abort", [xid, branch, body]) : null;
+    return hasUse ? this.call("check_abort", [xid, branch, body]) : null;
   }
 
   /**
    * Returns the transactions whose prepared branches hold a lock for which a session waits.
-   * @returns {Promise<Blockers | undefined>} undefined if the schema is too old
+   * @returns {Promise<Blockers>}
    */
   async blockers() {
-    this.#knowsBlockers ??= Boolean(await this.#decide(MAY_CALL, [`${(await this.info()).schema}.concordat_blockers`]));
-    if (!this.#knowsBlockers) return undefined;
-    try {
-      return { xids: JSON.parse(await this.call("blockers", [], this.#decideWithoutValues)), isExact: true };
-    } catch (error) {
-      this.#knowsBlockers = undefined; // a restore may have brought an older schema
-      throw error;
-    }
+    return { xids: JSON.parse(await this.call("blockers", [], this.#decideWithoutValues)), isExact: true };
   }
 
   /** Lists the prepared branches of at least this age. @param {number} milliseconds @returns {Promise<string>} */

@@ -53,8 +53,7 @@ class PgWork {
 
   /** Returns false if the work must not run. @param {Entry} entry */
   async claim({ operation, xid, branch, body, hasUse, needsStep }) {
-    const passesBody = (hasUse || needsStep) && (await this.#database.info()).identity;
-    if (!passesBody) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
+    if (!hasUse && !needsStep) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
     // The text may become a literal, which logs of statements show.
     const call = JSON.stringify({ ...JSON.parse(body), operation }, ["operation", "use", "step_age", "undoes"]);
     if (!(await this.#claim("claim_call", [xid, branch, call]))) return false;

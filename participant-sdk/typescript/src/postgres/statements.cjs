@@ -7,8 +7,8 @@ const BEGIN = "BEGIN";
 const COMMIT = "COMMIT";
 const ROLLBACK = "ROLLBACK";
 const ISOLATION_LEVEL = "SHOW transaction_isolation";
-const HAS_FUNCTION = "SELECT to_regproc($1::text) IS NOT NULL";
-const MAY_CALL = "SELECT has_function_privilege(to_regproc($1::text)::oid, 'EXECUTE') IS TRUE";
+const HAS_TABLES = "SELECT to_regclass('concordat_outcome' || $1::text) IS NOT NULL";
+const REVISION = "SELECT concordat_revision() || $1::text";
 const PING = "SELECT $1::text";
 // A setting that is local to the transaction reaches the next statement only if there is a transaction.
 const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
@@ -73,12 +73,12 @@ function transactionEnding(sql) {
 
 exports.BEGIN = BEGIN;
 exports.COMMIT = COMMIT;
-exports.HAS_FUNCTION = HAS_FUNCTION;
+exports.HAS_TABLES = HAS_TABLES;
 exports.ISOLATION_LEVEL = ISOLATION_LEVEL;
-exports.MAY_CALL = MAY_CALL;
 exports.PING = PING;
 exports.PROBE_NAME = PROBE_NAME;
 exports.READ_PROBE = READ_PROBE;
+exports.REVISION = REVISION;
 exports.ROLLBACK = ROLLBACK;
 exports.SESSION = SESSION;
 exports.SET_PROBE = SET_PROBE;

@@ -128,7 +128,6 @@ class Inquiry {
   /** Carries the messages of a ballot. The SQL functions make its decisions. @param {Doubt} doubt */
   async #ballot(doubt) {
     const { database, metrics } = this.#protocol;
-    if (!(await database.isCurrent())) return undefined;
     const overdue = Math.round(Math.min(Math.max(0, doubt.age_ms - this.#settings.grace), 2 ** 31 - 1));
     let round = JSON.parse(await database.call("propose", [doubt.xid, doubt.branch, overdue]));
     if (round.requests) metrics.count("ballots");

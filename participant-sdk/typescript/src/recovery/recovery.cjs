@@ -66,7 +66,7 @@ class Recovery {
       loop("branches in doubt", () => this.#endPrepared()),
       loop("decisions of parts", () => this.#fetchDecisions(), PART_PAUSE),
       loop("reservations in doubt", () => this.#endReservations()),
-      loop("outcomes of prepared branches", () => prepared.poll(database, this.isStopping)),
+      loop("outcomes of prepared branches", () => prepared.poll(database)),
     ]);
   }
 
@@ -78,7 +78,7 @@ class Recovery {
   async fetchDecisionsIfStopping() {
     if (!this.isStopping) return;
     const { database, prepared } = this.#protocol;
-    await this.#try("decisions of parts", () => prepared.poll(database, true).then(() => this.#fetchDecisions(true)));
+    await this.#try("decisions of parts", () => prepared.poll(database).then(() => this.#fetchDecisions(true)));
   }
 
   /** A service with branches in doubt stays ready, because their outcomes must reach it. */
@@ -158,7 +158,7 @@ class Recovery {
 
   async #endReservations() {
     const { database, functions } = this.#protocol;
-    if (functions.reservations.size === 0 || !(await database.isCurrent())) return;
+    if (functions.reservations.size === 0) return;
     const values = [JSON.stringify([...functions.reservations.keys()]), this.#settings.grace];
     const doubts = JSON.parse(await database.call("reservations_in_doubt", values));
     const reservations = new Reservations(this.#protocol);

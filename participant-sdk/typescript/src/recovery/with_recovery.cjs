@@ -12,7 +12,7 @@ async function withRecovery(store, task, options = {}) {
   const finished = (async () => task())();
   const isQuick = settlesWithin(finished, QUIET_FOR);
   const warn = (/** @type {string} */ line) => void isQuick.then((quick) => quick || log.warn(line));
-  const protocol = new Protocol(store, { ...options, log: { warn, error: ignore } }, 0);
+  const protocol = new Protocol(store, { ...options, log: { warn, error: ignore } }, 0, true);
   const recovery = new Recovery(protocol, options);
   void recovery.cleanUp.stop(); // a backlog would compete with the migrations
   recovery.start();

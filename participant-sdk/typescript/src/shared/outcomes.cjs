@@ -12,9 +12,6 @@ class TransactionError extends Error {
   }
 }
 
-/** Nodes before 0.5.0 mark a conflict only in the text, after the participant's name. @param {string} detail */
-const hasConflictMark = (detail) => /^[^:]*: retryable: /.test(detail);
-
 class Aborted extends TransactionError {
   #conflict;
 
@@ -25,7 +22,7 @@ class Aborted extends TransactionError {
   }
 
   get isConflict() {
-    return this.#conflict ?? hasConflictMark(this.message);
+    return this.#conflict ?? false;
   }
 }
 
@@ -94,7 +91,6 @@ exports.SagaStopped = SagaStopped;
 exports.TransactionError = TransactionError;
 exports.XID = XID;
 exports.checkXid = checkXid;
-exports.hasConflictMark = hasConflictMark;
 exports.isOutage = isOutage;
 exports.marked = marked;
 exports.markedBy = markedBy;

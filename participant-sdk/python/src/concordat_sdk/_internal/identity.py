@@ -18,23 +18,19 @@ POLL_SECONDS = 4
 MISS_SECONDS = 1
 PROBE = "f" * 16  # no database has it, so the leader asks for the ids with it
 VALID = re.compile(r"[0-9a-f]{16}")
-NO_IDS = (
-    "the database has no id, so coordinators cannot tell it from another: run concordat schema apply --database URL "
-    "--grant service=ROLE"
-)
 
 
 class Identity:
-    """Any thread may call it. `identify` calls concordat_identify(), or returns None if the database lacks that."""
+    """Any thread may call it. `identify` calls concordat_identify()."""
 
-    def __init__(self, identify: Callable[[str], Awaitable[str | None]]) -> None:
+    def __init__(self, identify: Callable[[str], Awaitable[str]]) -> None:
         self.ids: list[str] | None = None  # None until the database has answered
         self._identify = identify
         self._read_at = -math.inf
 
     @property
     def header(self) -> str:
-        """The value of the header. It is empty without ids."""
+        """The value of the header. It is empty until the database has answered."""
         return ",".join((self.ids or [])[:MOST_IN_HEADER])
 
     async def poll(self) -> None:
@@ -59,17 +55,13 @@ class Identity:
         if self.accepts(wanted):
             return None
         theirs = f"database {wanted}" if is_valid else "an invalid database id"
-        own = f"this is database {self.header}" if self.ids else "this database has no id"
-        return rejection(421, f"the call is for {theirs}, and {own}")
+        return rejection(421, f"the call is for {theirs}, and this is database {self.header}")
 
     async def _read(self) -> None:
         self._read_at = time.monotonic()
         text = await self._identify(self.header)
         if text:
             self.ids = text.split(",")
-        elif text is None and self.ids != []:
-            self.ids = []
-            log.warning(NO_IDS)
 
 
 def database_header(database: str | None) -> dict[str, str]:

@@ -8,6 +8,8 @@ import time
 import weakref
 from collections.abc import Awaitable, Callable, Sized
 
+from concordat_sdk._internal.schema_floor import MYSQL_REVISION
+
 LONGEST_AGE = 30  # seconds
 # All other procedures begin with revision 1.
 FIRST_REVISIONS = dict.fromkeys(("receive", "inbox_resume", "inbox_advance", "inbox_park"), 19) | {"open_part": 20}
@@ -22,6 +24,7 @@ class Revisions:
     def __init__(self, store: object = None) -> None:
         self._store = store  # keeps its id from being used again
         self._highest: dict[str, int] = {}
+        self._newest = 0
         self._read_at = -math.inf
 
     @property
@@ -29,13 +32,18 @@ class Revisions:
         """Whether `read` is due."""
         return time.monotonic() - self._read_at >= LONGEST_AGE
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the last `read` has found a schema that the library accepts."""
+        return self._newest >= MYSQL_REVISION
+
     async def read(self, query: Callable[[str, tuple[()]], Awaitable[object]]) -> None:
         """Asks the database. A slow answer does not replace a later one."""
         begun_at = time.monotonic()
         found = re.findall(r'"concordat_(\w+)_(\d+)"', str(await query(LATER_REVISIONS, ())))
         highest = dict(sorted((name, max(int(revision), 1)) for name, revision in found))
         if begun_at >= self._read_at:
-            self._highest, self._read_at = highest, begun_at
+            self._highest, self._newest, self._read_at = highest, max(highest.values(), default=0), begun_at
 
     def name(self, procedure: str) -> str:
         """Returns the name with its prefix and its revision."""

@@ -120,8 +120,8 @@ class Owner(Generic[L]):
         """Reads a lock. With `seen` the node waits a while for a change."""
         if seen is None:
             return read_state(await self._request("GET", _path_of(name), None, "name"))
-        query = f"unless_version={seen.version}" if seen.version else f"unless_token={seen.token}"
-        return read_state(await self._request("GET", f"{_path_of(name)}?{query}", None, "name", HOLD_SECONDS))
+        path = f"{_path_of(name)}?unless_version={seen.version}"
+        return read_state(await self._request("GET", path, None, "name", HOLD_SECONDS))
 
     async def next_state(self, name: str, seen: LockState | None) -> LockState | None:
         """Waits until the lock differs from `seen`. Returns None after `close`."""

@@ -15,15 +15,14 @@ from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.mysql_commits import FAILS_IF_READ_ONLY
 from concordat_sdk.calls import Call
-from concordat_sdk.database import INSTALL, Attempt, SchemaInfo
-from concordat_sdk.errors import EffectUnknown, Unavailable, error_number, is_connection_lost, message
+from concordat_sdk.database import Attempt, SchemaInfo
+from concordat_sdk.errors import EffectUnknown, error_number, is_connection_lost, message
 from concordat_sdk.exchange import XID
 from concordat_sdk.mysql.driver import Link
 from concordat_sdk.store import Adapter, Value, resolved, run
 
 DUPLICATE_KEY = 1062
 DUPLICATE_XID = 1440
-_NO_PROCEDURE = 1305
 _OUTSIDE_XA = 1400
 _OUT_OF_RANGE = 1690
 _READ_ONLY = "the server is read-only: connect to the primary"
@@ -117,12 +116,7 @@ class MysqlAttempt(Attempt):
 
     async def _open_part(self, xid: str, participant: str, access: str) -> Server | None:
         await self._send("ROLLBACK")
-        try:
-            part = await self._call("open_part", xid, participant, access)
-        except Exception as error:
-            if error_number(error) == _NO_PROCEDURE:
-                raise Unavailable(f"joined transactions need newer procedures of Concordat: {INSTALL}") from None
-            raise
+        part = await self._call("open_part", xid, participant, access)
         if part is None or not await self._begin_part(part):
             return None
         self._part, self._real = part["part"], MysqlServer(self._link, part)

@@ -8,7 +8,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from concordat_sdk._internal import numbers
+from concordat_sdk._internal import numbers, schema_floor
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.mysql_commits import commit_at_once
 from concordat_sdk._internal.revisions import Revisions
@@ -119,11 +119,14 @@ class Mysql(Database):
             ready = json.loads(await self._inspect("ready"))
         except Exception as error:  # noqa: BLE001 - each driver has its own errors
             return PROBLEMS.get(error_number(error)) or f"the database does not answer: {message(error)}"
+        if not (self._is_migrating or (self._revisions.is_current and ready["identity"])):
+            self.info = None
+            return schema_floor.TOO_OLD
         if ready["warning"] and not self._has_warned:
             self._has_warned = True
             log.warning("%s", ready["warning"])
         refusal = None if ready["xa"] else ready["refusal"]
-        self.info = SchemaInfo(ready["version"], "", ready["tag"], False, refusal, ready.get("identity", False))
+        self.info = SchemaInfo("", ready["tag"], False, refusal)
         self.awaits_repair = not ready["xa"] and ready["refusal"] == ready["problem"]
         return ready["problem"]  # type: ignore[no-any-return]
 

@@ -27,14 +27,6 @@ async def publish(store: Adapter, tx: Any, values: Sequence[Value]) -> str:
     return event_id
 
 
-async def is_seen(store: Adapter, tx: Any, values: Sequence[Value], savepoint: str = "concordat_inbox") -> bool:
-    """Notes a record in the inbox. Returns whether it was there before."""
-    if await store.query(store._revisions.call("seen", values), values, tx):
-        return True
-    await store.query(f"SAVEPOINT {savepoint}", (), tx)
-    return False
-
-
 async def require_transaction(store: Adapter, tx: Any, savepoint: str = "concordat_inbox") -> None:
     """Raises WorkEnded if the transaction of the savepoint is gone, as after an ignored deadlock."""
     try:

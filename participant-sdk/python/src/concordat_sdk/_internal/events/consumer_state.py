@@ -37,7 +37,6 @@ class ConsumerState:
         self.inbox = inbox
         self.name = name
         self.max_attempts = max_attempts
-        self.old_schema_at: float | None = None  # when the schema or the grants were last found to be those of 0.6.0
         self._id_of = id_of
         self._contents: OrderedDict[int, int] = OrderedDict()  # hashes of key and payload, by the hash of the id
         self._measure_at = self._log_conflict_at = -math.inf
@@ -48,8 +47,6 @@ class ConsumerState:
 
     async def maintain(self) -> None:
         """Updates the gauges and lets old ids expire, if either is due."""
-        if self.old_schema_at is not None:
-            return
         if time.monotonic() >= self._measure_at:
             with contextlib.suppress(Exception), silence.limited():  # the partitions report a database that fails
                 async with self.inbox.transaction() as tx:

@@ -5,14 +5,11 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
-import time
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 from concordat_sdk import errors, metrics
 from concordat_sdk._internal import silence
-from concordat_sdk._internal.events import old_schema
-from concordat_sdk._internal.events.checks import warn_once
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.inbox import span
 from concordat_sdk.database import PING
@@ -56,17 +53,7 @@ class Cursor:
         latest_partitions: int | None = None,
     ) -> None:
         """Asks the database where to read. `bounds` is Kafka's range of offsets, which is required without `offset`."""
-        state, answer = self._state, None
-        if state.old_schema_at is None or time.monotonic() - state.old_schema_at >= old_schema.RECHECK_INTERVAL:
-            try:
-                answer = json.loads(await self._call("inbox_locate", offset, checkpoint, *bounds, latest_partitions))
-                state.old_schema_at = None
-            except Exception as error:
-                if not old_schema.explains(error):
-                    raise
-                state.old_schema_at = time.monotonic()
-                warn_once(old_schema.WARNING)
-        answer = answer or await old_schema.locate(self._call, offset, checkpoint, bounds, latest_partitions)
+        answer = json.loads(await self._call("inbox_locate", offset, checkpoint, *bounds, latest_partitions))
         self.offset, self.checkpoint, self.has_retries = answer["offset"], answer["checkpoint"], answer["has_retries"]
         if answer["message"]:
             log.log(LEVELS.get(answer["reason"], logging.WARNING), "%s %s", self.name, answer["message"])
@@ -81,11 +68,10 @@ class Cursor:
 
     async def store_error(self, error: Exception, message: Any = None) -> bool:
         """Shows an operator the partition's error, and the message that has caused it. Returns whether it is stored."""
-        if self._state.old_schema_at is None:
-            record = (None, None) if message is None else (message.offset(), message.timestamp()[1])
-            with contextlib.suppress(Exception):  # the database may be what has failed
-                await self._call("inbox_fail", *record, errors.describe(error).encode()[:LONGEST_REASON])
-                return True
+        record = (None, None) if message is None else (message.offset(), message.timestamp()[1])
+        with contextlib.suppress(Exception):  # the database may be what has failed
+            await self._call("inbox_fail", *record, errors.describe(error).encode()[:LONGEST_REASON])
+            return True
         return False
 
     async def retry(self, rebuild: Callable[[dict[str, Any]], Any], handler: Callable[[Any, Any], object]) -> None:
@@ -172,10 +158,7 @@ class Cursor:
                 parts[place] = None
         time_type, time_ms = message.timestamp()
         values = (*self._place, message.offset(), time_ms, *parts, self._reason.encode()[:LONGEST_REASON])
-        if self._state.old_schema_at is None:
-            await self._inbox.call(tx, "inbox_park_record", *values, int(time_type == LOG_APPEND_TIME), headers)
-        else:
-            await self._inbox.call(tx, "inbox_park", *values)
+        await self._inbox.call(tx, "inbox_park_record", *values, int(time_type == LOG_APPEND_TIME), headers)
         return "parked"
 
     async def _call(self, function: str, *values: Value | bytes) -> Any:

@@ -10,30 +10,25 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Any
 
-from concordat_sdk import metrics, sql, tracing
-from concordat_sdk._internal import revisions
+from concordat_sdk import metrics, tracing
+from concordat_sdk._internal import schema_floor
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
 from concordat_sdk._internal.events.records import Record
-from concordat_sdk.database import INSTALL, PING
-from concordat_sdk.errors import UnknownRecord, describe, error_code, error_number
+from concordat_sdk.database import PING
+from concordat_sdk.errors import UnknownRecord, describe, error_number, sqlstate
 from concordat_sdk.mysql import events as mysql
 from concordat_sdk.store import Adapter, Value, resolved
 
 RESULTS = ("handled", "duplicate", "unknown")  # by the verdict of concordat_receive()
-MISSING_NUMBERS = (1142, 1143, 1305, 1370)  # a procedure or a right
-NO_FUNCTION = ("42883", 1305)
+DENIED_NUMBERS = (1142, 1143, 1370)  # a privilege on MySQL
 TRIM_INTERVAL = 60  # seconds
-HAS_RECEIVE = "SELECT to_regproc('concordat_receive') IS NOT NULL"
-MAY_RECEIVE = "SELECT concordat_may_receive()"
+IS_CURRENT = f"""SELECT concordat_revision() >= {schema_floor.POSTGRES_REVISION} AND concordat_may_receive()
+   AND has_table_privilege('concordat_inbox_state', 'UPDATE') AND has_table_privilege('concordat_inbox_retry', 'UPDATE')
+   AND has_table_privilege('concordat_inbox_retention', 'UPDATE')"""
 AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: turn autocommit off"
-OLD_SCHEMA = f"without concordat_receive() the inbox can repeat or skip records: {INSTALL}, and grant the new tables"
 
 _savepoints = itertools.count()  # on MySQL a savepoint replaces an older one with its name
-
-
-class OldSchema(RuntimeError):
-    """The database lacks concordat_receive(), or the user lacks its rights."""
 
 
 @dataclass
@@ -41,8 +36,7 @@ class _Known:
     """What the inboxes of one store have found out."""
 
     has_transactions: bool = False
-    can_receive: bool = False
-    old_since: float = float("-inf")
+    is_current: bool = False  # on PostgreSQL: the tables and the privileges are new enough
     trim_at: float = float("-inf")
 
 
@@ -66,7 +60,8 @@ class Inbox:
         """Processes a record in a transaction of the store. Returns whether the effect ran."""
         try:
             with span(consumer, record):
-                result = await self._transact(consumer, record, effect)
+                async with self.transaction() as tx:
+                    result = await self.process(tx, consumer, record, effect)
         except BaseException as error:
             self.count_failure(consumer, error)
             raise
@@ -85,8 +80,7 @@ class Inbox:
             if has_more:
                 self._known.trim_at = time.monotonic()
         except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
-            if error_code(error) not in NO_FUNCTION:
-                warn_once(f"the inbox cannot delete old ids, and tries again each minute: {describe(error)}")
+            warn_once(f"the inbox cannot delete old ids, and tries again each minute: {describe(error)}")
 
     def count(self, consumer: str, result: str) -> None:
         """Counts a record whose transaction has committed."""
@@ -102,8 +96,9 @@ class Inbox:
         """Begins a transaction, or a savepoint in the caller's. Raises ValueError in autocommit mode."""
         store = self.store
         try:
-            if not (is_nested := store.has_outer_transaction()):
-                await self._read_revisions()
+            if not (is_nested := store.has_outer_transaction()) and self._needs_revisions():
+                async with store.transaction() as tx:
+                    await self._check_revisions(tx)
             async with store.transaction() as tx:
                 has_autocommit = await store.has_autocommit(tx)
                 if has_autocommit or (has_autocommit is None and not self._known.has_transactions):
@@ -114,8 +109,8 @@ class Inbox:
                     self._savepoint(tx) if is_nested and not store.sets_savepoints() else contextlib.nullcontext()
                 ):
                     yield tx
-            if is_nested:
-                await self._read_revisions()
+                    if is_nested and self._needs_revisions():
+                        await self._check_revisions(tx)
         finally:
             store.release_thread()
 
@@ -125,27 +120,26 @@ class Inbox:
             start, decoded = f"CALL {self.store._revisions.name(name)}", "UNHEX(%s)"
         else:
             start, decoded = f"SELECT concordat_{name}", "decode(%s, 'hex')"
+            if not self._known.is_current:
+                await self._check_postgres(tx)
         marks = ", ".join([decoded if isinstance(one, bytes) else "%s" for one in values])
-        return await self.store.query(
-            f"{start}({marks})", [one.hex() if isinstance(one, bytes) else one for one in values], tx
-        )
+        texts = [one.hex() if isinstance(one, bytes) else one for one in values]
+        try:
+            return await self.store.query(f"{start}({marks})", texts, tx)
+        except Exception as error:
+            self._known.is_current = False  # a restore may have brought an older schema back
+            if error_number(error) in DENIED_NUMBERS:
+                await self._reload_privileges(tx)
+                raise RuntimeError(schema_floor.TOO_OLD) from error
+            raise
 
-    async def process(
-        self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object], *, is_old: bool = False
-    ) -> str:
+    async def process(self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:
         """Runs the effect of a new record in `tx`, and returns one of RESULTS."""
         store, savepoint = self.store, f"concordat_inbox_{next(_savepoints)}"
-        if is_old:
-            values = record.for_seen(consumer, self._keep_days)
-            seen = (
-                mysql.is_seen(store, tx, values, savepoint) if store.is_mysql() else store.query(sql.SEEN, values, tx)
-            )
-            result = RESULTS[bool(await seen)]
-        else:
-            result = await self._receive(tx, consumer, record)
-            if result == "handled" and store.is_mysql():
-                await store.query(f"SAVEPOINT {savepoint}", (), tx)
+        result = await self._receive(tx, consumer, record)
         if result == "handled":
+            if store.is_mysql():
+                await store.query(f"SAVEPOINT {savepoint}", (), tx)
             await resolved(effect(tx))
             # This fails if the effect has swallowed an error that has ended the transaction.
             await (mysql.require_transaction(store, tx, savepoint) if store.is_mysql() else store.query(PING, (), tx))
@@ -160,40 +154,40 @@ class Inbox:
                 raise UnknownRecord(problem)
         return result
 
-    async def _transact(self, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:
-        if self._is_strict or time.monotonic() - self._known.old_since >= revisions.LONGEST_AGE:
-            try:
-                async with self.transaction() as tx:
-                    return await self.process(tx, consumer, record, effect)
-            except OldSchema:  # the rollback has undone what a procedure wrote before it missed a right
-                if self._is_strict:
-                    raise
-                self._known.old_since = time.monotonic()
-                warn_once(OLD_SCHEMA)
-        async with self.transaction() as tx:
-            return await self.process(tx, consumer, record, effect, is_old=True)
-
     async def _receive(self, tx: Any, consumer: str, record: Record) -> str:
-        if not self._known.can_receive and not self.store.is_mysql():
-            if not (await self.store.query(HAS_RECEIVE, (), tx) and await self.store.query(MAY_RECEIVE, (), tx)):
-                raise OldSchema(OLD_SCHEMA)
-            self._known.can_receive = True
         values, has_defaults = record.for_receive(consumer, self._keep_days), not self.store.is_mysql()
         while has_defaults and values[-1] is None:  # defaults cost less than parameters
             values.pop()
-        try:
-            return RESULTS[int(await self.call(tx, "receive", *values))]
-        except Exception as error:
-            self._known.can_receive = False  # a restore may have brought an older schema back
-            if error_number(error) in MISSING_NUMBERS:
-                raise OldSchema(OLD_SCHEMA) from error
-            raise
+        return RESULTS[int(await self.call(tx, "receive", *values))]
 
-    async def _read_revisions(self) -> None:
-        """The query fixes the snapshot of its transaction, so it must come last in the caller's."""
-        if self.store.is_mysql() and self.store._revisions.is_stale:
-            async with self.store.transaction() as tx:
-                await self.store._revisions.read(lambda text, values: self.store.query(text, values, tx))
+    async def _check_postgres(self, tx: Any) -> None:
+        """Raises RuntimeError if the tables or the privileges are too old. Without tables, the next call fails."""
+        if not await self.store.query(schema_floor.POSTGRES_HAS_TABLES, (), tx):
+            return
+        try:
+            is_current = await self.store.query(IS_CURRENT, (), tx)
+        except Exception as error:
+            if sqlstate(error) not in schema_floor.MISSING_STATES:
+                raise
+            is_current = False
+        if not is_current:
+            raise RuntimeError(schema_floor.TOO_OLD)
+        self._known.is_current = True
+
+    async def _reload_privileges(self, tx: Any) -> None:
+        """A session of MySQL sees new privileges on its database only after USE."""
+        with contextlib.suppress(Exception):  # the next attempt tries it again
+            name = str(await self.store.query("SELECT DATABASE()", (), tx)).replace("`", "``")
+            await self.store.query(f"USE `{name}`", (), tx)
+
+    def _needs_revisions(self) -> bool:
+        return self.store.is_mysql() and (self.store._revisions.is_stale or not self.store._revisions.is_current)
+
+    async def _check_revisions(self, tx: Any) -> None:
+        """Does for MySQL what `_check_postgres` does. It fixes the snapshot, so it comes last in the caller's `tx`."""
+        await self.store._revisions.read(lambda text, values: self.store.query(text, values, tx))
+        if not self.store._revisions.is_current and int(await self.store.query(schema_floor.MYSQL_HAS_TABLES, (), tx)):
+            raise RuntimeError(schema_floor.TOO_OLD)
 
     @contextlib.asynccontextmanager
     async def _savepoint(self, tx: Any) -> AsyncIterator[None]:

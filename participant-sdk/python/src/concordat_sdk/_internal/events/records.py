@@ -34,10 +34,6 @@ class Record:
         created = self.headers.get("outbox-created-at", "")
         self._created_ms = int(created) if created.isdecimal() and len(created) < 16 else 0 if is_append_time else None
 
-    def for_seen(self, consumer: str, keep_days: int) -> list[Value]:
-        """Returns the arguments of concordat_seen()."""
-        return [consumer, *self._place, *map(self.headers.get, self._identity), self._created_ms, keep_days]
-
     def for_receive(self, consumer: str, keep_days: int) -> list[Value | bytes]:
         """Returns the arguments of concordat_receive()."""
         exact = [_bytes(self._last.get(name)) for name in self._identity]

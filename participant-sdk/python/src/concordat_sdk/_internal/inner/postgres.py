@@ -43,14 +43,9 @@ class Catalog:
         self._read_at = -math.inf
 
     async def get(self) -> dict[str, Any]:
-        """Returns the members. A database without the function has none, and its functions work as before."""
+        """Returns the members."""
         if time.monotonic() - self._read_at >= CATALOG_SECONDS:
-            try:
-                self._known = json.loads(await self._read())
-            except Exception as error:
-                if sqlstate(error) != "42883":
-                    raise
-                self._known = {}
+            self._known = json.loads(await self._read())
             self._read_at = time.monotonic()
         return self._known
 

@@ -1,0 +1,23 @@
+// The oldest schema that services and consumers accept, and the error below it.
+const { Unavailable } = require("./errors.cjs");
+
+const POSTGRES_REVISION = 35;
+const MYSQL_REVISION = 25;
+const MISSING_STATES = ["42883", "42P01", "42501"]; // a function, a table or a privilege
+
+/** It is an Unavailable, because no work has been done. */
+class TooOld extends Unavailable {
+  /** @param {ErrorOptions} [options] */
+  constructor(options) {
+    super(
+      "Concordat's tables or this role's privileges are older than version 0.9.0. " +
+        "As the tables' owner, run: concordat schema apply --grant service=ROLE",
+      options,
+    );
+  }
+}
+
+exports.MISSING_STATES = MISSING_STATES;
+exports.MYSQL_REVISION = MYSQL_REVISION;
+exports.POSTGRES_REVISION = POSTGRES_REVISION;
+exports.TooOld = TooOld;
