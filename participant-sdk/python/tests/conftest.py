@@ -29,10 +29,11 @@ def patient_library(monkeypatch: pytest.MonkeyPatch) -> None:
 
     test_time_limits.py tests the shipped values.
     """
-    from concordat_sdk import exchange, http_calls
+    from concordat_sdk import exchange
+    from concordat_sdk._internal import http_calls
 
-    limits = "exchange.LONGEST_ATTEMPT", "exchange.LAST_ATTEMPT", "connections.WAIT_SECONDS"
-    for name in (*limits, "joining.part.PLACE_SECONDS", "joining.part.HOOK_SECONDS"):
+    limits = "exchange.LONGEST_ATTEMPT", "exchange.LAST_ATTEMPT", "_internal.connections.WAIT_SECONDS"
+    for name in (*limits, "_internal.joining.part.PLACE_SECONDS", "_internal.joining.part.HOOK_SECONDS"):
         monkeypatch.setattr(f"concordat_sdk.{name}", 60)
     for function, name in ((http_calls.request, "timeout"), (exchange.Exchange.request, "attempt")):
         monkeypatch.setitem(function.__kwdefaults__ or {}, name, 60)

@@ -4,15 +4,14 @@ It reads the syntax tree, so the list depends neither on the installed framework
 """
 
 import ast
-from collections.abc import Container
 from pathlib import Path
 
 
-def public_names(package: Path, skipped_modules: Container[str] = ()) -> list[str]:
+def public_names(package: Path) -> list[str]:
     lines = set()
     for file in package.rglob("*.py"):
         parts = [part for part in file.relative_to(package.parent).with_suffix("").parts if part != "__init__"]
-        if all(map(is_public, parts)) and ".".join(parts) not in skipped_modules:
+        if all(map(is_public, parts)):
             module, body = ".".join(parts), ast.parse(file.read_text(encoding="utf-8")).body
             classes = {node.name: node for node in body if isinstance(node, ast.ClassDef)}
             lines |= {module, *(f"{module}.{line}" for line in (*definitions(body, classes), *reexports(body)))}

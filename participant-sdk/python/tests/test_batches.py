@@ -8,7 +8,7 @@ import uuid
 import asyncpg
 import psycopg
 import pytest
-from concordat_sdk import AsyncParticipants, Participants, schema_sql
+from concordat_sdk import AsyncParticipants, Participants
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
 from support import ORDER, orders_on, rows, send
@@ -67,7 +67,7 @@ def members(reply, name):
 
 @pytest.fixture
 def patient_batches(monkeypatch):
-    monkeypatch.setattr("concordat_sdk.batches.PATIENCE_SECONDS", 60)
+    monkeypatch.setattr("concordat_sdk._internal.batches.PATIENCE_SECONDS", 60)
 
 
 @pytest.mark.usefixtures("patient_batches")

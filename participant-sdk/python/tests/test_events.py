@@ -16,7 +16,8 @@ import psycopg
 import pydantic
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import Events, Participants, Refused, codec, current_branch
+from concordat_sdk import Events, Participants, Refused, current_branch
+from concordat_sdk._internal import codec
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.testing import Rehearsal

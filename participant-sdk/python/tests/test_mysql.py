@@ -30,11 +30,11 @@ from concordat_sdk import (
 )
 from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.inner.proxies import Driven
+from concordat_sdk._internal.mysql.driver import DriverLink
 from concordat_sdk._internal.mysql_commits import commit_at_once
 from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
-from concordat_sdk.mysql.driver import DriverLink
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.store import resolved

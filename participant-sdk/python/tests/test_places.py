@@ -4,13 +4,10 @@ import json
 from concurrent.futures import Future
 from types import SimpleNamespace
 
-import psycopg
 import pytest
-from concordat_sdk import schema_sql
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.places import Places, Right
 from concordat_sdk.calls import Call, Reply
-from concordat_sdk.store import run
 from support import ORDER, orders_on
 
 

@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import psycopg
 import pytest
 from concordat_sdk import Participants
+from concordat_sdk._internal.recovery import Recovery
+from concordat_sdk._internal.registration import check_url
 from concordat_sdk.psycopg import PsycopgStore
-from concordat_sdk.recovery import Recovery
-from concordat_sdk.registration import check_url
 from concordat_sdk.store import run
 from stack import wait_until
 from support import Node, leave_branch_on_old_tables, orders_on, prepared, rows, send

@@ -3,12 +3,13 @@
 from types import SimpleNamespace
 
 import pytest
-from concordat_sdk import Client, http_calls
+from concordat_sdk import Client
+from concordat_sdk._internal import http_calls
+from concordat_sdk._internal.interactive import Interactive
+from concordat_sdk._internal.joining.part import DatabasePart, Entry
+from concordat_sdk._internal.recovery import Recovery
 from concordat_sdk.errors import Unavailable
-from concordat_sdk.interactive import Interactive
-from concordat_sdk.joining.part import DatabasePart, Entry
 from concordat_sdk.joining.scope import PartFailed
-from concordat_sdk.recovery import Recovery
 from concordat_sdk.store import run
 from support import orders_on
 
@@ -88,7 +89,7 @@ def test_a_decision_waits_5_seconds_for_a_connection(service, clock):
 def test_joined_work_waits_5_seconds_for_a_place(service, clock, monkeypatch):
     monkeypatch.setattr(service._runtime.scheduler, "spawn", lambda job: run(job()))
     service._runtime.branches._blockers.read = None
-    assert run(service._runtime.branches.wait_for_place(0))
+    assert run(service._runtime.branches._places.take("", 0))
     with pytest.raises(PartFailed, match="max_prepares"):
         run(part_of(service).running().__aenter__())
     assert clock.now == pytest.approx(5)

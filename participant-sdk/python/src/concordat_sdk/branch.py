@@ -12,6 +12,7 @@ from uuid import UUID
 
 from concordat_sdk._internal import numbers
 from concordat_sdk._internal.contexts import in_present_context
+from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.events.outbox import Event
 from concordat_sdk._internal.inner.blocks import inner_block
 from concordat_sdk._internal.inner.statements import checked_level
@@ -19,7 +20,6 @@ from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.calls import Call
 from concordat_sdk.concurrency import Blocking, run
-from concordat_sdk.database import Database
 from concordat_sdk.errors import WorkEnded
 
 Hook = TypeVar("Hook", bound=Callable[[], object])

@@ -8,14 +8,14 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
-from concordat_sdk import http_calls
+from concordat_sdk._internal import http_calls
 from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.joining.member import Member
 from concordat_sdk._internal.token import Token
 from concordat_sdk.concurrency import run
 from concordat_sdk.cuts import Cut, cut_request, run_cut
 from concordat_sdk.exchange import Exchange, Submission, Transaction, transaction_of
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
-from concordat_sdk.joining.member import Member
 from concordat_sdk.metrics import Metrics
 from concordat_sdk.results import Aborted, Committed, NotBegun, OutcomeUnknown, Status, TransactionError
 from concordat_sdk.saga import AsyncSaga, Saga, run_saga

@@ -7,11 +7,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from concordat_sdk import codec
-from concordat_sdk._internal import outages
+from concordat_sdk._internal import codec, outages
+from concordat_sdk._internal.http_calls import Response
 from concordat_sdk.concurrency import call_function, uninterrupted
 from concordat_sdk.exchange import Exchange, duration
-from concordat_sdk.http_calls import Response
 
 OPENING_SECONDS = 15  # a request waits up to 10 s for its turn, and up to 2 s for the participants
 RELEASE_SECONDS = 3  # after this time the hold has ended without the request

@@ -14,10 +14,9 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
-from concordat_sdk import codec, http_calls, tracing
-from concordat_sdk._internal import outages, runs
+from concordat_sdk._internal import codec, http_calls, outages, runs, tracing
+from concordat_sdk._internal.http_calls import Response, base_urls
 from concordat_sdk._internal.token import Token
-from concordat_sdk.http_calls import Response, base_urls
 from concordat_sdk.joining.scope import current_xid
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 

@@ -9,8 +9,8 @@ from wsgiref.types import WSGIEnvironment
 import flask
 from werkzeug.exceptions import HTTPException
 
+from concordat_sdk._internal.joining.callee import HeldResponse
 from concordat_sdk.client import Client
-from concordat_sdk.joining.callee import HeldResponse
 from concordat_sdk.participants import Participants
 from concordat_sdk.wsgi import RESPONSE, JoiningMiddleware
 

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from concordat_sdk.http_calls import base_urls
+from concordat_sdk._internal.http_calls import base_urls
 
 NAME = re.compile(r"[a-z0-9-]{1,16}")
 SUFFIX = re.compile(rf"\._({NAME.pattern})(?:\.[0-9]+)?\Z")  # the number is that of a run after a conflict

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, Unpack
 
 from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.joining.member import Member
 from concordat_sdk.client import AsyncClient, Client
 from concordat_sdk.concurrency import run
 from concordat_sdk.exchange import Submission, check_xid
 from concordat_sdk.group_list import SUFFIX, Group, checked, joined_owner, named_by, placed, ranked
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
-from concordat_sdk.joining.member import Member
 from concordat_sdk.metrics import Metrics
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown
 

@@ -8,10 +8,10 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
+from concordat_sdk._internal.http_calls import base_urls
 from concordat_sdk._internal.open_parts.instance import checked_instance_url
 from concordat_sdk._internal.token import Token
 from concordat_sdk.group_list import Group, checked
-from concordat_sdk.http_calls import base_urls
 from concordat_sdk.store import AsyncStore, Store
 
 

@@ -9,12 +9,12 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Unpack
 
-from concordat_sdk import web
-from concordat_sdk._internal import forks
+from concordat_sdk._internal import forks, web
+from concordat_sdk._internal.batches import Batches
 from concordat_sdk._internal.call_threads import CallThreads
 from concordat_sdk._internal.facts import asks_for_facts
 from concordat_sdk._internal.inner.statements import checked_level
-from concordat_sdk.batches import Batches
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, run, uninterrupted
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
@@ -45,8 +45,8 @@ class Participants(Service[Tx]):
         def start_all(calls: list[Call]) -> list[Future[Reply]]:
             return self._threads.start_all(calls, self._outside_requests)
 
-        self._batches = Batches._of_service(runtime.scheduler, start_all, self._put_off, runtime.branches._blockers.ask)
-        self._batches_in_loop = Batches._of_service(
+        self._batches = Batches(runtime.scheduler, start_all, self._put_off, runtime.branches._blockers.ask)
+        self._batches_in_loop = Batches(
             Tasks(),
             lambda calls: [asyncio.wrap_future(future) for future in start_all(calls)],
             self._put_off,
@@ -174,9 +174,7 @@ class AsyncParticipants(Service[Tx]):
     def _reset(self) -> None:
         super()._reset()
         runtime = self._runtime
-        self._batches = Batches._of_service(
-            runtime.scheduler, self._start_all, self._put_off, runtime.branches._blockers.ask
-        )
+        self._batches = Batches(runtime.scheduler, self._start_all, self._put_off, runtime.branches._blockers.ask)
 
     def _start_all(self, calls: list[Call]) -> list[asyncio.Future[Reply]]:
         loop, outside = asyncio.get_running_loop(), self._outside_requests

@@ -6,7 +6,7 @@ import builtins
 import json
 from dataclasses import dataclass
 
-from concordat_sdk import codec
+from concordat_sdk._internal import codec
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
-from concordat_sdk import codec
-from concordat_sdk._internal import numbers, outages
+from concordat_sdk._internal import codec, numbers, outages
 
 T = TypeVar("T")
 

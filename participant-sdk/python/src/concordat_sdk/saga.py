@@ -8,13 +8,12 @@ import threading
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, NoReturn, TypeVar, overload
 
-from concordat_sdk import codec, tracing
-from concordat_sdk._internal import outages
+from concordat_sdk._internal import codec, outages, tracing
+from concordat_sdk._internal.http_calls import Response
+from concordat_sdk._internal.interactive import Interactive
 from concordat_sdk.concurrency import call_function, run
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused
 from concordat_sdk.exchange import Exchange, check_xid
-from concordat_sdk.http_calls import Response
-from concordat_sdk.interactive import Interactive
 from concordat_sdk.results import (
     Aborted,
     AlreadyCommitted,

@@ -13,22 +13,23 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
-from concordat_sdk import metrics, secret, tracing
+from concordat_sdk import metrics
+from concordat_sdk._internal import secret, tracing
 from concordat_sdk._internal.admissions import Admission
+from concordat_sdk._internal.batches import INTERRUPTED, Batches, is_batch, read_batch
+from concordat_sdk._internal.functions import Function, Functions, Reservation
 from concordat_sdk._internal.identity import HEADER
 from concordat_sdk._internal.inner.blocks import set_level
+from concordat_sdk._internal.joining.member import NO_COORDINATORS, Member
 from concordat_sdk._internal.open_parts.instance import Instance
+from concordat_sdk._internal.recovery import Recovery
+from concordat_sdk._internal.registration import check_url
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk._internal.work_state import current_work
-from concordat_sdk.batches import INTERRUPTED, Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
-from concordat_sdk.functions import Function, Functions, Reservation
-from concordat_sdk.joining.member import NO_COORDINATORS, Member
 from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.options import Settings
-from concordat_sdk.recovery import Recovery
-from concordat_sdk.registration import check_url
-from concordat_sdk.runtime import Runtime
 from concordat_sdk.store import Adapter, Tx
 
 log = logging.getLogger("concordat")

@@ -16,7 +16,7 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Self
 
-from concordat_sdk import codec
+from concordat_sdk._internal import codec
 from concordat_sdk.calls import FIRST_UNDO_BRANCH, Call, Reply
 from concordat_sdk.dev_node import DevNode
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused, TryLater

@@ -8,12 +8,11 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from concordat_sdk import web
-from concordat_sdk._internal import own_rows
+from concordat_sdk._internal import own_rows, web
+from concordat_sdk._internal.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk._internal.open_parts import forwarding
 from concordat_sdk.client import Client
 from concordat_sdk.concurrency import run
-from concordat_sdk.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk.joining.scope import _PlainRequest
 from concordat_sdk.participants import Participants
 

@@ -7,12 +7,12 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Any
 
+from concordat_sdk._internal.batches import _PREPARE_RUNS
+from concordat_sdk._internal.open_branches import OpenBranches
 from concordat_sdk._internal.places import Ticket
-from concordat_sdk.batches import _PREPARE_RUNS
+from concordat_sdk._internal.protocol import Protocol
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Scheduler
-from concordat_sdk.open_branches import OpenBranches
-from concordat_sdk.protocol import Protocol
 
 
 @dataclass(eq=False, slots=True)

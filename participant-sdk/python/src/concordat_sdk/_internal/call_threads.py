@@ -8,11 +8,11 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from concordat_sdk._internal.admissions import Admission
-from concordat_sdk.batches import INTERRUPTED
+from concordat_sdk._internal.batches import INTERRUPTED
+from concordat_sdk._internal.connections import MAX_CONNECTIONS
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import run
-from concordat_sdk.connections import MAX_CONNECTIONS
-from concordat_sdk.runtime import Runtime
 
 
 class CallThreads:

@@ -14,6 +14,7 @@ from django.db.backends.signals import connection_created  # type: ignore[import
 
 from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.django_lending import LENT
+from concordat_sdk._internal.gate import is_in_transaction
 from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import Driven, first_value
 from concordat_sdk._internal.inner.server import Query
@@ -21,7 +22,6 @@ from concordat_sdk._internal.inner.statements import read_statement
 from concordat_sdk._internal.work_state import current, current_work
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import error_code
-from concordat_sdk.gate import is_in_transaction
 
 OWN_ROW = f"{own_rows.WAITED}: list JoiningMiddleware first in MIDDLEWARE, and JoinedViewMiddleware last"
 REPLICA = (

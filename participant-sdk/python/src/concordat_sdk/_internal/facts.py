@@ -11,11 +11,11 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from concordat_sdk._internal.clean_up import CleanUp
+from concordat_sdk._internal.registration import Registration
 from concordat_sdk.calls import Reply
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import error_code, message
 from concordat_sdk.options import Settings
-from concordat_sdk.registration import Registration
 
 SECONDS = 3
 PROBE_SECONDS = 2

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 
-from concordat_sdk.connections import DecisionConnections
+from concordat_sdk._internal.connections import DecisionConnections
 from concordat_sdk.store import Adapter, resolved
 
 SESSION = "SELECT pg_backend_pid()"

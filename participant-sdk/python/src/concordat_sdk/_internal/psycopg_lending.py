@@ -10,13 +10,13 @@ from typing import Any, NoReturn
 
 from psycopg import ProgrammingError
 
+from concordat_sdk._internal.gate import ENDED, is_in_transaction
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.bystander import Bystander, is_watching
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
 from concordat_sdk._internal.inner.statements import CURSOR, OPAQUE
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded
-from concordat_sdk.gate import ENDED, is_in_transaction
 
 BORROWER = "concordat_borrower"  # the attribute of a handle
 WATCHED = "concordat_watched"  # the attribute of a watched connection that has its attributes

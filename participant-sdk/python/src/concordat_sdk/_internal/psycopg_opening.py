@@ -10,9 +10,9 @@ import psycopg
 from psycopg import errors, generators
 from psycopg.pq import ExecStatus
 
+from concordat_sdk._internal.gate import is_in_transaction
 from concordat_sdk._internal.inner.postgres import literal
 from concordat_sdk._internal.shortcuts import Begun, Select
-from concordat_sdk.gate import is_in_transaction
 
 
 def can_open(connection: Any) -> bool:

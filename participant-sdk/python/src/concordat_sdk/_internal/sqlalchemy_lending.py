@@ -12,6 +12,7 @@ from sqlalchemy.engine.default import DefaultExecutionContext
 from sqlalchemy.orm import Session
 
 from concordat_sdk._internal import own_rows
+from concordat_sdk._internal.gate import is_in_transaction
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import (
@@ -27,7 +28,6 @@ from concordat_sdk._internal.inner.server import Query
 from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import Unavailable
-from concordat_sdk.gate import is_in_transaction
 
 
 class _Lent(LentConnection):

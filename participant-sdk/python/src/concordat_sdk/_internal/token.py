@@ -8,7 +8,7 @@ import re
 import time
 from pathlib import Path
 
-from concordat_sdk.http_calls import bearer
+from concordat_sdk._internal.http_calls import bearer
 
 log = logging.getLogger("concordat")
 

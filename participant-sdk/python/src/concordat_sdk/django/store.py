@@ -16,13 +16,13 @@ from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watc
 from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
 from concordat_sdk._internal.django_parking import Parked, Session
+from concordat_sdk._internal.django_rollbacks import forbid_silent_rollback
+from concordat_sdk._internal.gate import ENDED, Gate, Proxy, is_in_transaction
 from concordat_sdk._internal.inner.proxies import first_value
+from concordat_sdk._internal.mysql.driver import DriverLink
+from concordat_sdk._internal.mysql.gate import MysqlGate
 from concordat_sdk.branch import Branch
-from concordat_sdk.django.rollbacks import forbid_silent_rollback
 from concordat_sdk.errors import MYSQL_DRIVERS, WorkEnded
-from concordat_sdk.gate import ENDED, Gate, Proxy, is_in_transaction
-from concordat_sdk.mysql.driver import DriverLink
-from concordat_sdk.mysql.gate import MysqlGate
 from concordat_sdk.store import Value, is_connection_lost
 
 DEFAULT_POOL_SIZE = 4  # of psycopg_pool

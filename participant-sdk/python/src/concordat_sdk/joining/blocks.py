@@ -10,8 +10,8 @@ from contextlib import AbstractAsyncContextManager
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from concordat_sdk._internal.inner.statements import checked_level
+from concordat_sdk._internal.joining.member import Member
 from concordat_sdk.concurrency import Blocking, run
-from concordat_sdk.joining.member import Member
 
 P = ParamSpec("P")
 R = TypeVar("R")

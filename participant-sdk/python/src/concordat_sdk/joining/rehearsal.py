@@ -7,13 +7,13 @@ import uuid
 from collections.abc import Callable, Mapping
 from typing import Any, Self
 
+from concordat_sdk._internal.http_calls import Response
+from concordat_sdk._internal.joining.callee import Joins
+from concordat_sdk._internal.joining.member import Member
 from concordat_sdk._internal.open_parts.tickets import OPEN, Tickets, read_tickets
 from concordat_sdk.calls import Call
 from concordat_sdk.concurrency import run
 from concordat_sdk.exchange import Exchange
-from concordat_sdk.http_calls import Response
-from concordat_sdk.joining.callee import Joins
-from concordat_sdk.joining.member import Member
 from concordat_sdk.joining.scope import STEPS, TRANSACTION
 from concordat_sdk.results import Aborted
 from concordat_sdk.service import HOOK_SECONDS

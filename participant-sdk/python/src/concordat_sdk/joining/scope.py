@@ -9,8 +9,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
 from typing import Any, Literal
 
-from concordat_sdk import tracing
-from concordat_sdk._internal import own_rows, work_state
+from concordat_sdk._internal import own_rows, tracing, work_state
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.open_parts.tickets import FORWARDED, OPEN, Ticket, Tickets, read_tickets
 from concordat_sdk._internal.work_state import WorkState

@@ -10,8 +10,8 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
 from concordat_sdk._internal.lock_doubts import LockWatch
+from concordat_sdk._internal.locks.session import Session
 from concordat_sdk.concurrency import run
-from concordat_sdk.locks.session import Session
 from concordat_sdk.locks.values import LockLost
 
 

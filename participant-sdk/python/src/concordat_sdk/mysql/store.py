@@ -8,15 +8,15 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from typing import Any, cast
 
 from concordat_sdk._internal import silence
+from concordat_sdk._internal.gate import Gate
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.bystander import Bystander, is_watching
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor, Transparent, WatchedConnection
+from concordat_sdk._internal.mysql.driver import DriverLink
+from concordat_sdk._internal.mysql.gate import MysqlGate
+from concordat_sdk._internal.mysql.pool import Pool
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded, is_connection_lost, is_of_mysql_driver
-from concordat_sdk.gate import Gate
-from concordat_sdk.mysql.driver import DriverLink
-from concordat_sdk.mysql.gate import MysqlGate
-from concordat_sdk.mysql.pool import Pool
 from concordat_sdk.store import Value
 
 NOT_NEW = "`connect` must open a new connection of PyMySQL or mysqlclient: do not pass a pool or a shared connection"

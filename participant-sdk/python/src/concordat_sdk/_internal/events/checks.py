@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 from typing import Any
 
+from concordat_sdk._internal.mysql import events as mysql
 from concordat_sdk.errors import WorkEnded
-from concordat_sdk.mysql import events as mysql
 from concordat_sdk.store import Adapter
 
 MAX_WARNINGS = 10_000

@@ -10,9 +10,9 @@ from typing import Any
 
 from concordat_sdk import errors, metrics
 from concordat_sdk._internal import silence
+from concordat_sdk._internal.database import PING
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.inbox import span
-from concordat_sdk.database import PING
 from concordat_sdk.exchange import is_xid
 from concordat_sdk.results import NotBegun, OutcomeUnknown
 from concordat_sdk.store import Value, resolved

@@ -8,11 +8,12 @@ import uuid
 from collections.abc import Mapping
 from typing import Any
 
-from concordat_sdk import codec, sql, tracing
+from concordat_sdk import sql
+from concordat_sdk._internal import codec, tracing
+from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
-from concordat_sdk.database import Database
-from concordat_sdk.mysql import events as mysql
+from concordat_sdk._internal.mysql import events as mysql
 from concordat_sdk.payloads import Payload
 from concordat_sdk.store import Adapter, Value
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from concordat_sdk.mysql.events import TOPIC
+from concordat_sdk._internal.mysql.events import TOPIC
 from concordat_sdk.store import Value
 
 

@@ -13,7 +13,7 @@ from concordat_sdk.errors import error_number
 from concordat_sdk.store import resolved
 
 if TYPE_CHECKING:
-    from concordat_sdk.mysql.driver import Link
+    from concordat_sdk._internal.mysql.driver import Link
 
 DUPLICATE_KEY = 1062
 ROLLED_BACK = (1020, 1213)

@@ -9,6 +9,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
+from concordat_sdk._internal.gate import ENDED, Gate, _caller
 from concordat_sdk._internal.inner import messages
 from concordat_sdk._internal.inner.server import Query, Server
 from concordat_sdk._internal.inner.statements import LEVELS, Effect, Statement
@@ -17,7 +18,6 @@ from concordat_sdk._internal.inner.turns import Turns
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Doubt, WorkEnded, describe, sqlstate
-from concordat_sdk.gate import ENDED, Gate, _caller
 
 TURN_SECONDS = 5
 TASK_POLL_SECONDS = 0.02

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlsplit
 
-from concordat_sdk import http_calls, web
+from concordat_sdk._internal import http_calls, web
 from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.open_parts.tickets import FORWARDED
 from concordat_sdk.joining.scope import PartFailed

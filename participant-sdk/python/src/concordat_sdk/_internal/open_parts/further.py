@@ -6,12 +6,12 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
+from concordat_sdk._internal.joining.part import DatabasePart, Entry
 from concordat_sdk._internal.open_parts.instance import OWN_PORTS, Instance
 from concordat_sdk._internal.open_parts.owner import OpenPart, lost
 from concordat_sdk._internal.open_parts.tickets import Ticket
-from concordat_sdk.joining.part import DatabasePart, Entry
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.joining.scope import PartFailed
-from concordat_sdk.runtime import Runtime
 
 
 class FurtherPart(DatabasePart):

@@ -9,9 +9,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from concordat_sdk._internal.open_parts.tickets import OWNER, Ticket
+from concordat_sdk._internal.registration import _address
+from concordat_sdk._internal.secret import REMEDY
 from concordat_sdk.joining.scope import PartFailed
-from concordat_sdk.registration import _address
-from concordat_sdk.secret import REMEDY
 
 OWN_PORTS = (
     "instance_url must lead to one process. Run one worker for each port, or add "

@@ -10,16 +10,16 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any
 
+from concordat_sdk._internal.http_calls import Response
 from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.open_parts.tickets import Ticket
 from concordat_sdk.concurrency import uninterrupted
 from concordat_sdk.errors import Doubt, describe, error_code
 from concordat_sdk.exchange import HOLD_SECONDS
-from concordat_sdk.http_calls import Response
 from concordat_sdk.joining.scope import PartFailed, Scope
 
 if TYPE_CHECKING:
-    from concordat_sdk.joining.part import DatabasePart
+    from concordat_sdk._internal.joining.part import DatabasePart
 
 log = logging.getLogger("concordat")
 

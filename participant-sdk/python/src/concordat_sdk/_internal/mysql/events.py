@@ -7,8 +7,8 @@ import uuid
 from collections.abc import Sequence
 from typing import Any
 
+from concordat_sdk._internal.gate import ENDED
 from concordat_sdk.errors import WorkEnded, error_number
-from concordat_sdk.gate import ENDED
 from concordat_sdk.store import Adapter, Value
 
 TOPIC = re.compile(r"[A-Za-z0-9._-]{1,249}")

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Protocol, Self
 
 from concordat_sdk._internal.mysql_commits import allow_several_statements
-from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.store import DecisionConnection, Value
 
 Rows = list[list[Any]]
@@ -65,11 +64,6 @@ class DriverLink:
         """Ends the session."""
         with contextlib.suppress(Exception):  # the drivers reject a second close
             self._driver.close()
-
-
-def call_sql(procedure: str, values: Sequence[Value]) -> str:
-    """Returns the statement that calls the first revision of one of Concordat's procedures."""
-    return Revisions().call(procedure, values)
 
 
 def _decoded(cell: Any) -> Any:

@@ -9,24 +9,24 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from concordat_sdk import codec, errors, metrics, tracing
-from concordat_sdk._internal import outages
+from concordat_sdk import errors, metrics
+from concordat_sdk._internal import codec, outages, tracing
 from concordat_sdk._internal.commit_wait import CommitWait
+from concordat_sdk._internal.database import Attempt
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
 from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.interactive import Interactive
 from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.open_parts.owner import STAY_OPEN, OpenPart
 from concordat_sdk._internal.open_parts.tickets import Tickets
 from concordat_sdk._internal.places import Ticket
+from concordat_sdk._internal.recovery import Recovery
+from concordat_sdk._internal.runtime import Runtime
+from concordat_sdk._internal.work import RollBack
 from concordat_sdk.branch import BranchState
 from concordat_sdk.calls import Call, member, read_call
-from concordat_sdk.database import Attempt
-from concordat_sdk.interactive import Interactive
 from concordat_sdk.joining.scope import CannotPrepare, PartFailed, Scope
-from concordat_sdk.recovery import Recovery
-from concordat_sdk.runtime import Runtime
-from concordat_sdk.work import RollBack
 
 PLACE_SECONDS = 5
 HOOK_SECONDS = 3  # that a caller waits for its hooks

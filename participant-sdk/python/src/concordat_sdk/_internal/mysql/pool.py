@@ -8,8 +8,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from concordat_sdk._internal.mysql.driver import DriverLink
 from concordat_sdk.errors import Unavailable
-from concordat_sdk.mysql.driver import DriverLink
 
 
 class Pool:

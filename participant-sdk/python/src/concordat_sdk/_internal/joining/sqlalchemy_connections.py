@@ -14,10 +14,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from concordat_sdk._internal import sqlalchemy_lending as lending
+from concordat_sdk._internal.gate import Gate
 from concordat_sdk._internal.inner import messages
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.statements import LEVELS
-from concordat_sdk.gate import Gate
 from concordat_sdk.joining.scope import Scope, current_scope
 
 HARMLESS = re.compile(
@@ -44,11 +44,6 @@ class SharedConnection:
         self.numbers = itertools.count(1)
         self._inner: Any = scope._work.inner
         self._driver = lending.unlent(connection)
-
-    def is_undisturbed(self, connection: sa.Connection, savepoint: str) -> bool:
-        """Tells whether no other connection has written since this one's savepoint."""
-        tx = connection._borrower.tx if isinstance(connection, BorrowedConnection) else self._inner.root
-        return tx is None or tx.savepoints.get(savepoint) in (None, tx.writes_of_guests)
 
     def watch(self, connection: sa.Connection) -> None:
         """Makes the end of the part take the driver's connection from a borrower."""

@@ -7,9 +7,9 @@ import json
 from collections.abc import Awaitable, Callable
 from urllib.parse import urlsplit
 
+from concordat_sdk._internal.http_calls import Response
 from concordat_sdk._internal.identity import database_header
 from concordat_sdk._internal.token import Token
-from concordat_sdk.http_calls import Response
 
 LONGEST_PAUSE = 5  # polls between two attempts
 

@@ -7,12 +7,12 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import clean_up, forks, poolers
+from concordat_sdk._internal import forks, poolers
+from concordat_sdk._internal.inquiry import Inquiry
+from concordat_sdk._internal.registration import Registration
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
-from concordat_sdk.inquiry import Inquiry
-from concordat_sdk.registration import Registration
-from concordat_sdk.runtime import Runtime
 
 log = logging.getLogger("concordat")
 
@@ -20,7 +20,6 @@ PAUSE = 1.0  # seconds between polls
 PAUSE_WHILE_STOPPING = 0.2
 _PART_SECONDS = 0.25  # the age at which a part asks for its decision, and the pause until it asks again
 JOIN_SECONDS = 1.0
-HOUR = clean_up.HOUR  # a released name
 REPORT_AFTER_MS = 60_000
 _TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute"
 _FULL_LIST = 100  # such a list may leave out branches that are still in doubt

@@ -6,9 +6,9 @@ import threading
 from dataclasses import dataclass, field
 from typing import Any
 
+from concordat_sdk._internal.database import Database
 from concordat_sdk.calls import Call
 from concordat_sdk.concurrency import Scheduler
-from concordat_sdk.database import Database
 from concordat_sdk.errors import error_code, is_unavailable
 
 WAIT_SECONDS = 10  # for the statement of another call; the coordinator waits no longer

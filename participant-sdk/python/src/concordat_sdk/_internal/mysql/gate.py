@@ -7,8 +7,8 @@ import re
 import threading
 from collections.abc import Callable, Iterator
 
+from concordat_sdk._internal.gate import Gate
 from concordat_sdk.errors import WorkEnded, error_number
-from concordat_sdk.gate import Gate
 
 ROLLED_BACK = (1020, 1213)  # after these errors the whole transaction is gone
 ENDS_TRANSACTION = re.compile(

@@ -8,10 +8,10 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from concordat_sdk import metrics
+from concordat_sdk._internal.database import Database
+from concordat_sdk._internal.http_calls import TIMEOUT, Response, base_urls
 from concordat_sdk._internal.identity import database_header
 from concordat_sdk.concurrency import Scheduler
-from concordat_sdk.database import Database
-from concordat_sdk.http_calls import TIMEOUT, Response, base_urls
 from concordat_sdk.options import Settings
 
 OUTCOMES = ("committed", "aborted")

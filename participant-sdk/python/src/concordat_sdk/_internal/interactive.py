@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from concordat_sdk import codec
+from concordat_sdk._internal import codec
+from concordat_sdk._internal.http_calls import Response
 from concordat_sdk.exchange import HOLD_SECONDS, Exchange, duration
-from concordat_sdk.http_calls import Response
 
 COMPLETION_SECONDS = 3  # that a decision waits for the participants
 MAX_REASON_BYTES = 1024

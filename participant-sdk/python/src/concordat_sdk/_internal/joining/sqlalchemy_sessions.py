@@ -9,10 +9,10 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy.orm import Session, SessionTransaction
 
+from concordat_sdk._internal.gate import Gate
+from concordat_sdk._internal.joining.sqlalchemy_connections import UNCOMMITTED, BorrowedConnection, SharedConnection
 from concordat_sdk.branch import Branch
-from concordat_sdk.gate import Gate
 from concordat_sdk.joining.scope import Scope, current_scope
-from concordat_sdk.joining.sqlalchemy_connections import UNCOMMITTED, BorrowedConnection, SharedConnection
 
 OUTCOME_EVENTS = ("after_commit", "after_rollback", "after_soft_rollback")
 

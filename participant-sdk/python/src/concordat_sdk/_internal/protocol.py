@@ -8,14 +8,14 @@ from dataclasses import replace
 
 from concordat_sdk import errors, metrics
 from concordat_sdk._internal import standby
+from concordat_sdk._internal.database import Database
+from concordat_sdk._internal.entries import Entries
+from concordat_sdk._internal.functions import Function, Functions, Reservation
+from concordat_sdk._internal.open_branches import OpenBranches
+from concordat_sdk._internal.work import ReservationWork, Stage, Work
 from concordat_sdk.calls import COMMITTED, Call, Reply, later, member, rejection
 from concordat_sdk.concurrency import Scheduler, pause
-from concordat_sdk.database import Database
-from concordat_sdk.entries import Entries
 from concordat_sdk.errors import Conflict, Refused, TryLater, Unavailable, describe, error_code, first_line, message
-from concordat_sdk.functions import Function, Functions, Reservation
-from concordat_sdk.open_branches import OpenBranches
-from concordat_sdk.work import ReservationWork, Stage, Work
 
 log = logging.getLogger("concordat")
 

@@ -8,13 +8,12 @@ import enum
 import json
 from typing import Any
 
-from concordat_sdk import codec
-from concordat_sdk._internal import numbers
+from concordat_sdk._internal import codec, numbers
+from concordat_sdk._internal.database import Attempt, Database
+from concordat_sdk._internal.functions import Function
 from concordat_sdk.branch import BranchState
 from concordat_sdk.calls import Call, Reply
-from concordat_sdk.database import Attempt, Database
 from concordat_sdk.errors import Refused, TryLater, Unavailable, error_code, message
-from concordat_sdk.functions import Function
 from concordat_sdk.store import resolved
 
 _MAX_RESULT_BYTES = 16384

@@ -8,20 +8,20 @@ import threading
 from concordat_sdk._internal.admissions import Admissions
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.clean_up import CleanUp
+from concordat_sdk._internal.connections import DecisionConnections
+from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.facts import Facts
+from concordat_sdk._internal.functions import Functions
+from concordat_sdk._internal.mysql.database import Mysql
+from concordat_sdk._internal.open_branches import OpenBranches
 from concordat_sdk._internal.open_parts.registry import OpenParts
+from concordat_sdk._internal.protocol import Protocol
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, pause
-from concordat_sdk.connections import DecisionConnections
-from concordat_sdk.database import Database
 from concordat_sdk.exchange import Exchange
-from concordat_sdk.functions import Functions
 from concordat_sdk.group_list import joined_owner
 from concordat_sdk.metrics import Metrics
-from concordat_sdk.mysql.database import Mysql
-from concordat_sdk.open_branches import OpenBranches
 from concordat_sdk.options import Settings
-from concordat_sdk.protocol import Protocol
 from concordat_sdk.sql import Postgres
 from concordat_sdk.store import Adapter
 

@@ -8,23 +8,23 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from concordat_sdk import errors, tracing
-from concordat_sdk._internal import outages, own_rows
+from concordat_sdk import errors
+from concordat_sdk._internal import outages, own_rows, tracing
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.inner.blocks import inner_block
+from concordat_sdk._internal.interactive import COMPLETION_SECONDS, Interactive
+from concordat_sdk._internal.joining.part import DatabasePart, Entry, Part
 from concordat_sdk._internal.open_parts.further import further_part
 from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.open_parts.tickets import Tickets
 from concordat_sdk._internal.private_context import InPrivateContext
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import uninterrupted
 from concordat_sdk.exchange import Exchange
 from concordat_sdk.group_list import Group, new_joined_xid
-from concordat_sdk.interactive import COMPLETION_SECONDS, Interactive
-from concordat_sdk.joining.part import DatabasePart, Entry, Part
 from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope, outside
 from concordat_sdk.results import Aborted, NotBegun, OutcomeUnknown, read_status, result_of
-from concordat_sdk.runtime import Runtime
 
 NO_NAME = "a service needs a name to join transactions: set the option name"
 NO_COORDINATORS = "a service needs coordinators to join transactions: set the option coordinators"

@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from concordat_sdk._internal.blockers import Answer
+from concordat_sdk._internal.connections import DecisionConnections
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.identity import Identity
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.calls import Call, Reply, reply_of
-from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.errors import Refused, Unavailable, error_code
 from concordat_sdk.options import Settings
 from concordat_sdk.store import Adapter, Value

@@ -12,8 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from concordat_sdk import codec
-from concordat_sdk._internal import numbers
+from concordat_sdk._internal import codec, numbers
 from concordat_sdk.errors import Refused
 
 if sys.version_info >= (3, 14):  # an unquoted annotation may name a type that exists only for type checkers

@@ -19,8 +19,6 @@ log = logging.getLogger("concordat")
 
 MAX_KEPT = 10_000  # prepared branches, and also branches whose hooks wait for their turn
 MAX_ASKED = 1000  # branches in one query for outcomes
-QUEUE_SECONDS = places.STALL_SECONDS
-QUEUE_PAUSE_SECONDS = places.PAUSE_SECONDS
 
 
 class OpenBranches:
@@ -48,24 +46,6 @@ class OpenBranches:
             on_idle=self._notify,
             lets_pass=max_working > 1,  # a service with one place may rely on one function at a time
         )
-        self._tickets: list[places.Ticket] = []  # of work that has named no transaction
-
-    async def take_place_soon(self) -> bool:
-        """Does `wait_for_place` with the time limits of a coordinator's call."""
-        return self._hold(await self._places.take(""))
-
-    async def wait_for_place(self, seconds: float) -> bool:
-        """Waits while the service is busy, and returns whether it takes the work. If so, call `end_work` afterwards."""
-        return self._hold(await self._places.take("", seconds))
-
-    def _hold(self, ticket: places.Ticket | None) -> bool:
-        if ticket is not None:
-            self._tickets.append(ticket)
-        return ticket is not None
-
-    def end_work(self) -> None:
-        """Frees the place that `wait_for_place` took."""
-        self._places.leave(self._tickets.pop())
 
     def keep(self, state: BranchState) -> None:
         """Keeps a prepared branch until `settle` names its outcome."""

@@ -7,7 +7,7 @@ import json
 import threading
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, Self
+from typing import Any
 
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk.calls import MAX_BODY, Call, Reply, read_call, rejection
@@ -43,31 +43,24 @@ def read_batch(body: bytes) -> list[Call | Reply] | Reply:
 class Batches:
     """Runs the calls of batches. Any thread may call it.
 
-    `start` begins a call on another thread or task, and returns its future. `busy` returns the reply for a call that
-    finds no room.
+    `start_all` begins calls on other threads or tasks, and returns their futures. It gets them together, so that they
+    can share statements. `busy` returns the reply for a call that finds no room. `ask` is that of Blockers.
     """
 
-    def __init__(self, scheduler: Scheduler, start: Callable[[Call], Any], busy: Callable[[], Reply]) -> None:
-        self._scheduler = scheduler
-        self._start_all: Callable[[list[Call]], Sequence[Any]] = lambda calls: [start(call) for call in calls]
-        self._busy = busy
-        self._ask: Callable[[], Any] | None = None
-        self._running: set[Any] = set()  # a loop keeps only weak references to its tasks
-        self._lock = threading.Lock()
-        self._room = MAX_CALLS
-
-    @classmethod
-    def _of_service(
-        cls,
+    def __init__(
+        self,
         scheduler: Scheduler,
         start_all: Callable[[list[Call]], Sequence[Any]],
         busy: Callable[[], Reply],
         ask: Callable[[], Any],
-    ) -> Self:
-        """`start_all` gets the calls together, so that they can share statements. `ask` is that of Blockers."""
-        created = cls(scheduler, lambda call: start_all([call])[0], busy)
-        created._start_all, created._ask = start_all, ask
-        return created
+    ) -> None:
+        self._scheduler = scheduler
+        self._start_all = start_all
+        self._busy = busy
+        self._ask = ask
+        self._running: set[Any] = set()  # a loop keeps only weak references to its tasks
+        self._lock = threading.Lock()
+        self._room = MAX_CALLS
 
     async def answer(self, calls: list[Call | Reply]) -> Reply:
         """Runs the calls at the same time.
@@ -111,7 +104,7 @@ def _unfinished(call: Call | Reply) -> Reply:
 class _Progress:
     """The replies of one batch so far. The waiter wakes once a period, not for each call."""
 
-    def __init__(self, scheduler: Scheduler, count: int, ask: Callable[[], Any] | None) -> None:
+    def __init__(self, scheduler: Scheduler, count: int, ask: Callable[[], Any]) -> None:
         self._scheduler = scheduler
         self._count = count
         self._ask = ask
@@ -133,7 +126,7 @@ class _Progress:
         return self._replies
 
     def _next_wait(self, idle: float) -> float:
-        if idle < PATIENCE_SECONDS or self._ask is None:
+        if idle < PATIENCE_SECONDS:
             return PATIENCE_SECONDS - idle
         if idle < _LONGEST_PATIENCE_SECONDS:
             self._ask().add_done_callback(self._hear)

@@ -1,0 +1,1 @@
+"""The sessions and leases of locks."""

@@ -1,0 +1,1 @@
+"""The machinery for MySQL and MariaDB."""
