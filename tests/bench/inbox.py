@@ -1,4 +1,4 @@
-"""The cost of Python's once(), beside that of 0.6.0 on its own schema, and with ten times the ids.
+"""The cost of Python's once(), beside that of the last release on its own schema, and with ten times the ids.
 
     build/venv/bin/python tests/bench/inbox.py [postgresql] [mysql] [mariadb]
 
@@ -49,7 +49,8 @@ def consume(url):
 
 
 def fill(database, variant, powers):
-    database.install_released()
+    folder = "participant" if isinstance(database, OnPostgres) else "participant-mysql"
+    database.install(last=999 if variant == "current" else released.RELEASES[-1].last_migrations[folder])
     database.run("CREATE TABLE shipment (n int)")
     database.run("CREATE TABLE digit AS " + " UNION ".join(f"SELECT {n} AS n" for n in range(10)))
     digest = "md5(concat({}))".format(", ".join(f"d{n}.n" for n in range(powers)))
@@ -58,11 +59,7 @@ def fill(database, variant, powers):
         f"INSERT INTO concordat_inbox (day, consumer, message_id, identity) SELECT current_date, 'shipping', {digest}, "
         f"{identity} FROM {', '.join(f'digit d{n}' for n in range(powers))}"
     )
-    if variant == "current":
-        database.upgrade()
-        database.run("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")
-    else:
-        database.install(*((23, 30) if isinstance(database, OnPostgres) else (15, 21)))
+    database.run("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")
     database.run(
         "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '', 0 FROM concordat_inbox"
     )
@@ -71,7 +68,7 @@ def fill(database, variant, powers):
 
 def start(database, variant, powers):
     fill(database, variant, powers)
-    library = Language("python", variant, released.commit_of("0.6.0"))
+    library = Language("python", variant)
     library.install()
     command, pipe = [sys.executable, __file__, "--consume", database.url], subprocess.PIPE
     return subprocess.Popen(command, env=os.environ | library.environment(), stdin=pipe, stdout=pipe, text=True)
@@ -107,7 +104,8 @@ def measure(kind):
         filled = {10**n: fill((OnPostgres if is_postgres else OnMysql)(server), "current", n) for n in (2, 5)}
         retries = [[time_retry(database, n, later) for later, database in filled.items()] for n in range(CALLS)]
     old, new, full = map(statistics.median, times.values())
-    print(f"{kind}: {new * 1e6:.0f} µs, {new / old:.2f} times 0.6.0; 100,000 ids cost {full / new:.2f} times 10,000")
+    last = released.RELEASES[-1].version
+    print(f"{kind}: {new * 1e6:.0f} µs, {new / old:.2f} times {last}; 100,000 ids cost {full / new:.2f} times 10,000")
     print(f"  a retry after 100,000 costs {statistics.median(b / a for a, b in retries):.2f} times one after 100")
 
 

@@ -11,7 +11,7 @@ A subject stands for a participant and its database:
     in_doubt()                            the entries that recovery gets
     meanwhile                             only if it runs the SQL itself: a list of functions to call during the work
 
-The subject of a MixedSchedule also has `send_released`, which reaches a replica of 0.5.0 on the same database.
+The subject of a MixedSchedule also has `send_released`, which reaches a released replica on the same database.
 """
 
 import itertools
@@ -172,10 +172,7 @@ class Schedule:
         if call.operation in WITH_USE and answer != "later":
             states = {"prepared": "prepared", "confirming": "prepared", "committed": "committed"}
             right = states.get(self.branch.state) if self.has_uses else None
-            self.expect("the state beside the use", self.last_answer.get("state"), self.states_beside_use(right))
-
-    def states_beside_use(self, right):
-        return [right]
+            self.expect("the state beside the use", self.last_answer.get("state"), [right])
 
     def race(self, calls):
         """Sends the calls at once. Some order of them must explain the answers. Two acceptances could hide theirs."""
@@ -230,30 +227,22 @@ class Schedule:
 
 
 class MixedSchedule(Schedule):
-    """The seed sends each call, and each repetition, to today's replica or to one of 0.5.0.
-
-    0.5.0 knows no uses. So it need not report one, and a branch whose work it may have begun need not have one.
-    """
+    """The seed sends each call, and each repetition, to today's replica or to one of the last release."""
 
     def __init__(self, subject, seed):
         super().__init__(subject, seed)
-        self.routes, self.may_be_released_work = random.Random(f"replicas {seed}"), False
+        self.routes = random.Random(f"replicas {seed}")
         self.yes_votes = set()
 
     def route(self, call):
         choices = random.Random(self.routes.random())
 
         def send(*request):
-            if choices.random() < 0.5 or self.needs_today(call):
+            if choices.random() < 0.5:
                 return self.subject.send(*request) | {"replica": "today"}
-            if self.branch.state == "unknown" and call.operation in ("prepare", "commit-one-phase"):
-                self.may_be_released_work = True
-            return self.send_released(*request) | {"replica": "0.5.0"}
+            return self.subject.send_released(*request) | {"replica": "released"}
 
         return send
-
-    def needs_today(self, _call):
-        return False
 
     def allowed(self, call):
         """A replica may repeat its vote from memory, and so miss that the other one has seen a later epoch."""
@@ -266,15 +255,3 @@ class MixedSchedule(Schedule):
         if (call.operation, said) == ("prepare", "yes"):
             self.yes_votes.add((call.epoch, call.work))
         return said
-
-    def send_released(self, operation, xid, branch, body):
-        """A node repeats a call without its use after this rejection."""
-        answer = self.subject.send_released(operation, xid, branch, body)
-        if answer["status"] == 400 and "/use is not a known member" in str(answer):
-            without_use = {name: value for name, value in body.items() if name != "use"}
-            return self.subject.send_released(operation, xid, branch, without_use)
-        return answer
-
-    def states_beside_use(self, right):
-        has_none = self.may_be_released_work and not self.reported_uses
-        return [right, None] if has_none or self.last_answer["replica"] == "0.5.0" else [right]

@@ -20,7 +20,7 @@ from stack import SOURCE, Program, StackFailure
 
 FOLDER = SOURCE / "tests" / "languages"
 LANGUAGES = sorted(path.parent.name for path in FOLDER.glob("*/language.json"))
-RELEASE = released.commit_of("0.5.0")
+RELEASE = released.RELEASES[-1].commit
 
 
 class Language:

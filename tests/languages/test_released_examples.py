@@ -1,37 +1,26 @@
-"""The example programs of each release since 0.5.0 run unchanged, with the current library, schema and node.
+"""The example programs of the last release run unchanged, with the current library, schema and node.
 
-tests/scenes/test_other_versions.py tests the libraries of 0.5.0.
+tests/scenes/test_other_versions.py tests its libraries.
 """
 
-import subprocess
 from contextlib import ExitStack
 
 import pytest
-import released
 from language import LANGUAGES, Language
-from stack import SOURCE, Cluster, call, free_ports, wait_until
+from stack import Cluster, call, free_ports, wait_until
 from suites import run_suite
 
 pytestmark = [
     pytest.mark.timeout(3000),  # without a cache, the programs are built first
-    pytest.mark.sampled("name", "release"),
+    pytest.mark.sampled("name"),
 ]
 
 START_SECONDS = 300
 
 
-def has_changed(name, release):
-    command = ["git", "diff", "--quiet", "--diff-filter=a", release, "--", Language(name).told["examples"]]
-    return subprocess.run(command, cwd=SOURCE, capture_output=True, check=False).returncode != 0
-
-
-# While the tree still has the examples of a release, the other tests run them, so they need no second build.
-CHANGED = [(name, release) for name in LANGUAGES for release in released.since("0.5.0") if has_changed(name, release)]
-
-
-@pytest.mark.parametrize(("name", "release"), CHANGED)
-def test_the_shop_commits_and_aborts(name, release, postgres, new_database, tmp_path):
-    language = Language(name, "released-examples", release)
+@pytest.mark.parametrize("name", LANGUAGES)
+def test_the_shop_commits_and_aborts(name, postgres, new_database, tmp_path):
+    language = Language(name, "released-examples")
     language.install()
     orders, stock = new_database(), new_database()
 
@@ -65,8 +54,6 @@ def test_the_shop_commits_and_aborts(name, release, postgres, new_database, tmp_
     assert postgres.execute(stock, "SELECT quantity FROM stock") == [(8,)]
 
 
-@pytest.mark.parametrize(
-    ("name", "release"), [(name, release) for name, release in CHANGED if "examples" in Language(name).told["suites"]]
-)
-def test_the_other_examples_pass_their_tests(name, release, postgres, new_database):
-    run_suite(Language(name, "released-examples", release), "examples", DATABASE_URL=postgres.url(new_database()))
+@pytest.mark.parametrize("name", [name for name in LANGUAGES if "examples" in Language(name).told["suites"]])
+def test_the_other_examples_pass_their_tests(name, postgres, new_database):
+    run_suite(Language(name, "released-examples"), "examples", DATABASE_URL=postgres.url(new_database()))

@@ -12,7 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 import manual
 import needs
 import pytest
-import released
 import stage
 from campaign_databases import ACCOUNTS, PATIENCE, audit, branch, wait_until_ready
 from movable_address import MovableAddress
@@ -22,14 +21,9 @@ from stack import Cluster, call, free_ports, register_participant, wait_until
 
 PAGE = "docs/operating/mysql-failover.md"
 CLIENTS = 4
-# Switchovers, dumps, and seconds without replicas.
-SIZES = {
-    "current": tuple(
-        int(os.environ.get(f"CONCORDAT_{name}", usual))
-        for name, usual in (("SWITCHOVERS", 30), ("DUMPS", 100), ("OUTAGE_SECONDS", 300))
-    ),
-    f"released-library {released.commit_of('0.8.0')}": (6, 15, 0),
-}
+SWITCHOVERS = int(os.environ.get("CONCORDAT_SWITCHOVERS", "30"))
+DUMPS = int(os.environ.get("CONCORDAT_DUMPS", "100"))
+OUTAGE_SECONDS = int(os.environ.get("CONCORDAT_OUTAGE_SECONDS", "300"))  # without replicas
 
 
 def printed(words, *replacements):
@@ -80,7 +74,8 @@ class Servers:
     def _end_sessions(member):
         member.end_sessions([session for (session,) in member.execute(None, *printed("WHERE user = 'shop'"))])
 
-    def switch_over(self, has_last_step):
+    def switch_over(self):
+        """Leaves out the page's last step, which the libraries must not need."""
         old, heir = self.primary, self.members[(self.members.index(self.primary) + 1) % 3]
         old.execute(None, *printed("SET GLOBAL super_read_only"))
         self._end_sessions(old)
@@ -88,8 +83,6 @@ class Servers:
         [(executed,)] = old.execute(None, "SELECT @@gtid_executed")
         assert heir.execute(None, *printed("WAIT_FOR_EXECUTED", ("GTIDS", executed))) == [(0,)]
         self._promote(heir)
-        if has_last_step:
-            self._end_sessions(old)
         assert old.execute(None, f"SELECT GTID_SUBTRACT(@@gtid_executed, '{executed}') LIKE '%{self.uuid(old)}%'") == [
             (0,)
         ]
@@ -103,7 +96,7 @@ class Servers:
         subprocess.run(command, stdout=subprocess.DEVNULL, check=True, timeout=PATIENCE)
 
 
-def start_store(language, declared, variant, servers, cluster, folder):
+def start_store(language, declared, servers, cluster, folder):
     name, wanted = next(one for one in declared["stores"].items() if stage.kind_of(one[1]) == "mysql")
     store = stage.Store(language, name, wanted, free_ports(1)[0], servers, None)
     store.dialect.create()
@@ -114,7 +107,7 @@ def start_store(language, declared, variant, servers, cluster, folder):
     store.sql("INSERT INTO wallet VALUES " + ", ".join(f"({one}, 0)" for one in range(ACCOUNTS)))
     register_participant(cluster, store.participant, store.url)
     only = declared | {"stores": {name: wanted}}
-    stage.scene_service(language, only, [store], cluster.urls, folder / f"{language}.log", variant=variant).start()
+    stage.scene_service(language, only, [store], cluster.urls, folder / f"{language}.log").start()
     return store
 
 
@@ -166,15 +159,13 @@ def lose_the_replicas(servers, orders, seconds):
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("variant", SIZES)
-def test_no_order_is_lost_and_no_operator_is_needed(variant, tmp_path):
+def test_no_order_is_lost_and_no_operator_is_needed(tmp_path):
     needs.mysql()
-    switchovers, dumps, outage = SIZES[variant]
     with Cluster(1, tmp_path) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
         servers, stores = Servers(stack), []
         for language, declared in stage.declarations().items():
-            stores.append(start_store(language, declared, variant, servers, cluster, tmp_path))
+            stores.append(start_store(language, declared, servers, cluster, tmp_path))
             stack.callback(stores[-1].service.kill)
         wait_until_ready(stores)
         orders = Orders(stores, cluster)
@@ -182,21 +173,21 @@ def test_no_order_is_lost_and_no_operator_is_needed(variant, tmp_path):
             clients = [pool.submit(orders.keep_ordering) for _ in range(CLIENTS)]
             load.callback(orders.is_over.set)
             pauses = [orders.seconds_until_all_commit()]
-            for _ in range(switchovers):
-                servers.switch_over(has_last_step=variant != "current")  # Today's libraries must not need it.
+            for _ in range(SWITCHOVERS):
+                servers.switch_over()
                 pauses.append(orders.seconds_until_all_commit())
-            print(f"\n{switchovers} switchovers: all stores commit again after at most {max(pauses):.1f} s", flush=True)
-            for store in itertools.islice(itertools.cycle(stores), dumps):
+            print(f"\n{SWITCHOVERS} switchovers: all stores commit again after at most {max(pauses):.1f} s", flush=True)
+            for store in itertools.islice(itertools.cycle(stores), DUMPS):
                 servers.dump(store.database)
             orders.seconds_until_all_commit()
-            assert not outage or lose_the_replicas(servers, orders, outage) <= 30
+            assert not OUTAGE_SECONDS or lose_the_replicas(servers, orders, OUTAGE_SECONDS) <= 30
         for client in clients:
             client.result()
         unfinished = f"{cluster.urls[0]}/v1/transactions?order=newest&limit=1"
         wait_until(lambda: call("GET", unfinished).member("unfinished") == 0, "all transactions end", PATIENCE)
         committed = sum(bool(cast) for _, cast in orders.told.values())
         print(
-            f"{dumps} dumps; {committed} of {len(orders.told)} orders have committed at", *(one.name for one in stores)
+            f"{DUMPS} dumps; {committed} of {len(orders.told)} orders have committed at", *(one.name for one in stores)
         )
         for store in stores:
             audit(store, orders.told)

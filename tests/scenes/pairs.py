@@ -1,4 +1,4 @@
-"""A store with a replica of 0.5.0 and one of today, for the scenes and for the schedules of branch_schedules.py."""
+"""A store with a replica of the last release and one of today, for the scenes and for branch_schedules.py."""
 
 import contextlib
 import functools
@@ -37,22 +37,6 @@ class Pair(Store):
 
 class ServiceSchedule(MixedSchedule):
     """A scene service recovers branches during the schedule, and releases a reservation once it has begun."""
-
-    may_have_lost_use = False
-
-    def needs_today(self, call):
-        """Python's scene service of 0.5.0 has an undo only on MySQL."""
-        is_python = self.subject.participant.startswith("python-")
-        return call.operation == "undo" and is_python and self.subject.kind == "postgresql"
-
-    def send_released(self, operation, xid, branch, body):
-        """On MySQL the use is part of the context, which the procedures of 0.5.0 replace for a later epoch."""
-        if operation == "prepare" and body["epoch"] > self.branch.epoch and self.subject.kind != "postgresql":
-            self.may_have_lost_use = True
-        return super().send_released(operation, xid, branch, body)
-
-    def states_beside_use(self, right):
-        return [right, None] if self.may_have_lost_use else super().states_beside_use(right)
 
     def play(self, call):
         super().play(call)

@@ -276,7 +276,7 @@ def scene_service(language, declared, stores, coordinators, log, variables=None,
     A member may be a function of the store.
     """
     if language in LANGUAGES:
-        library = Language(language, *variant.split())  # A commit may follow the variant.
+        library = Language(language, variant)
         library.install()
         command, environment = map(library.filled, declared["command"]), library.environment()
     else:

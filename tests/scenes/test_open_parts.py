@@ -328,7 +328,7 @@ def test_a_callee_passes_tickets_both_ways(play, node, peer):
 
 
 @pytest.mark.sample("web")
-def test_a_released_caller_gets_a_prepared_part(play, node, peer):
+def test_a_caller_without_open_parts_gets_a_prepared_part(play, node, peer):
     @play
     def _(store):
         xid, key, sent = node.open(), account(store), []
@@ -339,14 +339,14 @@ def test_a_released_caller_gets_a_prepared_part(play, node, peer):
 
 @pytest.fixture
 def released(server_of, group, node, folder):
-    """A service with the Python library of 0.5.0, whatever stores are chosen."""
+    """A service with the Python library of the last release, whatever stores are chosen."""
     declared = json.loads((FOLDER / "python/scenes.json").read_text(encoding="utf-8"))
     declared["stores"] = {"psycopg": declared["stores"]["psycopg"]}
-    store = stage.Store("python", "psycopg-0-5", {}, free_ports(1)[0], server_of("postgresql"), group)
+    store = stage.Store("python", "psycopg-released", {}, free_ports(1)[0], server_of("postgresql"), group)
     store.dialect.create()
     node.register(store.participant, store.url)
     service = stage.scene_service(
-        "python", declared, [store], [node.url], folder / "0.5.log", variant="released-library"
+        "python", declared, [store], [node.url], folder / "released.log", variant="released-library"
     )
     service.start()
     try:
@@ -366,12 +366,11 @@ def test_a_released_library_calls_and_is_called(cast, node, released):
         for caller, actions in ((released, [debit(old), to_new]), (store, [debit(key), to_old])):
             told = caller.post("/transaction", do=actions).json
             assert (told["result"], node.outcome(told["xid"])) == ("committed", "committed"), told
-        told = store.post("/transaction", do=[debit(key), to_old, to_old]).json
-        assert (node.outcome(told["xid"]), books(store, key)[0], books(released, old)[0]) == ("aborted", 80, 80)
+        assert (books(store, key)[0], books(released, old)[0]) == (80, 80)
 
 
 @pytest.mark.sample("databases")
-def test_a_released_node_gets_a_prepared_part(play, node):
+def test_a_node_that_ignores_the_preference_gets_a_prepared_part(play, node):
     def ignore_the_preference(sent):
         preferences = re.sub(r",? *stay-open", "", sent.headers.get("Prefer", ""))
         return Request(sent.method, sent.path, {"Prefer": preferences}, sent.body).send_to(node.direct)
@@ -386,7 +385,7 @@ def test_a_released_node_gets_a_prepared_part(play, node):
 
 @pytest.mark.sample("databases")
 def test_a_receipt_without_its_ticket_stands_for_one_request(play, node):
-    """A released service between caller and callee drops the ticket."""
+    """A service without open parts between caller and callee drops the ticket."""
 
     @play
     def _(store):

@@ -1,13 +1,12 @@
-"""Some scenes once more: with the oldest frameworks that docs/sdk promises, and with the libraries of version 0.5.0.
+"""Some scenes once more: with the oldest frameworks that docs/sdk promises, and with the last release's libraries.
 
 Both meet the current schema and node. pytest collects the imported scenes, and gives them the `cast` of this file.
-At the end each store of 0.5.0 gets a replica with today's library.
+At the end each released store gets a replica with today's library.
 """
 
 # ruff: noqa: F401
 
 import contextlib
-import functools
 
 import pytest
 import stage
@@ -66,7 +65,7 @@ SERVICES = (
 
 def drawn_services():
     """Under `--ci` one language runs its oldest frameworks, and one its released library."""
-    for what, prefix in (("the oldest frameworks", "oldest"), ("the library of 0.5.0", "released")):
+    for what, prefix in (("the oldest frameworks", "oldest"), ("the released library", "released")):
         services = [one for one in SERVICES if one[1].startswith(prefix) and one[0] in stage.declarations()]
         languages = stage.draw(f"scenes with {what}", dict.fromkeys(one[0] for one in services))
         yield from (one for one in services if one[0] in languages)
@@ -116,7 +115,7 @@ class TestMixedReplicas:
 
     @pytest.fixture(scope="class")
     def replicas(self, versions, node, tmp_path_factory):
-        """Maps each store of 0.5.0 to today's."""
+        """Maps each released store to today's."""
         logs, found = tmp_path_factory.mktemp("replicas"), {}
         with contextlib.ExitStack() as running:
             for released in dict.fromkeys(one.service for one in versions if one.name.endswith("-released-library")):
@@ -155,11 +154,6 @@ class TestMixedReplicas:
 
         play(scene, lambda pair: pair.prepares)
 
-    def test_a_service_is_read_first_and_written_once(self, play, node, peer):
-        """On MySQL, 0.5.0 takes a step for a POST that only reads."""
-        on_postgres = functools.partial(play, is_chosen=lambda pair: pair.kind == "postgresql")
-        test_joining_callee.test_a_service_is_read_first_and_written_once(on_postgres, node, peer)
-
 
 MIXED_SCENES = (
     test_batches.test_each_decision_of_a_batch_has_its_own_answer_and_effect,
@@ -176,6 +170,7 @@ MIXED_SCENES = (
     test_escapes.test_a_swallowed_error_is_no_success,
     test_escapes.test_repeated_calls_do_the_work_once,
     test_joining_callee.test_a_joined_request_waits_for_the_decision,
+    test_joining_callee.test_a_service_is_read_first_and_written_once,
     test_a_caller_commits_its_work_with_its_calls,
 )
 for mixed_scene in MIXED_SCENES:

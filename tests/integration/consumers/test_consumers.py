@@ -29,7 +29,7 @@ SHIPMENT = "CREATE TABLE shipment (order_id text NOT NULL CONSTRAINT known CHECK
 class Shipping:
     """Two replicas of one consumer, with their database and their topic."""
 
-    def __init__(self, language, cluster, broker, folder):
+    def __init__(self, language, cluster, broker, folder, variant="current"):
         self.cluster, self.random, self.orders = cluster, generator(language), 0
         cluster.create_database("shipping")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
@@ -51,7 +51,7 @@ class Shipping:
         if language == "cpp":
             command = [program("shipping-consumer")]
         else:
-            library = Language(language)
+            library = Language(language, variant)
             library.install()
             command, settings = library.command("consumer"), library.environment(**settings)
         command = ["env", *map("=".join, settings.items()), *command]

@@ -150,7 +150,7 @@ def effects(bank):
 
 @pytest.fixture
 def old_library(tmp_path):
-    commit = released.commit_of("0.5.0")
+    commit = released.RELEASES[-1].commit
     for path in released.paths(commit, LIBRARY):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(released.text(commit, path), encoding="utf-8")
