@@ -55,6 +55,7 @@ std::expected<DatabaseIds, NotDone> identify(SessionPool& pool, const std::strin
             answers = fill(pool, earlier.empty() ? random_id() : earlier);
         }
         if (!answers && lacks_table(answers.error())) {
+            pool.close_idle(); // only a new connection sees a grant on the whole database
             NotDone refusal = store::later(store::outdated_schema());
             refusal.kind = NotDone::Kind::refused;
             return std::unexpected(std::move(refusal));

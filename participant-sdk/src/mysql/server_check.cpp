@@ -110,6 +110,7 @@ std::string problem_of_tables(SessionPool& pool) {
     // The SDK's branches call no procedure, so this is the newest part of the schema that they
     // need.
     if (!engines->contains("concordat_identity")) {
+        pool.close_idle(); // only a new connection sees a grant on the whole database
         return store::outdated_schema();
     }
     const std::vector<std::string>& ignored = pool.options().ignored_tables;
