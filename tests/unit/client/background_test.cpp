@@ -41,7 +41,7 @@ std::ptrdiff_t thread_count() {
 // Purpose: a callback gets what submit() returns, after repetitions, polls and a conflict.
 TEST(SubmitAsync, repeats_and_polls_as_submit_does) {
     const std::string conflict = R"({"xid":"x","state":"aborted","outcome":"aborted",)"
-                                 R"("reason":"participant_refused","detail":"p: retryable: lock"})";
+                                 R"("reason":"participant_refused","conflict":true})";
     Node node({{503, no_leader}, {504, unknown}, {202, active}, {200, conflict}, {200, committed}});
     Client client(patient_options_for(node));
     Submission order = submission();

@@ -317,7 +317,7 @@ TEST(Client, takes_no_other_text_for_a_conflict) {
 // Purpose: two transactions that met must not both be the caller's trouble, nor run twice.
 TEST(Client, runs_anew_what_another_transaction_was_in_the_way_of) {
     const std::string conflict = R"({"xid":"x","state":"aborted","outcome":"aborted",)"
-                                 R"("reason":"participant_refused","log_index":5,)"
+                                 R"("reason":"participant_refused","log_index":5,"conflict":true,)"
                                  R"("detail":"p: retryable: SQLSTATE 40P01: deadlock detected"})";
     const std::string refused = R"({"xid":"x","state":"aborted","outcome":"aborted",)"
                                 R"("reason":"participant_refused","log_index":5,)"

@@ -115,10 +115,10 @@ TEST_F(ParticipantTest, names_the_kind_of_a_stored_reason) {
     EXPECT_FALSE(about_step("prepare").contains("kind")) << "the branch is not refused";
 }
 
-// Purpose: coordinators before 0.3.0 reject an answer with a member that they do not know.
-TEST_F(ParticipantTest, names_no_kind_outside_sagas) {
+// Purpose: the coordinator need not derive the kind of a refusal from its reason.
+TEST_F(ParticipantTest, names_the_kind_outside_sagas_too) {
     EXPECT_EQ(post("abort").status, 200);
-    const json no{{"status", 200}, {"vote", "no"}, {"reason", "aborted"}};
+    const json no{{"status", 200}, {"vote", "no"}, {"reason", "aborted"}, {"kind", "service"}};
     EXPECT_EQ(body_of(post("prepare")), no);
     const json order{
         {"xid", "x"}, {"branch", 0}, {"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}};
