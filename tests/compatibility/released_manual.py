@@ -11,7 +11,7 @@ _PAGE = re.compile(r"README\.md|openapi\.yaml|docs/(?!internals/).*\.(md|yaml)|h
 # A line begins with a qualified name. TypeScript's list has the module before it, and `>` before a member.
 _QUALIFIED = re.compile(r"(?:concordat-sdk\S* )?((?:\w+(?:::~?|[.$]| > (?:[a-z]+ )*))*\w+)")
 # Programs use these without naming them, so the name of their class counts.
-_IMPLICIT = re.compile(r"operator|constructor|__\w+__")
+_IMPLICIT = re.compile(r"operator|constructor|new|__\w+__")
 
 
 @cache

@@ -231,6 +231,7 @@ def test_a_deliberate_change_needs_its_gain_and_upgrade_step(changed, passes):
         ("concordat_sdk.saga.Saga.stop(self, reason: str) -> NoReturn", "stop"),
         ("concordat_sdk.saga.Saga.__init__(self) -> None", "Saga"),
         ("concordat.Rehearsal$Step: final class concordat.Rehearsal$Step", "Step"),
+        ("concordat.Group.new: concordat.Group(String)", "Group"),
         ("concordat.Client.Status pointer method func(context.Context)", "Status"),
         ("concordat-sdk Lock > readonly token: number", "token"),
         ("concordat-sdk/kafka Consumer > constructor(store: Store<Tx>)", "Consumer"),
