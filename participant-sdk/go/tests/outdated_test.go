@@ -37,7 +37,9 @@ func refusesUntil(t *testing.T, r remedy, refusesBranches bool, connect func() *
 	ctx, runs := t.Context(), 0
 	count := func(context.Context, *sql.Tx) error { runs++; return nil }
 	options, _ := logged()
-	service := newService(concordat.SQL(connect()), options).WithDecisionPool(concordat.SQL(connect())).
+	pool := connect()
+	must(t, pool.Ping()) // this session begins with the old privileges
+	service := newService(concordat.SQL(pool), options).WithDecisionPool(concordat.SQL(connect())).
 		On("seats", concordat.Work(func(ctx context.Context, tx *sql.Tx, _ int) error { return count(ctx, tx) })).Start()
 	defer service.Stop()
 	if refusesBranches {
@@ -57,10 +59,8 @@ func refusesUntil(t *testing.T, r remedy, refusesBranches bool, connect func() *
 	equal(t, runs, 0)
 
 	r.run(t)
-	eventually(t, "the service takes a step", func() bool {
-		return errorOf(concordattest.Do(ctx, service, "seats", 1)) == nil
-	})
-	must(t, service.Problem(ctx))
+	eventually(t, "the service is ready", func() bool { return service.Problem(ctx) == nil })
+	must(t, errorOf(concordattest.Do(ctx, service, "seats", 1)))
 	eventually(t, "the consumer finds its place", func() bool { return cursor.Locate(ctx, nil) == nil })
 	must(t, cursor.Process(ctx, record, nil, nil, count))
 	must(t, consumer.Once(ctx, "once", record, count))

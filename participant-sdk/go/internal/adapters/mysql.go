@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"reflect"
 	"strings"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -54,6 +55,15 @@ func (p *MySQLPool) WithConn(ctx context.Context, use func(*sql.Conn) error) err
 		Discard(conn)
 	}
 	return err
+}
+
+// CloseIdle closes the idle connections. It stops if requests have taken them in the meantime.
+func (p *MySQLPool) CloseIdle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	for range p.Stats().Idle {
+		_ = p.WithConn(ctx, func(conn *sql.Conn) error { Discard(conn); return nil })
+	}
 }
 
 func (p *MySQLPool) query(ctx context.Context, to any, statement string, values ...any) error {

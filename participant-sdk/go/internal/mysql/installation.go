@@ -68,6 +68,9 @@ func (db *Database) CheckDatabase(ctx context.Context) error {
 	if !info.Identity || !db.Decisions.procedures.areCurrent() {
 		return db.Reject("")
 	}
+	if db.IsOutdated() { // the application's sessions keep the old privileges, and would refuse branches
+		db.Decisions.application.CloseIdle(ctx)
+	}
 	if info.XA && db.Decisions.second == nil {
 		info.XA, info.Refusal, info.Problem = false, secondPoolAdvice, secondPoolAdvice
 	}

@@ -113,8 +113,8 @@ class OutdatedTest {
 
             remedy.run();
             await().atMost(Duration.ofMinutes(1)).until(() -> service.problem().isEmpty());
-            for (Runnable call :
-                    List.of(() -> new Rehearsal(service).step("seats", 1), own, nested, park)) {
+            new Rehearsal(service).step("seats", 1);
+            for (Runnable call : List.of(own, nested, park)) {
                 await().atMost(Duration.ofMinutes(1))
                         .pollDelay(Duration.ZERO)
                         .ignoreExceptions()

@@ -40,6 +40,14 @@ public final class Pools {
         return target(source).map(Pools::unwrap).orElse(source);
     }
 
+    /** Closes the idle connections of a HikariCP or Druid pool. */
+    public static void closeIdle(DataSource pool) {
+        Reflection.get(pool, "getHikariPoolMXBean")
+                .ifPresentOrElse(
+                        hikari -> Reflection.get(hikari, "softEvictConnections"),
+                        () -> Reflection.get(pool, "shrink"));
+    }
+
     static Optional<DataSource> target(DataSource wrapper) {
         if (wrapper instanceof WatchedPool watched) {
             return Optional.of((DataSource) watched.getWrappedObject());

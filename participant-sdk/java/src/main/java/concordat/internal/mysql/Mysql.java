@@ -104,6 +104,9 @@ public final class Mysql implements Dialect {
             isOutdated = true;
             decisions.closeIdle();
             return Optional.of(OUTDATED);
+        } else if (isOutdated) {
+            application
+                    .closeIdle(); // its sessions keep the old privileges, and would refuse branches
         }
         if (ready.hasNonNull("warning") && !hasWarned.getAndSet(true)) {
             Log.LOG.log(Level.WARNING, ready.path("warning").asText());

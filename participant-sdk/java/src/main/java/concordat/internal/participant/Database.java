@@ -39,6 +39,11 @@ public final class Database implements Transactions {
         return new Database(Pools.unwrap(source));
     }
 
+    /** Closes the pool's idle connections, if the library knows its kind. */
+    public void closeIdle() {
+        Pools.closeIdle(Pools.unwrap(source));
+    }
+
     /** Statements on one connection. */
     public interface Use<T> {
         T of(Connection connection) throws Exception;

@@ -7,7 +7,6 @@ import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.SilenceLimit;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
-import concordat.internal.shared.Reflection;
 import concordat.internal.shared.SlowStatements;
 
 import java.lang.System.Logger.Level;
@@ -140,10 +139,7 @@ public final class DecisionConnections {
     public void closeIdle() {
         DataSource pool = source;
         if (pool != null && !isShared(pool)) {
-            Reflection.get(pool, "getHikariPoolMXBean")
-                    .ifPresentOrElse(
-                            hikari -> Reflection.get(hikari, "softEvictConnections"),
-                            () -> Reflection.get(pool, "shrink"));
+            Pools.closeIdle(pool);
         }
     }
 
