@@ -8731,7 +8731,7 @@ components:
       properties:
         id:
           type: string
-          description: This cluster's id.
+          description: This cluster's id. It is absent with --dev, because such a node cannot be a shard.
         xid_number:
           type: integer
           description: The number in the xids that this cluster generates. Each shard must have a different one.

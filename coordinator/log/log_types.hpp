@@ -86,7 +86,7 @@ struct LogStanding {
     /// The last entry on its disk: never less than it has confirmed in this term. Nothing: it does
     /// not say.
     std::optional<Index> durable{};
-    /// The end of its log, which may be committed without its knowing. Released versions say none.
+    /// The end of its log, which may be committed without its knowing.
     Position last{};
     bool operator==(const LogStanding&) const = default;
 };

@@ -26,7 +26,7 @@ commonLabels: {}
 commonAnnotations: {}
 # The name of the Concordat cluster. Nodes reject peers with a different name. The default is the release's name.
 clusterName: ""
-# Ignored, because a leader raises the feature level itself.
+# Ignored, because a leader of 0.10.0 or later raises the feature level itself.
 level: ""
 
 # TLS certificates, which must cover localhost and the nodes' six Services. By default they come from access.generate or access.initSecret.

@@ -8,6 +8,7 @@ namespace concordat::simulation {
 
 /// Drops RaiseLevel from a leader's first entry. With CoordinatorOptions::is_dev, the node then
 /// writes a log without stamps and database ids, as a cluster below core::base_level has done.
+/// Its frames still have base_level. Unit tests and stored logs cover the replay of lower levels.
 class OldLog final : public log::CommandLog {
 public:
     explicit OldLog(log::CommandLog& log) : log_(log) {}

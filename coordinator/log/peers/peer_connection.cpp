@@ -54,7 +54,6 @@ void PeerConnection::ended(const boost::system::error_code& error) {
     if (tls_ && !tls_->failure().empty()) {
         end_ = tls_->failure();
     } else {
-        closed_by_peer_ = error == asio::error::eof || error == asio::error::connection_reset;
         end_ = error == asio::error::eof ? "closed by the peer" : error.message();
     }
 }

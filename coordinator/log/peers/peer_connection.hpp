@@ -62,8 +62,6 @@ public:
     }
     /// The peer has ended the connection for a reason of TLS, which end() tells.
     [[nodiscard]] bool is_refused_by_tls() const { return tls_ && !tls_->failure().empty(); }
-    /// Without a word about why.
-    [[nodiscard]] bool is_closed_by_peer() const { return closed_by_peer_; }
     /// The first and last word to a peer whose own first word is not looked at.
     asio::awaitable<void> answer_unread(const std::string& bytes);
     /// False when the connection is gone.
@@ -93,7 +91,6 @@ private:
     std::unique_ptr<transport::detail::TlsSession> tls_; ///< null: plain
     std::chrono::milliseconds silence_limit_;
     bool prepared_ = false;
-    bool closed_by_peer_ = false;
     std::string buffer_; ///< read and not yet taken
     std::string end_;
 };

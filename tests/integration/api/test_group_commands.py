@@ -59,6 +59,17 @@ def test_the_example_of_the_guide(groups):
     assert without_addresses(printed) == without_addresses(manual.block("docs/guides/groups.md", "STATE"))
 
 
+def test_a_dev_node_is_refused_before_the_list_changes(groups, tmp_path):
+    (tmp_path / "dev").mkdir()
+    with Cluster(1, tmp_path / "dev") as dev:
+        dev.nodes[0].command.append("--dev")
+        dev.start()
+        command = [program("concordat"), "-s", groups.url("a"), "group", "add", "b", dev.urls[0], "--first", "a"]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert (done.returncode != 0, "runs with --dev" in done.stderr) == (True, True), done.stderr
+    assert call("GET", f"{groups.url('a')}/v1/groups").json["groups"] == []
+
+
 def test_a_new_group_gets_all_registrations(groups):
     register_participant(groups["a"], "cards", "http://127.0.0.1:1", plain=PLAIN, metadata={"tenant": "X-Tenant"})
     register_participant(groups["a"], "stock", "http://127.0.0.1:2", database="4f2a0d91347dbb98", call_timeout="3s")

@@ -29,7 +29,7 @@ def test_the_page_passes_the_check(database, page, pool, company):
     ]
     with page_service(page, None if company == "alone" else database.service().url) as url:
         others = {one["check"] for found in pool.map(findings, runs) for one in found if one["verdict"] != "right"}
-    assert others == {check["name"] for check in CHECKS if check.get("needs") in ("secret", "restart", "no seal")}
+    assert others == {check["name"] for check in CHECKS if check.get("needs") in ("secret", "restart")}
     alarms = {kind for (kind,) in database.execute("SELECT kind FROM concordat_alarm")}
     assert alarms == {"heuristic_outcome", "prepared_branch_lost"}
 

@@ -33,6 +33,7 @@ MISTAKES = {
     "does_not_roll_back": "abort",
     "second_abort_refused": "abort_again",
     "no_tombstone": "abort_first",
+    "no_seal": "seal_branch",
     "aborts_what_was_committed": "abort_committed",
     "key_without_branch": "apart",
     "one_phase_twice": "one_again",
@@ -101,6 +102,8 @@ class Careless(Stub):
         except ValueError:
             return (500 if self.has("broken_body_is_a_failure") else 400), {}
         known = {"prepare": self.prepare, "commit": self.commit, "abort": self.abort, "commit-one-phase": self.one_phase}
+        if not self.has("no_seal"):
+            known["seal"] = self.seal
         if operation not in known:
             return (200 if self.has("any_operation") else 404), {}
         with self.lock:
@@ -191,6 +194,10 @@ class Careless(Stub):
         if not self.has("does_not_roll_back"):
             branch["state"] = "aborted"
         return 200, {"outcome": "aborted"}
+
+    def seal(self, key, _, __):
+        state = self.branches.setdefault(key, {"state": "aborted"})["state"]
+        return (409, {"reason": "prepared"}) if state == "prepared" else (200, {"outcome": state})
 
     def one_phase(self, key, body, text):
         branch = self.branches.get(key)

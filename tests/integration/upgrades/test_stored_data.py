@@ -7,7 +7,7 @@ import released
 import stored
 from fake_participant import FakeParticipant, answer
 from plain_service import PlainService
-from stack import Cluster, call, register_participant, wait_until
+from stack import Cluster, call, program, register_participant, wait_until
 
 
 @pytest.mark.parametrize("version", stored.since("0.1.0"))
@@ -178,6 +178,16 @@ def test_the_backup_of_a_released_version_is_restored_whole(version, tmp_path):
         assert asked.status == 404, asked
         claim = {"owner": "job", "claim": "another-claim", "locks": [{"name": "daily"}]}
         assert call("POST", f"{url}/locks", claim, headers={"Prefer": "wait=0"}).member("state") == "waiting"
+
+
+def test_the_backup_of_an_upgraded_node_names_its_url(tmp_path):
+    """The log of 0.5.0 does not have it. A restore looks for the original cluster there."""
+    stored.unpack("0.5.0", tmp_path)
+    (tmp_path / "copy").mkdir()
+    with Cluster(1, tmp_path, stored.SETTINGS) as cluster:
+        cluster.start()
+        subprocess.run([program("concordat"), "-s", cluster.urls[0], "cluster", "save", tmp_path / "saved"], timeout=60, check=True)
+        assert f"still, at {cluster.urls[0]}" in restore(Cluster(1, tmp_path / "copy"), tmp_path / "saved").stdout
 
 
 def test_replay_grants_no_lock_that_waited_after_a_restore(tmp_path):

@@ -125,9 +125,8 @@ void SagaDriver::settled(VolatileBranch& branch) {
     advance(transaction);
 }
 
-/// Before the decision it would say to nodes of earlier versions that the step never happened. So
-/// it follows the decision. It also follows the notes that are held back, because the log keeps
-/// only the last word on a step.
+/// The settlement follows the decision. It also follows the notes that are held back, because the
+/// log keeps only the last word on a step.
 void SagaDriver::log_settled(const VolatileBranch& branch) {
     log_all_notes(*branch.transaction);
     turn_.propose(StepEnded{branch.transaction->xid, step_of(branch), StepEnd::settled,
