@@ -3681,6 +3681,38 @@ BEGIN
 END;
 -- statement-breakpoint
 
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_maintain_26(keep_days int) SQL SECURITY INVOKER
+BEGIN
+    DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL GREATEST(COALESCE(keep_days, 8), 1) DAY;
+    DECLARE the_day date;
+    DECLARE the_consumer, the_topic varbinary(249);
+    DECLARE the_part, low, expired, forgotten bigint DEFAULT 0;
+    CALL concordat_inbox_forget_days_19(first_kept, forgotten);
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    UPDATE concordat_inbox_id SET day = UTC_DATE()
+     WHERE day < first_kept AND id_hash IN (SELECT CRC32(id) FROM concordat_inbox_parked WHERE NOT is_discarded);
+    COMMIT AND NO CHAIN NO RELEASE;
+    blocks: LOOP
+        SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        BEGIN
+            DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
+            START TRANSACTION;
+            CALL concordat_inbox_store_bits_24(first_kept, the_day, the_consumer, the_topic, the_part, low);
+            COMMIT AND CHAIN NO RELEASE; -- so that no consumer waits for the bits while the deletion waits for a consumer
+            DELETE i FROM concordat_inbox_id i FORCE INDEX (by_day)
+             WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
+               AND record_offset BETWEEN low AND low + 2047 AND repeats >= 0;
+            SET expired = expired + ROW_COUNT();
+            COMMIT AND NO CHAIN NO RELEASE;
+        END;
+        IF the_day IS NULL THEN
+            LEAVE blocks;
+        END IF;
+    END LOOP;
+    SELECT GREATEST(expired, forgotten) AS forgotten; -- earlier versions have stored an id in both tables
+END;
+-- statement-breakpoint
+
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_receive_any_26(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                    the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
                                    origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
@@ -3924,7 +3956,8 @@ BEGIN
                 DECLARE EXIT HANDLER FOR 1062
                     SELECT UNHEX(LEFT(SHA2(CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic,
                                                   COALESCE(the_source, ''), the_id), 256), 32)),
-                           (SELECT IF(l.next_offset > 0 AND noticed >= UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY, NULL, noticed)
+                           (SELECT CASE WHEN l.next_offset = 0 THEN noticed
+                                        WHEN noticed < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY THEN UTC_DATE() + INTERVAL 1 DAY END
                               FROM concordat_inbox_legacy l WHERE l.consumer = the_consumer AND l.topic = the_topic AND l.part = the_part
                               LOCK IN SHARE MODE) INTO the_identity, legacy_day
                       FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)

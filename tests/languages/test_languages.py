@@ -152,7 +152,7 @@ def test_readiness_says_what_is_wrong_and_what_to_type(language: Language, postg
     postgres.execute(guarded, "CREATE ROLE guest LOGIN; GRANT CREATE ON SCHEMA public TO guest")
     wrong = {postgres.url(bare): "concordat schema apply --database",
              postgres.url(strict).replace("concordat@", "careful@"): "ALTER ROLE careful SET default_transaction_isolation = 'read committed'",
-             postgres.url(guarded).replace("concordat@", "guest@"): "concordat schema apply --grant service="}
+             postgres.url(guarded).replace("concordat@", "guest@"): "concordat schema apply --database URL --grant service="}
 
     def hear(case: tuple[int, tuple[str, str]]) -> None:
         number, (database, answer) = case

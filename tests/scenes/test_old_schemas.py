@@ -17,7 +17,7 @@ from stage import new_id, repeat
 pytestmark = pytest.mark.timeout(func_only=True)
 REFUSAL = (
     "Concordat's tables or this role's privileges are older than version 0.9.0. "
-    "As the tables' owner, run: concordat schema apply --grant service="
+    "As the tables' owner, run: concordat schema apply --database URL --grant service="
 )
 # The release whose tables the database has, and the release on whose tables the role has privileges.
 CASES = {"tables": ("0.8.0", "0.8.0"), "privileges": (None, "0.5.0")}

@@ -28,7 +28,8 @@ BEGIN
                 DECLARE EXIT HANDLER FOR 1062
                     SELECT UNHEX(LEFT(SHA2(CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic,
                                                   COALESCE(the_source, ''), the_id), 256), 32)),
-                           (SELECT IF(l.next_offset > 0 AND noticed >= UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY, NULL, noticed)
+                           (SELECT CASE WHEN l.next_offset = 0 THEN noticed
+                                        WHEN noticed < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY THEN UTC_DATE() + INTERVAL 1 DAY END
                               FROM concordat_inbox_legacy l WHERE l.consumer = the_consumer AND l.topic = the_topic AND l.part = the_part
                               LOCK IN SHARE MODE) INTO the_identity, legacy_day
                       FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)

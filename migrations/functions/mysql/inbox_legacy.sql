@@ -2,7 +2,8 @@
 -- up to 0.5.0 stored their ids only there, and without offsets, so no migration can move them to concordat_inbox_id.
 --
 -- A lookup in that table costs an insert. So the first call for a partition stores its day in `noticed`, and later
--- records need no lookup. A new dead letter also gets a row in concordat_inbox_id, by which its copies find it.
+-- records need no lookup, unless a consumer up to 0.5.0 has read the partition.
+-- A new dead letter also gets a row in concordat_inbox_id, by which its copies find it.
 
 -- Returns how far older consumers have come, and locks the position. Of parallel handlers, one moves the position. The
 -- others get NULL for it, unless an older consumer may have processed their record.

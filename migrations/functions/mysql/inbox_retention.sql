@@ -120,5 +120,5 @@ BEGIN
             LEAVE blocks;
         END IF;
     END LOOP;
-    SELECT GREATEST(expired, forgotten) AS forgotten; -- most ids are in both tables
+    SELECT GREATEST(expired, forgotten) AS forgotten; -- earlier versions have stored an id in both tables
 END;

@@ -205,8 +205,7 @@ inline constexpr std::string_view results_header = "Concordat-Results";
 /// Of a PREPARE that comes alone: digest_of_value() of its payload, which replicas without this SDK
 /// keep as this SDK does, so that both may serve one participant.
 inline constexpr std::string_view work_header = "Concordat-Work";
-/// Of an inquiry: the branch in doubt, "BRANCH PARTICIPANT". Coordinators of version 0.1.0 ignore
-/// it.
+/// Of an inquiry: the branch in doubt, "BRANCH PARTICIPANT".
 inline constexpr std::string_view branch_header = "Concordat-Branch";
 /// Header of an inquiry: whole seconds since the branch was prepared. A coordinator group that may
 /// have forgotten so old a transaction answers as a restored group does.

@@ -18,7 +18,7 @@ import (
 )
 
 const outdated = "Concordat's tables or this role's privileges are older than version 0.9.0. " +
-	"As the tables' owner, run: concordat schema apply --grant service="
+	"As the tables' owner, run: concordat schema apply --database URL --grant service="
 
 // remedy is the command that the refusal names.
 type remedy struct{ ownerURL, role, roleInText string }

@@ -3,8 +3,8 @@
 // The consumer of <concordat/inbox.hpp> on MySQL and MariaDB. It needs no library of PostgreSQL.
 //
 // It needs migration 000025, and installs the schema if MysqlOptions::make_tables is set. It has
-// one connection, and a second one while it expires old ids. A user without DELETE on the inbox's
-// tables leaves that to their owner.
+// one connection, and a second one while it expires old ids. Its user needs DELETE on the inbox's
+// tables.
 
 #include <concordat/inbox.hpp>
 #include <concordat/mysql.hpp>

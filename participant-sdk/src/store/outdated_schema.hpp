@@ -9,7 +9,7 @@ namespace concordat::store {
 
 [[nodiscard]] inline std::string outdated_schema(std::string_view role = "ROLE") {
     return "Concordat's tables or this role's privileges are older than version 0.9.0. As the "
-           "tables' owner, run: concordat schema apply --grant service=" +
+           "tables' owner, run: concordat schema apply --database URL --grant service=" +
            std::string(role);
 }
 

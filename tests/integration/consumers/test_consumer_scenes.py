@@ -235,7 +235,9 @@ def test_a_consumer_waits_for_newer_tables_and_privileges(scenes, age):
         scenes.sql("REVOKE ALL ON concordat_inbox_state, concordat_inbox_retry FROM shop")
     scenes.send("waiting")
     scenes.consumer.start()
-    scenes.wait_for_log(r"older than version 0\.9\.0\. As the tables' owner, run: concordat schema apply --grant")
+    scenes.wait_for_log(
+        r"older than version 0\.9\.0\. As the tables' owner, run: concordat schema apply --database URL --grant"
+    )
     assert (scenes.shipments(), scenes.count("concordat_inbox_cursor")) == ([], 0)
     scenes.concordat("schema", "apply", "--grant", "service=shop")
     scenes.wait_for_shipment("waiting")

@@ -315,7 +315,10 @@ def test_the_consumer_waits_for_newer_tables_and_privileges(empty, kafka, tmp_pa
         shipping.send("one")
         with shipping.worker("--park", "--attempts", 1) as worker:
             wait_until(lambda: "retrying" in worker.log(), worker.log)
-            assert "older than version 0.9.0. As the tables' owner, run: concordat schema apply --grant" in worker.log()
+            assert (
+                "older than version 0.9.0. As the tables' owner, run: concordat schema apply --database URL --grant"
+                in worker.log()
+            )
             assert (shipping.effects(), inbox.run("SELECT * FROM concordat_inbox_position")) == ([], [])
             command = [program("concordat"), "schema", "apply", "--database", owner, "--grant", f"service={role}"]
             subprocess.run(command, check=True, timeout=120)

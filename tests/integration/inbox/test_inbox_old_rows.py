@@ -64,6 +64,20 @@ def test_the_ids_and_dead_letters_of_a_release_count(empty: Database, release: R
     assert [inbox.receive(record) for record in (done, dead[1], replace(dead[2], partition=1))] == [REPEAT] * 3
 
 
+def test_a_dead_letter_of_the_last_release_counts_in_a_partition_that_0_5_0_has_read(released: Database) -> None:
+    inbox, last = released, last_migration(released, RELEASES[-1])
+    inbox.set_clock(inbox.now // DAY * DAY + DAY // 2)
+    assert inbox.receive_released(Record(0, inbox.now, b"old")) == NEW
+    inbox.install(first=23 if isinstance(inbox, OnPostgres) else 15, last=last)
+    assert inbox.receive(Record(1, inbox.now, b"next")) == NEW
+    inbox.set_clock(inbox.now + 60 * DAY)
+    dead = Record(2, inbox.now, b"dead")
+    assert inbox.enter_dead_letter(dead) == NEW
+    inbox.install(first=last + 1)
+    inbox.set_clock(inbox.now + 1000)
+    assert inbox.receive(replace(dead, offset=3)) == REPEAT
+
+
 def test_a_dead_letter_counts_until_its_row_is_deleted(inbox: Database) -> None:
     """The partitions are some days old, so MySQL no longer looks each record up in concordat_inbox."""
     for partition in (0, 1):

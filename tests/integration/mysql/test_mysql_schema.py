@@ -147,7 +147,10 @@ def test_a_service_waits_for_newer_tables_and_privileges(database, version):
         database.execute(f"GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}")
     url = database.server.url(database.name, login=f"{user}:{PASSWORD}")
     service = database.service(url=url, make_tables=False, interval_ms=50)
-    assert "older than version 0.9.0. As the tables' owner, run: concordat schema apply --grant" in service.problem()
+    assert (
+        "older than version 0.9.0. As the tables' owner, run: concordat schema apply --database URL --grant"
+        in service.problem()
+    )
     wait_until(lambda: service.state("a") == 503, "the service has read its database")
     assert (service.once("prepare", "a", work("a")).status, database.undecided()) == (503, [])
 

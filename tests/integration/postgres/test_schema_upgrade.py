@@ -20,7 +20,7 @@ EVENT = "INSERT INTO concordat_outbox (topic, payload) VALUES ('orders', 'x')"
 WORK = "INSERT INTO item VALUES ('a', 1)"
 REFUSAL = (
     "Concordat's tables or this role's privileges are older than version 0.9.0. "
-    "As the tables' owner, run: concordat schema apply --grant service="
+    "As the tables' owner, run: concordat schema apply --database URL --grant service="
 )
 # Every release has these columns.
 ROWS = {

@@ -30,7 +30,9 @@ def shop(tmp_path):
             for database in (Shop.ORDERS, Shop.INVENTORY):
                 postgres.create_database(database)
             install_release(partial(postgres.execute, Shop.INVENTORY), "0.7.0")
-            subprocess.run([program("concordat"), "schema", "apply", "--database", postgres.url(Shop.INVENTORY)], check=True)
+            subprocess.run(
+                [program("concordat"), "schema", "apply", "--database", postgres.url(Shop.INVENTORY)], check=True
+            )
             shop.start_services()
             shop.fill({"0": 10**6, "1": 10**6}, {"0": 10**8, "1": 10**8})
             yield shop

@@ -1,4 +1,4 @@
-"""Replicas with the C++ SDK of the last release and of today serve one branch in turns. The libraries do so in tests/scenes."""
+"""Replicas with the C++ SDK of the last release and of today serve one branch in turns."""
 
 import contextlib
 import subprocess

@@ -1,4 +1,4 @@
-// The daily partitions of concordat_inbox, in which ids are kept and with which they are forgotten.
+// The daily partitions of concordat_inbox, which have dead letters and the ids of earlier versions.
 //
 // Threading: that of the connection. Errors: throws as libpqxx does.
 #pragma once

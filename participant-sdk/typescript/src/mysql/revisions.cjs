@@ -8,9 +8,7 @@ const LONGEST_AGE = 30_000;
 /** @type {Record<string, number>} */
 const FIRST_REVISIONS = {
   receive: 19,
-  inbox_resume: 19,
   inbox_advance: 19,
-  inbox_park: 19,
   open_part: 20,
   inbox_locate: 23,
   inbox_fail: 23,

@@ -11,7 +11,7 @@ class TooOld extends Unavailable {
   constructor(options) {
     super(
       "Concordat's tables or this role's privileges are older than version 0.9.0. " +
-        "As the tables' owner, run: concordat schema apply --grant service=ROLE",
+        "As the tables' owner, run: concordat schema apply --database URL --grant service=ROLE",
       options,
     );
   }

@@ -38,7 +38,7 @@ import javax.sql.DataSource;
 class OutdatedTest {
     private static final String OUTDATED =
             "Concordat's tables or this role's privileges are older than version 0.9.0. "
-                    + "As the tables' owner, run: concordat schema apply --grant service=";
+                    + "As the tables' owner, run: concordat schema apply --database URL --grant service=";
     private static final KafkaRecord RECORD =
             new KafkaRecord("order", 0, 0, System.currentTimeMillis(), Map.of());
 

@@ -12,7 +12,7 @@ from concordat_sdk._internal.schema_floor import MYSQL_REVISION
 
 LONGEST_AGE = 30  # seconds
 # All other procedures begin with revision 1.
-FIRST_REVISIONS = dict.fromkeys(("receive", "inbox_resume", "inbox_advance", "inbox_park"), 19) | {"open_part": 20}
+FIRST_REVISIONS = {"receive": 19, "inbox_advance": 19, "open_part": 20}
 LATER_REVISIONS = """SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'"""

@@ -4,7 +4,7 @@ POSTGRES_REVISION = 35
 MYSQL_REVISION = 25
 TOO_OLD = (
     "Concordat's tables or this role's privileges are older than version 0.9.0. "
-    "As the tables' owner, run: concordat schema apply --grant service=ROLE"
+    "As the tables' owner, run: concordat schema apply --database URL --grant service=ROLE"
 )
 MISSING_STATES = ("42883", "42P01", "42501")  # a function, a table or a privilege
 POSTGRES_HAS_TABLES = "SELECT to_regclass('concordat_outcome') IS NOT NULL"

@@ -20,7 +20,7 @@ public interface Dialect {
     /** Returns the refusal of a service or consumer that needs a migration or a grant. */
     static String outdated(String role) {
         return "Concordat's tables or this role's privileges are older than version 0.9.0. As the tables' "
-                + "owner, run: concordat schema apply --grant service="
+                + "owner, run: concordat schema apply --database URL --grant service="
                 + role;
     }
 
