@@ -205,7 +205,8 @@ inline constexpr std::string_view results_header = "Concordat-Results";
 /// Of a PREPARE that comes alone: digest_of_value() of its payload, which replicas without this SDK
 /// keep as this SDK does, so that both may serve one participant.
 inline constexpr std::string_view work_header = "Concordat-Work";
-/// Of an inquiry: the branch in doubt, "BRANCH PARTICIPANT".
+/// An inquiry names the branch in doubt in this header: its number, a space, and the name of its
+/// participant.
 inline constexpr std::string_view branch_header = "Concordat-Branch";
 /// Header of an inquiry: whole seconds since the branch was prepared. A coordinator group that may
 /// have forgotten so old a transaction answers as a restored group does.
