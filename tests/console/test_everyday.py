@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import hashlib
 import json
-import re
 import signal
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
