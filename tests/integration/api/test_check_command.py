@@ -84,7 +84,7 @@ def test_a_failure_is_printed_with_cause_and_remedy_until_it_is_accepted(start, 
 @pytest.mark.parametrize(
     ("status", "answer", "cause"),
     [
-        (404, {"status": 404}, "as versions before 0.6.0 do"),
+        (404, {"status": 404}, "status 404"),
         (401, {}, "status 401"),
         (502, "<h1>Bad gateway</h1>", "status 502"),
         (200, "<h1>Welcome</h1>", "not the document"),
@@ -94,7 +94,7 @@ def test_a_failure_is_printed_with_cause_and_remedy_until_it_is_accepted(start, 
         (200, {"service": SOUND_FACTS["service"], "problem": "no connection"}, "no connection"),
         (0, {}, "does not answer"),
     ],
-    ids=["old", "secret", "gateway", "page", "empty", "deep", "partial", "problem", "reset"],
+    ids=["absent", "secret", "gateway", "page", "empty", "deep", "partial", "problem", "reset"],
 )
 def test_without_facts_the_guarantees_are_unknown(start, service, status, answer, cause):
     group = start()
