@@ -20,7 +20,7 @@ struct Migration {
 /// The first migrations have the tables of branches, and the next ones outbox and inbox. The rest
 /// serves other languages.
 inline constexpr std::size_t branch_migrations = 4;
-/// The name of a later migration, whose table the C++ SDK uses if it is there.
+/// The name of a later migration, whose table the C++ SDK needs too.
 inline constexpr std::string_view identity_migration = "identity";
 
 /// In the order in which they are applied.

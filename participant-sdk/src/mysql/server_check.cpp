@@ -196,11 +196,12 @@ std::expected<void, MysqlError> prepare_database(SessionPool& pool) {
         }
     }
     if (pool.options().make_tables) { // problem() tells if the table of ids is still missing
-        const auto events = migrations().subspan(branch_migrations, event_migrations);
-        std::vector<Migration> wanted(events.begin(), events.end());
+        std::vector<Migration> wanted;
+        // First, because the user may lack the right to create the procedures of the others.
         std::ranges::copy_if(migrations(), std::back_inserter(wanted),
                              [](const Migration& one) { return one.name == identity_migration; });
-        // Last, because the user may lack the right to create its procedures.
+        std::ranges::copy(migrations().subspan(branch_migrations, event_migrations),
+                          std::back_inserter(wanted));
         std::ranges::copy_if(migrations(), std::back_inserter(wanted),
                              [](const Migration& one) { return one.name == "fence"; });
         std::ignore = create_missing(pool, wanted);
