@@ -71,18 +71,13 @@ void add_transfer(CommandLine& line, CLI::App& group) {
 }
 
 void add_raise_level(CommandLine& line, CLI::App& group) {
-    auto consent = std::make_shared<Consent>();
     CLI::App& command = *group.add_subcommand(
         "raise-level", "Do nothing, because a leader raises the feature level itself");
-    add_consent(command, *consent);
-    line.on(command, [consent](Session& session) {
-        if (auto missing = missing_consent(*consent, "asks for feature level 6")) {
-            return *missing;
-        }
+    command.add_option("--reason", "Ignored")->type_name("TEXT");
+    command.add_flag("--yes", "Ignored");
+    line.on(command, [](Session& session) {
         return carry_out(session,
-                         {.method = "PUT",
-                          .target = "/v1/cluster/level",
-                          .body = reason_body(consent->reason, {{"level", "6"}})},
+                         {.method = "PUT", .target = "/v1/cluster/level", .body = R"({"level":6})"},
                          "the cluster has feature level 6 or above");
     });
 }

@@ -296,7 +296,8 @@ def test_raising_the_level_is_accepted_and_changes_nothing(group, own):
     group.start()
     view = own("GET", "/v1/cluster").json
     assert (view["level"], view["newest_level"]) == (6, 6)
-    concordat(own, "cluster", "raise-level", *CONSENT)
+    for options in ((), CONSENT):
+        concordat(own, "cluster", "raise-level", *options)
     assert own("PUT", "/v1/cluster/level", {"level": 6}).json == {"level": 6}
     assert view["stamp"] in concordat(own, "cluster", "status").stdout
     assert own("GET", "/v1/audit").json["actions"] == []

@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import time
 from contextlib import closing
 
 import matrix
@@ -43,8 +44,8 @@ class Shop:
     def sql(self, text):
         return self.cluster.execute("shop", text)
 
-    def send(self, topic, value, **headers):
-        self.producer.produce(topic, value, headers=headers)
+    def send(self, topic, value, age=0, **headers):
+        self.producer.produce(topic, value, headers=headers, timestamp=int((time.time() - age) * 1000))
         self.producer.flush(PATIENCE)
 
     def wait(self, condition, what):
@@ -144,7 +145,7 @@ def test_a_record_that_fails_outside_once_is_parked_and_applied_after_a_rewind(s
     shop.send("order", "odd")
     shop.wait(lambda: shop.parked("odd") == LISTENERS, "all listeners park the order")
     assert not shop.sql("SELECT 1 FROM concordat_inbox_parked WHERE position('in a listener: ' IN reason) <> 1")
-    shop.send("order", "later")
+    shop.send("order", "later", age=2 * 3600)  # its id will expire, which that of a young record cannot
     shop.wait(lambda: shop.applied("later") == len(LISTENERS), "all listeners go on")
     shop.program.terminate(PATIENCE)
 

@@ -94,9 +94,10 @@ std::expected<void, PostgresError> apply_participant_schema(const std::string& u
         return std::unexpected(std::move(made.error().error));
     }
     if (!made && made.error().error.sqlstate == postgres::sqlstate::insufficient_privilege) {
-        wire::log({LogLevel::warning, "schema_outdated",
-                   "the role may not upgrade Concordat's tables; "
-                   "let their owner run `concordat schema apply --database URL`"});
+        wire::log(
+            {LogLevel::warning, "schema_outdated",
+             "the role may not upgrade Concordat's tables; "
+             "let their owner run `concordat schema apply --database URL --grant service=ROLE`"});
     } else if (!made) {
         postgres::upgrade_schema_later(place);
     }
