@@ -35,11 +35,9 @@ const GROUPS = [
   [{ ...LED, refuses: "too many" }, [], ["Node 1 is the leader. It is the only node.", "New transactions are rejected: too many."]],
   [LEADERLESS, [GONE, GONE, GONE, GONE], [`This node sees no leader. It reaches 1 of 5 nodes, itself included. A majority needs 3. ${english.askOthers} Start 2 of the nodes 2, 3, 4 and 5.`,
     ...[2, 3, 4, 5].map((id) => `Node ${id} is unreachable.`)]],
-  [{ ...LED, serving: true, newest_level: 6 }, [], ["Node 1 is the leader. It is the only node.", english.raiseLevel]],
-  [{ ...LED, serving: true, newest_level: 6, is_dev: true }, [], ["Node 1 is the leader. It is the only node."]],
   [LEADERLESS, [WELL, WELL], [english.electing]],
   [{ role: "follower", leader_id: 2 }, [{ ...WELL, api_url: "http://c2" }, WELL], ["Node 2 is the leader. All 3 nodes work. 1 node may fail.",
-    "This node gets no answer from the API of the leader, node 2, at http://c2, or the leader runs an earlier version. The page shows this node's own state."]],
+    "This node gets no answer from the API of the leader, node 2, at http://c2. The page shows this node's own state."]],
 ];
 
 for (const [self, others, said] of GROUPS) {
