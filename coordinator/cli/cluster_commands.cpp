@@ -73,8 +73,8 @@ void add_transfer(CommandLine& line, CLI::App& group) {
 void add_raise_level(CommandLine& line, CLI::App& group) {
     CLI::App& command = *group.add_subcommand(
         "raise-level", "Do nothing, because a leader raises the feature level itself");
-    command.add_option("--reason", "Ignored")->type_name("TEXT");
-    command.add_flag("--yes", "Ignored");
+    command.add_option("--reason")->description("Ignored")->type_name("TEXT");
+    command.add_flag("--yes")->description("Ignored");
     line.on(command, [](Session& session) {
         return carry_out(session,
                          {.method = "PUT", .target = "/v1/cluster/level", .body = R"({"level":6})"},
