@@ -171,7 +171,7 @@ void SagaLedger::ending(const std::string& xid) {
     }
     Saga& saga = found->second;
     saga.has_ended = true;
-    for (Step& step : saga.steps) {
+    for (const Step& step : saga.steps) {
         check_end(xid, saga, step);
         needing_help_.erase({xid, step.spec.step->name});
     }
