@@ -101,7 +101,8 @@ def test_partitions_are_made_beside_a_dump(effects):
         dump.rollback()
         with effects.worker(topic) as worker:
             wait_until(lambda: partitions(effects) == made, worker.log)
-    assert effects.execute("SELECT count(*) FROM concordat_inbox") == [(1,)]
+    assert effects.execute("SELECT count(*) FROM concordat_inbox") == [(0,)]
+    assert effects.execute("SELECT count(*) FROM concordat_inbox_id") == [(1,)]
 
 
 def test_consumer_that_may_not_make_partitions_says_so_when_they_are_missing(effects):
