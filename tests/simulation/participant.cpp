@@ -544,6 +544,11 @@ void Participant::acceptor_changed(const std::string& branch, const BranchRow& b
 // second use of a name that everybody has forgotten may end otherwise than the first.
 void Participant::alarm(const Alarm& alarm) {
     const std::string xid = alarm.detail.substr(0, alarm.detail.find('/'));
+    if (alarm.kind == Alarm::Kind::heuristic_outcome &&
+        !serves({core::Xid{xid}, {}, core::Operation::learn})) {
+        // A scan sends COMMIT instead, also for an undone step. Such a service has no alarms.
+        return;
+    }
     if (alarm.kind == Alarm::Kind::prepared_branch_lost ||
         (alarm.kind == Alarm::Kind::heuristic_outcome &&
          !exempt::second_use.covers(host_.ledger().has_begun_again(xid)))) {
