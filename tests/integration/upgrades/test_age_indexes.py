@@ -30,6 +30,8 @@ def shop(tmp_path):
             for database in (Shop.ORDERS, Shop.INVENTORY):
                 postgres.create_database(database)
             install_release(partial(postgres.execute, Shop.INVENTORY), "0.7.0")
+            # The migration itself replaces the indexes of a database that was never used.
+            postgres.execute(Shop.INVENTORY, "INSERT INTO concordat_outcome VALUES ('used', 0, 'aborted')")
             subprocess.run(
                 [program("concordat"), "schema", "apply", "--database", postgres.url(Shop.INVENTORY)], check=True
             )
