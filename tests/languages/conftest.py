@@ -1,4 +1,4 @@
-"""Fixtures of the languages' tests: one PostgreSQL, one coordinator node and the C++ inventory for all."""
+"""Fixtures of the languages' tests: one PostgreSQL for all, and a coordinator node and the C++ inventory for each."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 import pytest
 from language import LANGUAGES, Language
 from postgres import UNSYNCED, PostgresCluster
+from secret_files import node_settings
 from stack import Cluster, Program, free_ports, program
 
 NUMBERS = itertools.count(1)
@@ -46,22 +47,23 @@ def new_database(postgres: PostgresCluster, with_tables: str) -> Callable[..., s
     return make
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture
 def coordinator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with Cluster(1, tmp_path_factory.mktemp("coordinator"), {"log.fsync": "false"}) as cluster:
+    """Each test has its own, because a node pins the name `orders` to its first database."""
+    with Cluster(1, tmp_path_factory.mktemp("coordinator"), {"log.fsync": "false"} | node_settings()) as cluster:
         cluster.start()
         yield cluster
 
 
-@pytest.fixture(scope="session")
-def stock(postgres: PostgresCluster, coordinator: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+@pytest.fixture
+def stock(postgres: PostgresCluster, new_database: Callable[..., str], coordinator: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The database of the C++ inventory, with 10,000 lamps."""
-    postgres.create_database("inventory")
+    name = new_database()
     [port] = free_ports(1)
-    service = Program("inventory-service", [program("inventory-service"), "--listen", f"127.0.0.1:{port}", "--database", postgres.url("inventory"),
+    service = Program("inventory-service", [program("inventory-service"), "--listen", f"127.0.0.1:{port}", "--database", postgres.url(name),
                                             "--coordinator", *coordinator.urls], tmp_path_factory.mktemp("inventory") / "log")
     service.start()
     service.wait_for_url(f"http://127.0.0.1:{port}/readyz")
-    postgres.execute("inventory", "INSERT INTO stock VALUES ('lamp', 10000)")
-    yield "inventory"
+    postgres.execute(name, "INSERT INTO stock VALUES ('lamp', 10000)")
+    yield name
     service.kill()

@@ -17,6 +17,7 @@ import pytest
 from language import LANGUAGES, Language
 from postgres import PostgresCluster
 from run_seed import generator, generator_for
+from secret_files import file_for
 from stack import Cluster, call, free_ports, register_participant, wait_until
 
 COUNT = int(os.environ.get("CONCORDAT_TRANSACTIONS", "42"))
@@ -39,7 +40,8 @@ class Books:
         self.database = database
         self.postgres = postgres
         self.url = f"http://127.0.0.1:{self.port}"
-        self.program = language.service("service", self.port, postgres.url(database), folder / f"{name}.log")
+        log, secret = folder / f"{name}.log", Path(file_for(self.participant))
+        self.program = language.service("service", self.port, postgres.url(database), log, secret_file=secret)
 
     def orders(self) -> set[str]:
         return {order for (order,) in self.postgres.execute(self.database, "SELECT id FROM orders")}

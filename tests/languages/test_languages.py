@@ -16,6 +16,7 @@ import pytest
 from language import FOLDER, SOURCE, Language
 from pgbouncer import PgBouncer
 from postgres import UNSYNCED, PostgresCluster
+from secret_files import file_for, header_for
 from stack import Answer, Cluster, Program, call, free_ports, program, wait_until
 from stub import Stub
 from suites import run_suite
@@ -98,7 +99,10 @@ class Gateway(Stub):
             return 501, {}
         if path.endswith("?renew=true"):
             return 404, {"code": "participant-not-found"}
-        return call(method, self.node + path, body).status if self.node else 404, {}
+        if not self.node:
+            return 404, {}
+        answer = call(method, self.node + path, body)
+        return answer.status, answer.json
 
 
 @pytest.fixture
@@ -158,7 +162,7 @@ def test_readiness_says_what_is_wrong_and_what_to_type(language: Language, postg
         number, (database, answer) = case
         folder = tmp_path / str(number)
         folder.mkdir()
-        service, url = start(language, database, folder)
+        service, url = start(language, database, folder, secret_file=file_for("orders"))
         assert readiness(url, answer).status == 503
         wait_until(lambda: answer in service.log_text(), "it is logged at the start, too", explain=service.log_tail)
         service.kill()
@@ -171,12 +175,21 @@ def test_readiness_says_what_is_wrong_and_what_to_type(language: Language, postg
     postgres.execute(guarded, "DROP OWNED BY guest; DROP ROLE guest")
 
 
+def test_a_service_that_does_not_register_needs_a_secret_file(language: Language, postgres: PostgresCluster, new_database: Callable[..., str], tmp_path: Path) -> None:
+    name = new_database()
+    service, url = start(language, postgres.url(name), tmp_path)
+    assert "concordat participant secret" in readiness(url, "does not register itself").text
+    body = {"operation": "commit-one-phase", "epoch": 1, "participant": "orders", "payload": {"order": "a", "quantity": 1}}
+    assert call("POST", f"{url}/v1/branches/a/0/commit-one-phase", body).status == 503
+    assert postgres.execute(name, "SELECT id FROM orders") == []
+    service.kill()
+
+
 def test_it_warns_if_decisions_share_a_pooler(language: Language, postgres: PostgresCluster, new_database: Callable[..., str], tmp_path: Path) -> None:
     with PgBouncer(postgres, "transaction") as pooler:
-        service, url = start(language, pooler.url(new_database()) + WITHOUT_NAMED_STATEMENTS.get(language.name, ""), tmp_path)
+        service, url = start(language, pooler.url(new_database()) + WITHOUT_NAMED_STATEMENTS.get(language.name, ""), tmp_path, secret_file=file_for("orders"))
         wait_until(lambda: "sessions of a pooler" in service.log_text(), "the warning", explain=service.log_tail)
-        service.wait_for_url(f"{url}/v1/branches/facts")
-        wait_until(lambda: call("GET", f"{url}/v1/branches/facts").member("shares_pooler"), "the facts say so, too")
+        wait_until(lambda: call("GET", f"{url}/v1/branches/facts", headers=header_for("orders")).member("shares_pooler"), "the facts say so, too")
         service.kill()
 
 
@@ -187,7 +200,7 @@ def test_faults_of_the_installation_decide_nothing(language: Language, postgres:
     assert told.status == 503 and str(secret) in told.text, told.text
     assert order(url, "a", "commit-one-phase", SECRET).status == 500
     secret.write_text(SECRET, encoding="utf-8")
-    assert order(url, "a", "commit-one-phase%0A").status in (400, 404)  # a line break must not hide the operation from the check of the secret
+    assert order(url, "a", "commit-one-phase%0A").status in (400, 401, 404)  # a line break must not hide the operation from the check of the secret
     assert postgres.execute(name, "SELECT id FROM orders") == []
     assert order(url, "a", "commit-one-phase", SECRET).member("outcome") == "committed"
 

@@ -6,7 +6,6 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import manual
@@ -84,14 +83,11 @@ class Reader:
 
 
 @pytest.fixture
-def reader(postgres: PostgresCluster, coordinator: Cluster, stock: str, tmp_path: Path) -> Iterator[Reader]:
+def reader(postgres: PostgresCluster, coordinator: Cluster, stock: str, tmp_path: Path) -> Reader:
     if not postgres.execute("postgres", "SELECT 1 FROM pg_roles WHERE rolname = 'shop'"):
         postgres.execute("postgres", "CREATE ROLE shop LOGIN CREATEDB")
-    reader = Reader(postgres, coordinator, stock, tmp_path)
-    lamps = reader.lamps()
     postgres.execute(stock, "UPDATE stock SET quantity = 10")
-    yield reader
-    postgres.execute(stock, f"UPDATE stock SET quantity = {lamps}")
+    return Reader(postgres, coordinator, stock, tmp_path)
 
 
 @pytest.mark.library("python")

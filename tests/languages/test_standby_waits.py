@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from language import LANGUAGES, Language
 from postgres import UNSYNCED, PostgresCluster
+from secret_files import file_for, header_for
 from stack import call, free_ports, program, wait_until
 from standby_waits import Canceller
 
@@ -58,7 +59,7 @@ def postgres():
 @pytest.fixture
 def service(language, postgres, tmp_path):
     [port] = free_ports(1)
-    service = language.service("service", port, postgres.url(), tmp_path / "orders.log")
+    service = language.service("service", port, postgres.url(), tmp_path / "orders.log", secret_file=file_for("orders"))
     service.url = f"http://127.0.0.1:{port}"
     service.start()
     wait_until(lambda: call("GET", f"{service.url}/readyz").status, "it answers", START_SECONDS, service.log_tail)
@@ -69,7 +70,9 @@ def service(language, postgres, tmp_path):
 def send(service, xid, path, members=None, seconds=200):
     body = {"operation": path.removeprefix("ballots/"), "epoch": 1, "protocol": "3pc", "capability": "4f2a"}
     body |= {"participant": "orders", "payload": {"order": xid, "quantity": 1}}
-    return call("POST", f"{service.url}/v1/branches/{xid}/0/{path}", body | (members or {}), seconds)
+    return call(
+        "POST", f"{service.url}/v1/branches/{xid}/0/{path}", body | (members or {}), seconds, header_for("orders")
+    )
 
 
 def until_answered(service, *request):

@@ -10,6 +10,7 @@ from partners import LOST, Request
 from postgres import PostgresCluster
 from replicas import USUAL_STORES, create_template, replicas, start
 from run_seed import generator, generator_for
+from secret_files import node_settings
 from stack import Cluster, call, wait_until
 from stub import Stub
 
@@ -122,7 +123,11 @@ def audit(services, told):
 
 
 def test_each_purchase_is_in_all_books_once_or_in_none(tmp_path):
-    with PostgresCluster() as postgres, Cluster(3, tmp_path) as cluster, contextlib.ExitStack() as stack:
+    with (
+        PostgresCluster() as postgres,
+        Cluster(3, tmp_path, node_settings()) as cluster,
+        contextlib.ExitStack() as stack,
+    ):
         cluster.start()
         create_template(postgres)
         services = []

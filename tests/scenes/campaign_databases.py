@@ -17,6 +17,7 @@ from mysql_server import MysqlServer
 from postgres import PostgresCluster
 from replicas import create_template
 from run_seed import generator, generator_for
+from secret_files import node_settings
 from stack import Cluster, call, free_ports, register_participant, wait_until
 
 COUNT = int(os.environ.get("CONCORDAT_TRANSACTIONS", "10000"))
@@ -124,7 +125,11 @@ def audit(store, told):
 @pytest.mark.timeout(900 + COUNT // 2 + 60 * KILLS)
 def test_books_and_replicas_are_equal_after_kills(tmp_path):
     needs.mysql()
-    with PostgresCluster() as postgres, Cluster(3, tmp_path) as cluster, contextlib.ExitStack() as stack:
+    with (
+        PostgresCluster() as postgres,
+        Cluster(3, tmp_path, node_settings()) as cluster,
+        contextlib.ExitStack() as stack,
+    ):
         cluster.start()
         create_template(postgres)
         servers, replicas, stores = {"postgresql": postgres}, {}, []

@@ -12,6 +12,7 @@ import psycopg
 import stage
 from replicas import replicas
 from run_seed import generator
+from secret_files import node_settings
 from stack import SOURCE, Cluster, call
 from test_held_locks import Owner
 
@@ -76,7 +77,7 @@ def test_no_two_holders_have_one_lock(postgres, tmp_path):
     choice, is_over, stores = generator("holders of locks"), threading.Event(), []
     postgres.create_database("journal", "scenes")
     postgres.execute("journal", "CREATE TABLE journal (number bigserial PRIMARY KEY, resource text, token bigint)")
-    with Cluster(3, tmp_path) as cluster, contextlib.ExitStack() as stack:
+    with Cluster(3, tmp_path, node_settings()) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
         for language, declared in stage.declarations().items():
             for name in (name for name, store in declared["stores"].items() if store.get("client")):

@@ -119,7 +119,7 @@ def guarded_cluster(made):
     (folder / "callers").write_text("\n".join(lines), encoding="ascii")
     (folder / "group").write_text(GROUP_SECRET, encoding="ascii")
     files = {"api.access_file": str(folder / "callers"), "participants.secret_file": str(folder / "group")}
-    return Cluster(3, folder, made.settings() | files | {"api.enforce_owners": "true"}, scheme="https")
+    return Cluster(3, folder, made.settings() | files, scheme="https")
 
 
 def test_each_line_of_a_purchase_is_booked_once_or_none_is(tmp_path):

@@ -17,6 +17,7 @@ from campaign_databases import ACCOUNTS, PATIENCE, audit, branch, wait_until_rea
 from movable_address import MovableAddress
 from mysql_server import PASSWORD, UNSYNCED, USER, MysqlServer
 from run_seed import generator_for
+from secret_files import node_settings
 from stack import Cluster, call, free_ports, register_participant, wait_until
 
 PAGE = "docs/operating/mysql-failover.md"
@@ -161,7 +162,7 @@ def lose_the_replicas(servers, orders, seconds):
 @pytest.mark.timeout(3600)
 def test_no_order_is_lost_and_no_operator_is_needed(tmp_path):
     needs.mysql()
-    with Cluster(1, tmp_path) as cluster, contextlib.ExitStack() as stack:
+    with Cluster(1, tmp_path, node_settings()) as cluster, contextlib.ExitStack() as stack:
         cluster.start()
         servers, stores = Servers(stack), []
         for language, declared in stage.declarations().items():

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import open_transactions
 import pytest
+import secret_files
 import stage
 from handlers import POSTGRES_TABLES
 from mysql_server import MysqlServer
@@ -90,10 +91,14 @@ def leave_a_branch(store):
     store.group.outcomes[f"left-{store.participant}"] = "committed"
 
 
+def node_settings():
+    return {"log.fsync": "false"} | secret_files.node_settings()
+
+
 @pytest.fixture(scope="session")
 def node(group, tmp_path_factory):
     """A real node, behind a proxy that a scene can script."""
-    with Cluster(1, tmp_path_factory.mktemp("node"), {"log.fsync": "false"}) as cluster:
+    with Cluster(1, tmp_path_factory.mktemp("node"), node_settings()) as cluster:
         cluster.start()
         with ProxiedNode(cluster, group) as node:
             yield node
@@ -143,7 +148,7 @@ def groups(group, tmp_path_factory):
     with contextlib.ExitStack() as stack:
         nodes = {}
         for name in "abc":
-            cluster = stack.enter_context(Cluster(1, tmp_path_factory.mktemp(name), {"log.fsync": "false"}))
+            cluster = stack.enter_context(Cluster(1, tmp_path_factory.mktemp(name), node_settings()))
             cluster.start()
             nodes[name] = stack.enter_context(ProxiedNode(cluster, group))
         yield nodes
@@ -179,6 +184,8 @@ def grouped_stores(server_of, group, groups, tmp_path_factory):
                 if store.name.startswith("cpp/"):  # only the class Service registers
                     node.register(store.participant, store.url)
                 store.service.wait_for_url(f"{node.direct}/v1/participants/{store.participant}")
+            if not store.name.startswith("cpp/"):
+                store.draw_secret(groups["a"].direct)
         yield everything
 
 

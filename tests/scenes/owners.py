@@ -6,10 +6,11 @@ import hmac
 import subprocess
 
 import stage
+from secret_files import CLUSTER_SECRET
 from stack import free_ports, program
 from test_joining_callee import receipts, request
 
-GROUP_SECRET = "0d91347dbb9845f5" * 2
+GROUP_SECRET = CLUSTER_SECRET
 
 
 def secret_file(folder, participant):

@@ -74,9 +74,8 @@ def _send(store, subject, operation, xid, branch, body):
     elif "payload" in body:
         body["payload"] = _actions(body["payload"], xid, subject.reserves)
     digest = hashlib.sha256(repr(body.get("payload")).encode()).hexdigest()[:16]
-    return over_http(store.port, {"Concordat-Work": digest} if "payload" in body else None)(
-        operation, xid, branch, body
-    )
+    headers = store.credentials | ({"Concordat-Work": digest} if "payload" in body else {})
+    return over_http(store.port, headers)(operation, xid, branch, body)
 
 
 @contextlib.contextmanager

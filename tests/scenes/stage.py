@@ -13,6 +13,7 @@ from pathlib import Path
 import matrix
 import open_transactions
 import pytest
+import secret_files
 from dialects import DIALECTS
 from language import FOLDER, LANGUAGES, Language
 from mysql_server import mysqld
@@ -169,6 +170,7 @@ class Store:
         self.dialect = DIALECTS[self.kind](server, self.database)
         self.group = group
         self.service = None
+        self.credentials = secret_files.header_for(self.participant)  # what a node's call carries
 
     def replica(self, port):
         """The same participant and database, for another process."""
@@ -181,6 +183,11 @@ class Store:
         body, headers = {"base_url": url or self.url}, {"Concordat-Database": self.dialect.database_id()}
         repeat(lambda: call("PUT", f"{node}/v1/participants/{self.participant}", body, 60, headers))
 
+    def draw_secret(self, node):
+        """For a service that registers itself, and so has no secret file."""
+        database_id = wait_until(self.dialect.database_id, "the database has an id")
+        self.credentials = secret_files.drawn_header(node, self.participant, self.url, database_id)
+
     def send(self, operation, xid, branch=0, headers=None, **members):
         body = {"operation": operation, "epoch": 1, "attempt": 1, "protocol": "2pc", "participant": self.participant}
         if operation == "prepare":
@@ -191,6 +198,7 @@ class Store:
             body["participant"] += "-seats"
             if "do" in members.get("payload", {}):
                 members["payload"] = {"reserve": members["payload"]["do"]}
+        headers = self.credentials | (headers or {})
         return call("POST", f"{self.url}/v1/branches/{xid}/{branch}/{operation}", body | members, 60, headers)
 
     def until_answered(self, operation, xid, **members):
@@ -273,8 +281,13 @@ def restart(services):
 def scene_service(language, declared, stores, coordinators, log, variables=None, variant="current", **members):
     """The process that serves the stores of one language. It is not started yet. Each store gets the `members`.
 
-    A member may be a function of the store.
+    A member may be a function of the store. A service that does not register itself gets a secret file, so its nodes
+    need `secret_files.node_settings()`.
     """
+    if "groups" not in members or language not in LANGUAGES:
+        members.setdefault(
+            "secret_file", lambda one: secret_files.file_for(one.participant, f"{one.participant}-seats")
+        )
     if language in LANGUAGES:
         library = Language(language, variant)
         library.install()

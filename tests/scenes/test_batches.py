@@ -39,7 +39,9 @@ def request_for(store, operation, xid, *actions, branch=0, headers=None):
 
 
 def send(store, requests, headers=None):
-    return call("POST", f"{store.url}/v1/branches/batch", {"requests": requests}, 60, headers)
+    return call(
+        "POST", f"{store.url}/v1/branches/batch", {"requests": requests}, 60, store.credentials | (headers or {})
+    )
 
 
 def answers_to(store, *requests, headers=None):
@@ -208,7 +210,7 @@ def test_an_invalid_batch_has_no_effect(play):
         wrong = [None, 7, {}, *(good | change for change in ({"body": {}}, {"path": 1}, {"headers": None}))]
         for requests in (None, {"0": good}, [], [good] * (MOST_CALLS + 1), *([good, one] for one in wrong)):
             assert send(store, requests).status == 400, requests
-        assert call("GET", f"{store.url}/v1/branches/batch").status == 404
+        assert call("GET", f"{store.url}/v1/branches/batch", headers=store.credentials).status == 404
         assert store.state(xid) == "unknown"
 
 

@@ -5,6 +5,7 @@ from collections import defaultdict
 
 import pytest
 import stage
+from secret_files import file_for
 from stack import call, free_ports, wait_until
 from stage import new_id, repeat
 from stub import Stub
@@ -34,7 +35,7 @@ def test_a_request_for_another_database_writes_nothing(play):
         batch = {"requests": [{"path": f"/v1/branches/{xid}/0/abort", "headers": {}, "body": "{}"}]}
         batch_path = ":batch" if store.name.startswith("cpp/") else "/batch"
         for path, body in ((f"/{xid}/0/ballots/promise", ballot), (batch_path, batch)):
-            answers.append(call("POST", f"{store.url}/v1/branches{path}", body, 60, named))
+            answers.append(call("POST", f"{store.url}/v1/branches{path}", body, 60, named | store.credentials))
         body = {"status": 421, "reason": f"the call is for database {OTHER}, and this is database {own}"}
         for answer in (*answers, ask(store, OTHER)):
             assert (answer.status, answer.json, answer.headers[HEADER.lower()]) == (421, body, own)
@@ -89,7 +90,10 @@ def test_a_peer_with_another_database_is_silent(play, protocol, last_segment):
 
 @pytest.fixture
 def newcomers(server_of, group, node, tmp_path):
-    """A service of each language that registers. Its database cannot be read yet."""
+    """A service of each language that registers. Its database cannot be read yet.
+
+    It has a secret file, so that its facts can be read while the node refuses the registration.
+    """
     stores, server = [], server_of("postgresql")
     with contextlib.ExitStack() as running:
         for language, declared in stage.declarations().items():
@@ -101,7 +105,8 @@ def newcomers(server_of, group, node, tmp_path):
             store.dialect.create()
             store.sql("ALTER FUNCTION concordat_ready RENAME TO away")
             arguments = declared | {"stores": chosen}, [store], [node.url], tmp_path / f"{language}.log"
-            service = stage.scene_service(language, *arguments, groups=[{"name": "a", "coordinators": [node.url]}])
+            groups, file = [{"name": "a", "coordinators": [node.url]}], file_for(store.participant)
+            service = stage.scene_service(language, *arguments, groups=groups, secret_file=file)
             service.start()
             running.callback(service.kill)
             stores.append(store)

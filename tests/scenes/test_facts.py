@@ -7,7 +7,6 @@ from branch_process import CONTRACT
 from mysql_server import SCHEMA
 from stack import call
 from stage import new_id, repeat
-from stub import Stub
 from test_decisions import full_pool
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -18,7 +17,7 @@ def facts(store, is_final=lambda found: "database" in found, headers=None):
     """On a busy machine any read can be late."""
 
     def ask():
-        answer = call("GET", store.url + FACTS, None, 60, headers)
+        answer = call("GET", store.url + FACTS, None, 60, store.credentials | (headers or {}))
         CONTRACT.check_answer("GET", FACTS, answer.status, answer.text)
         return answer
 
@@ -31,17 +30,9 @@ def test_facts_are_served_whatever_database_the_request_names(play):
     def _(store):
         found = facts(store, headers={"Concordat-Database": "0123456789abcdef"})
         library, database = store.name.partition("/")[0], found["database"]
-        assert found["service"] == {"library": library, "strict": False, "has_secret": False, "groups": 1}
+        assert found["service"] == {"library": library, "strict": False, "has_secret": True, "groups": 1}
         assert (database["server"], database["name"], database["problem"]) == (store.kind, store.database, None)
         assert database["prepared"]["old"] is not None
-
-
-@pytest.mark.sample("databases")
-def test_a_service_without_a_secret_sends_no_probes(play):
-    @play
-    def _(store):
-        with Stub(lambda *_: (502, {})) as peer:
-            assert facts(store, headers={"Concordat-Probe": f"{peer.url}/livez"})["unreachable"] == {}
 
 
 @pytest.mark.sample("databases")

@@ -5,8 +5,9 @@ import itertools
 import json
 
 import pytest
+from secret_files import drawn_header
 from stack import SOURCE, Cluster, Program, call, free_ports, program, wait_until
-from stage import new_id
+from stage import new_id, repeat
 
 pytestmark = pytest.mark.timeout(func_only=True)
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/group-vectors.json").read_text(encoding="utf-8"))
@@ -208,7 +209,7 @@ def test_the_service_of_the_cpp_sdk_takes_part_in_each_group(groups, postgres, t
         postgres.execute("inventory", f"INSERT INTO stock VALUES ('{xid}', 1)")
         body = {"operation": "prepare", "epoch": 1, "attempt": 1, "participant": "inventory", "capability": "4f2a"}
         body |= {"coordinators": coordinators, "payload": {"sku": xid, "quantity": 1}}
-        answer = call("POST", f"{url}/v1/branches/{xid}/0/prepare", body)
+        answer = call("POST", f"{url}/v1/branches/{xid}/0/prepare", body, headers=secret)
         assert answer.member("vote") == "yes", answer.text
 
     service.start()
@@ -216,7 +217,10 @@ def test_the_service_of_the_cpp_sdk_takes_part_in_each_group(groups, postgres, t
         service.wait_for_url(f"{url}/readyz")
         for group in groups.values():
             service.wait_for_url(f"{group.direct}/v1/participants/inventory")
+        [(database_id,)] = postgres.execute("inventory", "SELECT id FROM concordat_identity")
+        secret = drawn_header(groups["c"].direct, "inventory", url, database_id)
+        repeat(lambda: call("GET", f"{url}/v1/branches/facts", headers=secret))
         xid = asks_only_the_named_group(groups, prepare, lambda: postgres.prepared_transactions("inventory"))
-        call("POST", f"{url}/v1/branches/{xid}/0/abort", {"operation": "abort", "epoch": 1, "attempt": 1})
+        call("POST", f"{url}/v1/branches/{xid}/0/abort", {"operation": "abort", "epoch": 1, "attempt": 1}, 30, secret)
     finally:
         service.kill()

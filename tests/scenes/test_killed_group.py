@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 from language import LANGUAGES
+from secret_files import node_settings
 from stack import STEADY, Cluster, call, register_participant, wait_until
 from stage import new_id
 
@@ -38,7 +39,7 @@ def test_participants_finish_after_the_group_is_killed(stores, tmp_path, first, 
     def is_prepared(number):
         return f"concordat:{xid}:{number}" in three[number].prepared()
 
-    with Cluster(3, tmp_path, STEADY) as cluster, ThreadPoolExecutor(1) as threads:
+    with Cluster(3, tmp_path, STEADY | node_settings()) as cluster, ThreadPoolExecutor(1) as threads:
         cluster.start()
         for store in three:
             register_participant(cluster, store.participant, store.url, call_timeout="60s")

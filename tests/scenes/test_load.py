@@ -34,12 +34,13 @@ class Burst:
         self.open = {branch: http.client.HTTPConnection("127.0.0.1", store.port, timeout=60) for branch in range(CALLS)}
         for connection in self.open.values():
             connection.connect()
+        headers = store.credentials | {"Content-Type": "application/json"}
         for branch, connection in self.open.items():
             wait = ["sql", f"SELECT id FROM item WHERE id = '{self.holder}' FOR SHARE"]
             body = {"operation": "prepare", "epoch": 1, "attempt": 1, "participant": store.participant}
             body |= {"coordinators": [store.group.url], "payload": {"do": [wait, ["insert", f"{self.xid}-{branch}"]]}}
             path = f"/v1/branches/{self.xid}/{branch}/prepare"
-            connection.request("POST", path, json.dumps(body).encode(), {"Content-Type": "application/json"})
+            connection.request("POST", path, json.dumps(body).encode(), headers)
 
     def read(self, count):
         """Waits until so many calls are answered."""

@@ -24,6 +24,7 @@ from load_generator_runs import machine
 from mysql_server import MysqlServer
 from postgres import PostgresCluster
 from replicas import create_template, replicas
+from secret_files import node_settings
 from stack import Cluster, Program, call, free_ports, program, register_participant, wait_until
 
 ROWS = 10_000  # for each branch, taken in turn: a transaction hardly ever waits for another one
@@ -87,7 +88,7 @@ class Bench:
     def library(self, language: str, has_batches: bool) -> Load:
         (self.folder / language).mkdir()
         settings = {} if has_batches else {"participants.max_batch": "1"}
-        cluster = self.stack.enter_context(Cluster(1, self.folder / language, settings))
+        cluster = self.stack.enter_context(Cluster(1, self.folder / language, settings | node_settings()))
         cluster.start()
         if self.way == "joined":
             return self.joined(language, cluster)
