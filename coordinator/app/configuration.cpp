@@ -6,6 +6,7 @@
 #include "coordinator/http/plain/answers.hpp"
 #include "coordinator/log/storage/data_files.hpp"
 #include "participant-sdk/base/transport/addresses.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
 
 #include <fmt/format.h>
 
@@ -41,19 +42,36 @@ std::optional<std::string> plain_peer_host(const Configuration& c) {
     return is_plain ? std::optional(peer->host) : std::nullopt;
 }
 
+/// Calls to this URL would leave the machine without TLS.
+bool is_plain_url(const std::string& base_url) {
+    const auto url = transport::parse_base_url(base_url);
+    return url && !url->origin.tls && !is_loopback(url->origin.host);
+}
+
+std::string refusal_of_listener(std::string_view key, std::string_view host,
+                                std::string_view danger) {
+    return fmt::format("{}: {} is not a loopback address and {}. Run `concordat init` to make "
+                       "certificates and tokens, or set api.insecure (--insecure) inside a trusted "
+                       "network",
+                       key, host, danger);
+}
+
 void check_listeners(const Configuration& c, std::vector<std::string>& errors) {
+    constexpr std::string_view accepts_plain = "tls.accept_plain admits connections without TLS";
     if (!c.insecure && is_api_plain(c)) {
-        errors.push_back("api.listen: " + c.api_listen.host + " is not a loopback address and " +
-                         (c.serves_tls() ? "tls.accept_plain admits connections without TLS"
-                                         : "there is no TLS (tls.certificate_file)") +
-                         "; set api.insecure (--insecure) only inside a trusted network");
+        errors.push_back(refusal_of_listener(
+            "api.listen", c.api_listen.host,
+            c.serves_tls() ? accepts_plain : "there is no TLS (tls.certificate_file)"));
+    }
+    if (auto open = complaint_about_access(c); !open.empty()) {
+        errors.push_back(std::move(open));
     }
     if (const auto host = plain_peer_host(c); host && !c.insecure) {
-        errors.push_back("log.peer_listen: " + *host + " is not a loopback address and " +
-                         (c.has_tls_peers() ? "tls.accept_plain admits connections without TLS"
-                                            : "there is no TLS between nodes (tls.certificate_file "
-                                              "and tls.ca_file)") +
-                         "; set api.insecure (--insecure) only inside a trusted network");
+        errors.push_back(refusal_of_listener(
+            "log.peer_listen", *host,
+            c.has_tls_peers()
+                ? accepts_plain
+                : "there is no TLS between nodes (tls.certificate_file and tls.ca_file)"));
     }
 }
 
@@ -139,12 +157,12 @@ void distribute(Configuration& c) {
     c.participants.cluster_name = c.cluster_name;
     c.transactions.plain_reading = &http::plain::reading;
     c.tracing.ca_file = c.tls_files.ca_file;
+    c.transactions.is_unsafe_url = c.serves_tls() && !c.insecure ? &is_plain_url : nullptr;
+    c.api.serves_only_local_names = !c.insecure;
     c.api.tls = c.tls;
     c.api.check.node = {.has_fsync = c.log.fsync,
                         .is_on_loopback = is_loopback(c.api_listen.host),
                         .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value(),
-                        .enforces_owners = c.api.enforces_owners,
-                        .protects_names = c.transactions.protects_names,
                         .prepares_in_order = c.transactions.prepares_in_order};
     c.api.check.backup_marker = c.data_directory + "/" + log::backup_marker_file;
     c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
@@ -155,6 +173,15 @@ void distribute(Configuration& c) {
 }
 
 } // namespace
+
+std::string complaint_about_access(const Configuration& configuration) {
+    const std::string& host = configuration.api_listen.host;
+    return configuration.insecure || is_loopback(host) || !configuration.api.access.is_open()
+               ? std::string{}
+               : refusal_of_listener("api.listen", host,
+                                     "there is no api.access_file, so any client that reaches it "
+                                     "would be an operator");
+}
 
 std::vector<std::string> coordinator_urls(const Configuration& configuration, std::uint16_t port) {
     std::vector<std::string> urls;
@@ -201,10 +228,6 @@ std::expected<Configuration, Complaints> resolve(const SourcedValues& values) {
     }
     if (!complaints.empty()) {
         return std::unexpected(std::move(complaints));
-    }
-    if (configuration.api.enforces_owners && configuration.api.access.is_open()) {
-        configuration.warnings.emplace_back("api.enforce_owners has no effect without "
-                                            "api.access_file: every caller is an operator");
     }
     distribute(configuration);
     return configuration;

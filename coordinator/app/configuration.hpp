@@ -82,6 +82,9 @@ struct Configuration {
     Complaints warnings; ///< what was taken, though it may not be meant
 };
 
+/// Why the node may not run so, if other machines reach its API without credentials; else empty.
+std::string complaint_about_access(const Configuration& configuration);
+
 /// The API URLs at which participants in doubt inquire, if the node listens on `port`. A single
 /// node that is no listed member knows its URL only on loopback.
 std::vector<std::string> coordinator_urls(const Configuration& configuration, std::uint16_t port);

@@ -78,15 +78,16 @@ void CredentialWatch::poll_access() {
         return;
     }
     auto table = http::AccessTable::parse(*access_.latest);
-    if (table && !table->is_open()) {
-        access_.is_refused = false;
-        take_access(std::move(*table));
-    } else if (table && has_lasted) {
-        access_.refuse(file + " names no caller", "all callers are revoked");
-        take_access(http::AccessTable::closed());
-    } else if (!table && !has_lasted) {
-        access_.refuse(file + " " + table.error(), earlier_content_stays);
+    if (table.has_callers() == has_lasted) {
+        return; // Callers count when the file has settled, and their absence when it has lasted.
     }
+    access_.is_refused = false;
+    if (!table.error().empty() || !table.has_callers()) {
+        access_.refuse(file + " " + (table.error().empty() ? "names no caller" : table.error()),
+                       table.has_callers() ? "broken lines are skipped, and the others are in force"
+                                           : "all callers are revoked");
+    }
+    take_access(std::move(table));
 }
 
 void CredentialWatch::take_access(http::AccessTable access) {

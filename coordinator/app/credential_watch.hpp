@@ -6,9 +6,10 @@
 // What: it reads both files by their names twice a second and compares their contents. So it sees a
 // rename, a swapped link and a write in place alike, on any file system. A content counts when two
 // polls in a row have found it, because a file may be half written.
-// A file that is missing or broken leaves the earlier content in force. An access file that names
-// no caller revokes all callers. Both count only after five seconds, because tools empty or remove
-// a file before they write it. A pipe is not followed.
+// A broken line of the access file is skipped, so a typo cannot keep a revoked token valid.
+// A missing file, or a broken secret, leaves the earlier content in force. An access file that
+// names no caller revokes all callers. Both count only after five seconds, because tools empty or
+// remove a file before they write it. A pipe is not followed.
 //
 // Threading: start() and stop() from one thread, the other members from any. All but refused() may
 // block. The sinks are called one at a time.

@@ -194,6 +194,7 @@ bool Node::request_refused(const http::RefusedRequest& request) {
                            {"caller", request.caller},
                            {"route", request.route},
                            {"address", request.address},
+                           {"certificate", request.certificate},
                            {"others_before", *others}});
     }
     return others.has_value();

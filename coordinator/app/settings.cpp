@@ -32,6 +32,14 @@ using transport::ServerOptions;
 
 constexpr std::uint64_t million = 1'000'000;
 
+Assigned always_on(Configuration& c, std::string_view text, const char* warning) {
+    const auto is_on = parse_bool(text);
+    if (is_on && !*is_on) {
+        c.warnings.emplace_back(warning);
+    }
+    return is_on ? Assigned{} : std::unexpected(is_on.error());
+}
+
 constexpr Setting node_settings[] = {
     {"node.id", "1", "This node's id in its cluster. Never run two nodes with the same id.",
      [](Configuration& c, std::string_view text) {
@@ -73,7 +81,7 @@ constexpr Setting node_settings[] = {
          c.level = core::first_level;
          return text.empty()
                     ? Assigned{}
-                    : daemon::store_count(text, c.level, core::first_level, core::newest_level);
+                    : daemon::store_count(text, c.level, core::first_level, core::base_level);
      }},
     {"node.drain_notice", "0s",
      "How long a stopping node keeps accepting requests after /readyz starts to fail, so that load "
@@ -112,11 +120,12 @@ constexpr Setting api_settings[] = {
     {"api.listen", "127.0.0.1:8700", "host:port of the REST API.",
      parsed<daemon::parse_host_port, &Configuration::api_listen>},
     {"api.insecure", "false",
-     "Allow listeners off the loopback interface without TLS; only inside a trusted network.",
+     "Off the loopback interface, allow listeners without TLS or an access file, and new http:// "
+     "participants. Without an access file, serve any Host. Only inside a trusted network.",
      parsed<parse_bool, &Configuration::insecure>},
     {"api.access_file", "",
      "File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = "
-     "every caller may do everything.",
+     "every caller may do everything, which needs loopback or api.insecure.",
      [](Configuration& c, std::string_view text) {
          c.api.access = {};
          c.access_file = text;
@@ -129,10 +138,12 @@ constexpr Setting api_settings[] = {
          return taken;
      },
      OnReload::taken},
-    {"api.enforce_owners", "false",
-     "Only the caller that began a transaction, and operators, may add to it, commit or abort it; "
-     "called services can still join. Needs api.access_file.",
-     parsed<parse_bool, &Configuration::api, &http::ApiOptions::enforces_owners>},
+    {"api.enforce_owners", "true", "Has no effect: a transaction always belongs to its caller.",
+     [](Configuration& c, std::string_view text) {
+         return always_on(c, text,
+                          "api.enforce_owners=false has no effect: only a transaction's caller and "
+                          "operators may add to it or end it. Remove the setting");
+     }},
     {"api.console", "true", "Serve the web console at /console/.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::console>},
     {"api.io_threads", "auto",
@@ -289,10 +300,13 @@ constexpr Setting other_settings[] = {
      "When a participant commits again after a pause of this length, the leader resends its last "
      "commits, to detect a database that has lost them; 0s: never.",
      duration<&Configuration::transactions, &CoordinatorOptions::recheck_after>, OnReload::taken},
-    {"participants.protect_names", "false",
-     "Pin each participant's name to its first database, and keep its address while a replica "
-     "answers there. Otherwise the replica that starts last gets the calls.",
-     parsed<parse_bool, &Configuration::transactions, &CoordinatorOptions::protects_names>},
+    {"participants.protect_names", "true",
+     "Has no effect: a participant's name is always pinned to its first database.",
+     [](Configuration& c, std::string_view text) {
+         return always_on(c, text,
+                          "participants.protect_names=false has no effect: a participant's name is "
+                          "pinned to its first database, except with --dev. Remove the setting");
+     }},
     {"participants.breaker_failures", "8",
      "The circuit breaker opens after this many consecutive calls with an unknown result.",
      count<1, million, &Configuration::participants, &CallerOptions::breaker_failures>},
@@ -301,7 +315,8 @@ constexpr Setting other_settings[] = {
     {"participants.max_queued", "10000", "Calls that may wait for TLS handshakes with one address.",
      count<1, million, &Configuration::participants, &CallerOptions::max_queued_per_participant>},
     {"participants.allowed_networks", "",
-     "CIDR networks, separated by ',', that participants may live in; empty = all.",
+     "CIDR networks, separated by ',', that participants may live in; empty = all but the "
+     "link-local ones.",
      [](Configuration& c, std::string_view text) {
          c.participants.allowed_networks = daemon::split_list(text);
          const auto parsed = http::AllowedNetworks::parse(c.participants.allowed_networks);
@@ -309,8 +324,8 @@ constexpr Setting other_settings[] = {
      }},
     {"participants.secret_file", "",
      "File with the cluster's secret, from which each participant's secret is derived (concordat "
-     "participant secret NAME --group-secret-file FILE). Participants use theirs to authenticate "
-     "the nodes' calls.",
+     "participant secret NAME --group-secret-file FILE). Only services with a secret file "
+     "need it. The others get a secret when they register.",
      [](Configuration& c, std::string_view text) {
          c.participants.group_secret.clear();
          c.group_secret_file = text;

@@ -16,7 +16,9 @@ namespace concordat::core {
 
 /// A stored state below this level has never had locks.
 inline constexpr Level lock_level = 3;
-inline constexpr Level newest_level = 6;
+/// All that 0.10.0 adds: the secrets that the cluster draws for its participants.
+inline constexpr Level level_of_0_10 = 7;
+inline constexpr Level newest_level = level_of_0_10;
 
 /// The highest level that this program understands.
 [[nodiscard]] Level known_level() noexcept;

@@ -9,15 +9,14 @@ bool has_id(const std::vector<DatabaseId>& ids, DatabaseId id) {
     return std::ranges::find(ids, id) != ids.end();
 }
 
-/// An operator, or a library before 0.6.0.
+/// An operator, or a service without a library.
 Verdict judge_without_ids(const Facts& facts, const ParticipantDefinition& holder) {
     const PutParticipantRequest& request = facts.request;
     if (request.is_renewal) {
         return Accept{holder.database, holder.awaited};
     }
     // Without an id the name would go to the next database that asks for it.
-    if (request.definition.base_url == holder.base_url ||
-        (holder.pinned ? request.by_operator : facts.has_rival)) {
+    if (request.definition.base_url == holder.base_url || (holder.pinned && request.by_operator)) {
         return Accept{holder.database, true};
     }
     return holder.pinned ? Verdict(Refuse{}) : Accept{DatabaseId{}, true};
@@ -29,7 +28,7 @@ Verdict judge_replica(const Facts& facts, const ParticipantDefinition& holder) {
     const Accept moves{holder.database, true};
     const Accept stays{holder.database, false};
     // A restored group must not call an awaited service, so it cannot probe either.
-    if (url == holder.base_url || holder.awaited || (starts && !facts.protects_names)) {
+    if (url == holder.base_url || holder.awaited) {
         return moves;
     }
     if (!starts && !holder.announced) {

@@ -6,14 +6,13 @@
 //   its database is      and                                          then
 //   another              the name is pinned, or the holder answers    it is refused
 //   another              otherwise                                    it takes name and address
-//   the holder           it starts, and names are not protected       it takes the address
 //   the holder           it starts, and the address is silent         it takes the address
 //   the holder           it renews and answers, and the address is    it takes the address
 //                        that of a silent replica
 //   the holder           otherwise                                    nothing changes
 //
-// If names are protected, a database that gets or has a name is pinned to it. Branches that have
-// begun stay bound to their database, so a wrong choice here delays them but cannot misdirect them.
+// A database that gets or has a name is pinned to it, until an operator removes the pin. Branches
+// that have begun stay bound to their database, so a wrong choice here cannot misdirect them.
 //
 // Threading: a pure function.
 
@@ -33,8 +32,6 @@ struct Facts {
     const PutParticipantRequest& request; ///< It sets no pin, and is not for a plain service.
     const ParticipantDefinition* holder;  ///< Null if the name is free.
     const Answers& answers;
-    bool protects_names = false;
-    bool has_rival = false; ///< Another database has asked for the name, and was refused.
 };
 
 struct Accept {

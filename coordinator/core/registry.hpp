@@ -58,8 +58,6 @@ public:
     void take_calls(std::vector<ParticipantCall>& calls);
     /// Gets the answers with database_probe_attempt.
     void answered(const CallResult& result);
-    /// Appends the names that a second database keeps asking for.
-    void list_waits(std::vector<ListedWait>& waits) const;
 
 private:
     struct Registration {
@@ -73,11 +71,6 @@ private:
         ParticipantCall call;
         std::vector<Registration> waiting;
     };
-    struct Refusals {
-        Instant first;
-        Instant last;
-        std::pair<DatabaseId, std::string> latest; ///< with its URL
-    };
 
     void put(Registration&& registration);
     /// Sets database and address in the request's definition. False: it is refused, or waits.
@@ -90,7 +83,11 @@ private:
     /// A registration that does not grow always has room.
     [[nodiscard]] bool has_room_for(const ParticipantName& name,
                                     const ParticipantDefinition& definition) const;
-    void renew(PutParticipantRequest&& request, const ParticipantDefinition& before);
+    /// False: the request has its refusal.
+    [[nodiscard]] bool is_address_allowed(RequestToken token, const ParticipantDefinition& wanted,
+                                          const ParticipantDefinition* before);
+    void renew(const PutParticipantRequest& request, const ParticipantDefinition& before);
+    void answer_renewal(RequestToken token, const ParticipantName& name, bool wants_secret);
     void propose(const ParticipantName& name, const ParticipantDefinition& definition);
     void reply_later(RequestToken token, const ParticipantName& name,
                      const ParticipantDefinition& definition);
@@ -107,7 +104,6 @@ private:
     std::unordered_map<ParticipantName, Proposed> being_added_;
     std::map<ParticipantName, Probe> probes_;
     std::vector<ParticipantCall> unsent_;
-    std::map<ParticipantName, Refusals> refusals_;
 };
 
 } // namespace concordat::core

@@ -27,11 +27,10 @@ struct ListedWait {
         unproven_undo,   ///< the same, of a saga
         awaited_service, ///< see ParticipantDefinition::awaited
         other_database,  ///< calls reach a database that is not that of their branch
-        second_database, ///< a service is refused, because another database has its name
     };
     Cause cause = Cause::other_group;
     Xid xid{};                        ///< empty for a service
-    ParticipantName service{};        ///< awaited_service, second_database
+    ParticipantName service{};        ///< awaited_service
     DatabaseId database{};            ///< the one that is expected
     std::string step{};               ///< unproven_undo: one whose participant is silent
     Stamp stamp{};                    ///< with which the branches ask
@@ -39,8 +38,6 @@ struct ListedWait {
     Duration age{};                   ///< under this leader
     bool needs_attention = false;
     bool commits = false; ///< other_database: the transaction can no longer abort
-    /// second_database: the holder and the one that is refused, with their URLs.
-    std::vector<std::pair<DatabaseId, std::string>> rivals{};
 };
 
 /// Only the leader knows the waits. The reply is a WaitsReply.

@@ -56,51 +56,57 @@ std::optional<std::string_view> bearer_token(const transport::Headers& headers) 
 
 } // namespace
 
-std::expected<AccessTable, std::string> AccessTable::parse(std::string_view text) {
+AccessTable AccessTable::parse(std::string_view text) {
     AccessTable table;
+    table.is_open_ = false;
     std::istringstream lines{std::string(text)};
     std::string line;
     for (std::size_t number = 1; std::getline(lines, line); ++number) {
-        const auto wrong = [number](std::string_view what) {
-            return std::unexpected("line " + std::to_string(number) + ": " + std::string(what));
-        };
-        std::istringstream words{line.substr(0, line.find('#'))};
-        std::string kind;
-        std::string role_names;
-        Entry entry{.identity = {}, .token = {}, .line = number};
-        if (!(words >> kind)) {
-            continue;
+        if (const auto added = table.add_line(line, number); !added && table.error_.empty()) {
+            table.error_ = "line " + std::to_string(number) + ": " + added.error();
         }
-        if (kind != "token" && kind != "certificate") {
-            return wrong("must start with token or certificate");
-        }
-        if (!(words >> role_names >> entry.identity.name)) {
-            return wrong("role and name are missing");
-        }
-        entry.identity.roles = roles_from(role_names);
-        if (entry.identity.roles == 0) {
-            return wrong("the role must be " + vocabulary::choice_of<Role>() +
-                         ", or several of them with commas between");
-        }
-        entry.identity.proof = kind == "token" ? Proof::token : Proof::certificate;
-        std::string rest;
-        if (kind == "token") {
-            words >> rest;
-            entry.token = wire::from_hex(rest);
-            if (!entry.token || entry.token->size() != transport::sha256_bytes) {
-                return wrong("a token is given as the 64 hex digits of its SHA-256");
-            }
-        }
-        if (words >> rest) {
-            entry.identity.lock_prefixes = lock_prefixes_from(rest);
-            if (entry.identity.lock_prefixes.empty() || words >> rest) {
-                return wrong("unexpected text at the end: only locks= may stand there, with the "
-                             "beginnings of names of locks and commas between them");
-            }
-        }
-        table.add(std::move(entry));
     }
     return table;
+}
+
+std::expected<void, std::string> AccessTable::add_line(const std::string& line,
+                                                       std::size_t number) {
+    std::istringstream words{line.substr(0, line.find('#'))};
+    std::string kind;
+    std::string role_names;
+    Entry entry{.identity = {}, .token = {}, .line = number};
+    if (!(words >> kind)) {
+        return {};
+    }
+    if (kind != "token" && kind != "certificate") {
+        return std::unexpected("must start with token or certificate");
+    }
+    if (!(words >> role_names >> entry.identity.name)) {
+        return std::unexpected("role and name are missing");
+    }
+    entry.identity.roles = roles_from(role_names);
+    if (entry.identity.roles == 0) {
+        return std::unexpected("the role must be " + vocabulary::choice_of<Role>() +
+                               ", or several of them with commas between");
+    }
+    entry.identity.proof = kind == "token" ? Proof::token : Proof::certificate;
+    std::string rest;
+    if (kind == "token") {
+        words >> rest;
+        entry.token = wire::from_hex(rest);
+        if (!entry.token || entry.token->size() != transport::sha256_bytes) {
+            return std::unexpected("a token is given as the 64 hex digits of its SHA-256");
+        }
+    }
+    if (words >> rest) {
+        entry.identity.lock_prefixes = lock_prefixes_from(rest);
+        if (entry.identity.lock_prefixes.empty() || words >> rest) {
+            return std::unexpected("unexpected text at the end: only locks= may stand there, with "
+                                   "the beginnings of names of locks and commas between them");
+        }
+    }
+    add(std::move(entry));
+    return {};
 }
 
 /// Of two lines for a token the last one counts, of two for a certificate the first.
@@ -127,10 +133,10 @@ std::expected<AccessTable, std::string> AccessTable::load(const std::string& pat
         return std::unexpected(text.error());
     }
     auto table = parse(*text);
-    if (!table) {
+    if (!table.error().empty()) {
         return std::unexpected(path + " " + table.error());
     }
-    if (table->is_open()) {
+    if (!table.has_callers()) {
         return std::unexpected(
             path + (text->empty() ? std::string(wire::is_empty) : std::string(" names no caller")));
     }

@@ -13,7 +13,7 @@
 // starts a comment. A line may end with locks=<prefixes>, with commas between: the caller may take
 // locks whose names begin so, and no others.
 //
-// Threading: immutable after parsing. Errors: parse names the line; identify yields nothing.
+// Threading: immutable after parsing. Errors: error() names the line; identify yields nothing.
 
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/include/concordat/vocabulary.hpp"
@@ -64,24 +64,21 @@ class AccessTable {
 public:
     /// No entries: every caller may do everything (a development set-up on loopback).
     AccessTable() = default;
-    /// Error: a sentence with the line number, never with the content of the line.
-    [[nodiscard]] static std::expected<AccessTable, std::string> parse(std::string_view text);
-    /// The same for a file. One without callers is a mistake, not the wish to let everybody in.
+    /// Skips broken lines, and names the first in error(). Without a caller, it refuses all.
+    [[nodiscard]] static AccessTable parse(std::string_view text);
+    /// Fails for a file that has a broken line, or names no caller.
     [[nodiscard]] static std::expected<AccessTable, std::string> load(const std::string& path);
-
-    /// Refuses every caller: the last one has been revoked.
-    [[nodiscard]] static AccessTable closed() {
-        AccessTable table;
-        table.is_closed_ = true;
-        return table;
-    }
 
     bool operator==(const AccessTable&) const = default;
 
     /// Callers that stand in the file twice, and which line counts. Sentences.
     [[nodiscard]] const std::vector<std::string>& warnings() const noexcept { return warnings_; }
 
-    [[nodiscard]] bool is_open() const noexcept { return entries_.empty() && !is_closed_; }
+    /// A sentence with the line number, never with the content of the line. Empty: all were taken.
+    [[nodiscard]] const std::string& error() const noexcept { return error_; }
+
+    [[nodiscard]] bool is_open() const noexcept { return is_open_; }
+    [[nodiscard]] bool has_callers() const noexcept { return !entries_.empty(); }
     /// Nothing: the credentials are missing or wrong.
     [[nodiscard]] std::optional<Identity> identify(const transport::Request& request) const;
     /// Returns nothing if the file lists no certificate of this name.
@@ -97,11 +94,14 @@ private:
             return token == other.token && (token || identity.name == other.identity.name);
         }
     };
+    /// Error: why the line is skipped.
+    std::expected<void, std::string> add_line(const std::string& line, std::size_t number);
     void add(Entry entry);
 
     std::vector<Entry> entries_;
     std::vector<std::string> warnings_;
-    bool is_closed_ = false;
+    std::string error_;
+    bool is_open_ = true;
 };
 
 } // namespace concordat::http

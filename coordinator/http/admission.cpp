@@ -7,7 +7,6 @@
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <algorithm>
-#include <array>
 
 namespace concordat::http {
 namespace {
@@ -59,30 +58,29 @@ bool take_callers_place(transport::Request& request, const Gateway& gateway,
     return true;
 }
 
-/// An address, or a name that nobody can register for others.
-bool is_local_name(std::string_view host) {
-    if (host.starts_with('[')) {
-        return true;
-    }
-    host = host.substr(0, host.find(':'));
-    host = host.substr(0, host.find_last_not_of('.') + 1);
-    const std::string_view last = host.substr(host.rfind('.') + 1);
-    static constexpr std::array<std::string_view, 4> private_domains{"localhost", "local",
-                                                                     "internal", "test"};
-    return last == host || last.find_first_not_of("0123456789") == std::string_view::npos ||
-           std::ranges::any_of(private_domains, [last](std::string_view domain) {
-               return transport::equals_ignoring_case(last, domain);
-           });
-}
-
-std::optional<Problem> objection_to_host(const transport::Request& request) {
-    const std::string_view host = request.headers.find("Host").value_or(std::string_view{});
-    if (host.empty() || is_local_name(host)) {
+std::optional<Problem> objection_to_host(const transport::Request& request,
+                                         const Gateway& gateway) {
+    const std::string_view host = transport::host_named_in(request);
+    if (transport::names_local_host(request) ||
+        is_any_members_host(gateway, [host](const std::string& members) {
+            return transport::equals_ignoring_case(members, host);
+        })) {
         return std::nullopt;
     }
     return Problem{.code = ProblemCode::forbidden,
-                   .detail = "with --dev this node serves local names and addresses only, not " +
-                             std::string{host}};
+                   .detail = "without an access file, this node serves only addresses and local "
+                             "names, not " +
+                             std::string{host} +
+                             ". Set api.access_file, or api.insecure inside a trusted network"};
+}
+
+Problem unknown_caller(const transport::Request& request) {
+    const bool counts =
+        !request.peer_identity.empty() && !request.headers.contains("Authorization");
+    return {.code = ProblemCode::unauthenticated,
+            .detail =
+                "the request has no token or certificate that the nodes' access file lists" +
+                (counts ? ". Its certificate has the name '" + request.peer_identity + "'" : "")};
 }
 
 std::string role_names(RoleSet roles, std::string_view separator) {
@@ -153,21 +151,19 @@ std::optional<transport::Response> Api::refusal_of(transport::Request& head) {
 
 std::optional<Problem> Api::objection(const Route& route, transport::Request& request,
                                       Identity& caller) const {
-    if (options.serves_only_local_names) {
-        if (auto problem = objection_to_host(request)) {
-            return problem;
-        }
-    }
     if (route.roles == anyone) {
         return std::nullopt;
     }
     const auto callers = access();
+    if (options.serves_only_local_names && callers->is_open()) {
+        if (auto problem = objection_to_host(request, gateway)) {
+            return problem;
+        }
+    }
     const bool is_believed = take_callers_place(request, gateway, *callers, options.tls.get());
     auto identified = callers->identify(request);
     if (!identified) {
-        return Problem{
-            .code = ProblemCode::unauthenticated,
-            .detail = "the request has no token or certificate that the nodes' access file lists"};
+        return unknown_caller(request);
     }
     caller = std::move(*identified);
     if (!is_believed && caller.proof == Proof::certificate) {

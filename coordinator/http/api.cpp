@@ -274,6 +274,11 @@ void Api::drain_inbox(std::size_t index) {
 void Api::respond(Arrived& arrived) {
     Exchange& exchange = *arrived.exchange;
     const auto* rejected = std::get_if<core::Rejected>(&arrived.reply);
+    if (auto* reply = std::get_if<core::TransactionReply>(&arrived.reply)) {
+        const std::string& owner = reply->view.caller;
+        reply->view.is_withheld = !owner.empty() && owner != exchange.caller.name &&
+                                  !have_common(exchange.caller.roles, observers);
+    }
     if (rejected == nullptr) {
         leader_wait_->answered();
         settle(arrived.exchange, arrived.renderer(exchange, arrived.reply));

@@ -30,12 +30,11 @@ struct RefusedRequest {
     std::string caller; ///< empty: it has no valid credentials
     std::string route;  ///< method and pattern, and so nothing that the client has written
     std::string address;
+    std::string certificate; ///< the name in the client's certificate, if it has shown one
 };
 
 struct ApiOptions {
     AccessTable access; ///< at first; see replace_access()
-    /// Only its caller and operators may add to a transaction, commit or abort it.
-    bool enforces_owners = false;
     /// Hears of each refusal, on any thread. True: a known caller's goes into the audit trail.
     std::function<bool(const RefusedRequest&)> refused{};
     /// A request waits for its decision at most this long, then it is answered 202; the client's
@@ -61,7 +60,7 @@ struct ApiOptions {
     std::size_t max_forwards = 256;
     std::size_t max_forwards_waiting = 4096;
     std::size_t max_forwarded_answer_bytes = 16UL << 20;
-    /// Of requests that name another host, as a page does whose own name leads here; see --dev.
+    /// Without an access file, it refuses a public name in Host, which DNS rebinding would send.
     bool serves_only_local_names = false;
     bool console = true; ///< the page for people is served
     std::size_t max_event_streams = 64;

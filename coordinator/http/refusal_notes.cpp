@@ -39,7 +39,7 @@ void Api::note_refusal(ProblemCode code, const Route& route, const transport::Re
         return;
     }
     const RefusedRequest refusal{is_known ? caller.name : "", text_of_route(route),
-                                 request.remote_address};
+                                 request.remote_address, request.peer_identity};
     if (!options.refused(refusal) || !is_known) {
         return;
     }

@@ -23,12 +23,12 @@ node:
 api:
   # host:port of the REST API.
   listen: "127.0.0.1:8700"
-  # Allow listeners off the loopback interface without TLS; only inside a trusted network.
+  # Off the loopback interface, allow listeners without TLS or an access file, and new http:// participants. Without an access file, serve any Host. Only inside a trusted network.
   insecure: "false"
-  # File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = every caller may do everything. (a reload takes it)
+  # File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = every caller may do everything, which needs loopback or api.insecure. (a reload takes it)
   access_file: ""
-  # Only the caller that began a transaction, and operators, may add to it, commit or abort it; called services can still join. Needs api.access_file.
-  enforce_owners: "false"
+  # Has no effect: a transaction always belongs to its caller.
+  enforce_owners: "true"
   # Serve the web console at /console/.
   console: "true"
   # Threads for HTTP, 1 to 64. auto = one for every two processors that the node may use, and at most 4.
@@ -141,17 +141,17 @@ participants:
   max_batch: "64"
   # When a participant commits again after a pause of this length, the leader resends its last commits, to detect a database that has lost them; 0s: never. (a reload takes it)
   recheck_after: "1s"
-  # Pin each participant's name to its first database, and keep its address while a replica answers there. Otherwise the replica that starts last gets the calls.
-  protect_names: "false"
+  # Has no effect: a participant's name is always pinned to its first database.
+  protect_names: "true"
   # The circuit breaker opens after this many consecutive calls with an unknown result.
   breaker_failures: "8"
   # How often an open circuit breaker allows a trial call.
   breaker_open: "500ms"
   # Calls that may wait for TLS handshakes with one address.
   max_queued: "10000"
-  # CIDR networks, separated by ',', that participants may live in; empty = all.
+  # CIDR networks, separated by ',', that participants may live in; empty = all but the link-local ones.
   allowed_networks: ""
-  # File with the cluster's secret, from which each participant's secret is derived (concordat participant secret NAME --group-secret-file FILE). Participants use theirs to authenticate the nodes' calls. (a reload takes it)
+  # File with the cluster's secret, from which each participant's secret is derived (concordat participant secret NAME --group-secret-file FILE). Only services with a secret file need it. The others get a secret when they register. (a reload takes it)
   secret_file: ""
   # Directory with a file for each external HTTP API that needs credentials, named after the participant. The first line is an origin, and the others are the headers to send to it. (a reload takes it)
   headers_directory: ""

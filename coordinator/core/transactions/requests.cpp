@@ -38,15 +38,15 @@ const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std:
 
 } // namespace
 
-bool Transactions::is_of_other_caller(RequestToken token, const VolatileTransaction& transaction,
+bool Transactions::is_of_other_caller(RequestToken token, const Begin& begin,
                                       const std::string& owner) {
-    const std::string& caller = transaction.begin.caller;
-    if (owner.empty() || caller.empty() || owner == caller) {
+    if (owner.empty() || begin.caller.empty() || owner == begin.caller) {
         return false;
     }
     turn_.reject(token, RejectCode::forbidden,
-                 "the transaction belongs to the caller " + caller + " (api.enforce_owners)",
-                 transaction.xid);
+                 "the transaction belongs to the caller " + begin.caller +
+                     ". Processes that share a transaction need one name in the access file",
+                 begin.xid);
     return true;
 }
 
@@ -78,7 +78,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
         }
         return;
     }
-    if (is_of_other_caller(token, *transaction, request.owner)) {
+    if (is_of_other_caller(token, transaction->begin, request.owner)) {
         return;
     }
     if (transaction->stage == Stage::queued) {
@@ -123,13 +123,16 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
 
 void Transactions::serve(RequestToken token, DecideRequest&& request, bool confirmed) {
     if (VolatileTransaction* transaction = live_.find(request.xid)) {
-        if (!is_of_other_caller(token, *transaction, request.owner)) {
+        if (!is_of_other_caller(token, transaction->begin, request.owner)) {
             decide_live(token, std::move(request), *transaction);
         }
         return;
     }
     const TransactionRecord* record = find_or_remember(request.xid);
     if (record != nullptr) {
+        if (is_of_other_caller(token, record->begin, request.owner)) {
+            return;
+        }
         if (is_committed_with_others(*record, request)) {
             turn_.reject(token, RejectCode::steps_differ, "it was committed with other steps",
                          request.xid);

@@ -51,7 +51,7 @@ Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState
       census_(leader_context()),
       cuts_(leader_context(), calls_, life_),
       rechecks_(leader_context(), calls_, registry),
-      waits_(leader_context(), registry),
+      waits_(leader_context()),
       resolutions_(leader_context(), waits_, two_phase_, registry) {}
 
 Driver& Transactions::driver_of(Protocol protocol) noexcept {

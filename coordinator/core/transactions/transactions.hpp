@@ -134,8 +134,7 @@ private:
     [[nodiscard]] Xid next_server_xid();
 
     /// True: another caller than `owner` has begun it, and the request has its refusal.
-    [[nodiscard]] bool is_of_other_caller(RequestToken token,
-                                          const VolatileTransaction& transaction,
+    [[nodiscard]] bool is_of_other_caller(RequestToken token, const Begin& begin,
                                           const std::string& owner);
     [[nodiscard]] bool may_join(RequestToken token, const VolatileTransaction& transaction,
                                 const BranchSpec& step);

@@ -51,6 +51,13 @@ bool in_network(const Address& address, const Address& network, unsigned prefix_
     return (address[whole] & mask) == (network[whole] & mask);
 }
 
+/// 169.254.0.0/16 and fe80::/10. Clouds serve a machine's own credentials there.
+bool is_link_local(const Address& address) {
+    constexpr Address v4{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF, 169, 254};
+    constexpr Address v6{0xFE, 0x80};
+    return in_network(address, v4, mapped_prefix_bits + 16) || in_network(address, v6, 10);
+}
+
 } // namespace
 
 std::expected<AllowedNetworks, std::string>
@@ -89,10 +96,10 @@ AllowedNetworks AllowedNetworks::none() {
 }
 
 bool AllowedNetworks::allows(const std::string& ip) const {
-    if (!restricted_) {
-        return true;
-    }
     const auto address = parse_address(ip);
+    if (!restricted_) {
+        return address && !is_link_local(address->bytes);
+    }
     return address && std::any_of(networks_.begin(), networks_.end(), [&](const Network& network) {
                return in_network(address->bytes, network.address, network.prefix_bits);
            });

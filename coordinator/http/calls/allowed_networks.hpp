@@ -16,7 +16,7 @@ namespace concordat::http {
 
 class AllowedNetworks {
 public:
-    /// Without rules every address is allowed.
+    /// Without rules every address is allowed that is not link-local.
     AllowedNetworks() = default;
     /// "10.0.0.0/8", "fd00::/8", "192.0.2.7". Error: a sentence that quotes the wrong entry.
     [[nodiscard]] static std::expected<AllowedNetworks, std::string>
@@ -24,7 +24,7 @@ public:
     /// Allows no address at all.
     [[nodiscard]] static AllowedNetworks none();
 
-    /// Texts that are not addresses are not allowed once there are rules.
+    /// Texts that are not addresses are not allowed.
     [[nodiscard]] bool allows(const std::string& ip) const;
 
 private:

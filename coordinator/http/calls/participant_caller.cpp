@@ -59,11 +59,9 @@ transport::ClientOptions client_options(const CallerOptions& options, bool keeps
     // Networks that cannot be read allow nothing: the configuration check has told about them.
     auto networks =
         AllowedNetworks::parse(options.allowed_networks).value_or(AllowedNetworks::none());
-    if (!options.allowed_networks.empty()) {
-        out.allow_address = [allowed = std::move(networks)](const std::string& ip) {
-            return allowed.allows(ip);
-        };
-    }
+    out.allow_address = [allowed = std::move(networks)](const std::string& ip) {
+        return allowed.allows(ip);
+    };
     return out;
 }
 
@@ -294,6 +292,18 @@ void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
     }
 }
 
+/// Replicas with a secret file check the first header, and those without one the second.
+void ParticipantCaller::add_secrets(const core::ParticipantName& name,
+                                    const core::ParticipantDefinition& participant,
+                                    transport::Headers& headers) {
+    if (const std::string secret = authorization_for(name.value()); !secret.empty()) {
+        headers.add("Authorization", secret);
+    }
+    if (!participant.secret.empty()) {
+        headers.add(wire::secret_header, participant.secret);
+    }
+}
+
 void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall& call) {
     const wire::BranchRequest body = branch_request(call, *coordinators());
     Asked asked{.participant = call.participant.value(), .keys = {}, .spans = {}};
@@ -302,6 +312,7 @@ void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall&
         call.ballot ? ballot_request(call)
                     : single_request(call, body, asked.spans.front().context());
     asked.database = call.database;
+    add_secrets(call.participant, *call.target, request.headers);
     asked.is_ballot = call.ballot.has_value();
     request.target.insert(0, target->url.base_path);
     asked.keys.push_back(std::move(call.key));
@@ -360,6 +371,7 @@ void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, Batc
     transport::OutboundRequest request = form == BatchForm::operations
                                              ? batch_of_operations(calls, bodies, traces)
                                              : batch_of_requests(calls, bodies, traces);
+    add_secrets(calls.back()->participant, *calls.back()->target, request.headers);
     request.target.insert(0, target->url.base_path);
     CONCORDAT_FAILPOINT("leader.send.*.before", failpoint::kinds_of(bodies));
     send(target, std::move(request), std::move(asked));
@@ -368,9 +380,6 @@ void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, Batc
 
 void ParticipantCaller::send(const TargetPtr& target, transport::OutboundRequest request,
                              Asked asked) {
-    if (const std::string secret = authorization_for(asked.participant); !secret.empty()) {
-        request.headers.add("Authorization", secret);
-    }
     if (asked.database != core::DatabaseId{}) {
         request.headers.add(wire::database_header, core::to_text(asked.database));
     }

@@ -143,6 +143,8 @@ private:
     };
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
+    void add_secrets(const core::ParticipantName& name,
+                     const core::ParticipantDefinition& participant, transport::Headers& headers);
     void send_group(CallGroup group, bool may_gather = true);
     void send_gathered(Target& target);
     void gather(const TargetPtr& target, CallGroup& group, BatchForm form);

@@ -16,9 +16,7 @@ void ParticipantCaller::ask(const core::ParticipantName& name,
                                       Effect::none, "the participant's base_url cannot be used"}));
         return;
     }
-    if (const std::string secret = authorization_for(name.value()); !secret.empty()) {
-        request.headers.add("Authorization", secret);
-    }
+    add_secrets(name, participant, request.headers);
     request.target.insert(0, target->url.base_path);
     single_use_client_.send(target->url.origin, std::move(request), std::move(hear));
 }

@@ -212,17 +212,6 @@ void advise_on_listed_urls(const Observations& seen, Report& report) {
 
 void give_advice(const Observations& seen, Report& report) {
     for (const auto& [id, facts] : seen.nodes) {
-        if (facts && facts->has_access_file && !facts->enforces_owners) {
-            report.advise(Condition::owners_not_enforced, {fmt::format("node {}", id.value())},
-                          "any client can commit or abort the transactions of other clients",
-                          "Set api.enforce_owners to true, and restart the node");
-        }
-        if (facts && facts->has_access_file && !facts->protects_names) {
-            report.advise(Condition::names_not_protected, {fmt::format("node {}", id.value())},
-                          "a service that starts takes the calls from a running one, even on a "
-                          "copy of its database",
-                          "Set participants.protect_names to true, and restart the node");
-        }
         if (facts && !facts->prepares_in_order) {
             report.advise(Condition::prepares_not_ordered, {fmt::format("node {}", id.value())},
                           "transactions can deadlock across databases, and prepared branches pile "

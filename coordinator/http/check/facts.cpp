@@ -197,8 +197,7 @@ ServiceFacts service_facts_in(const Json& told) {
 NodeFacts node_facts_in(const Json& told) {
     return {told.at("has_fsync").get<bool>(),      told.at("has_access_file").get<bool>(),
             told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>(),
-            told.value("enforces_owners", true),   told.value("has_refused_file", false),
-            told.value("has_recent_backup", true), told.value("protects_names", true),
+            told.value("has_refused_file", false), told.value("has_recent_backup", true),
             told.value("prepares_in_order", true), told.value("certificate_expires", false)};
 }
 
@@ -253,10 +252,8 @@ std::string json_of(const NodeFacts& facts) {
                 {"has_access_file", facts.has_access_file},
                 {"is_on_loopback", facts.is_on_loopback},
                 {"lacks_tls", facts.lacks_tls},
-                {"enforces_owners", facts.enforces_owners},
                 {"has_refused_file", facts.has_refused_file},
                 {"has_recent_backup", facts.has_recent_backup},
-                {"protects_names", facts.protects_names},
                 {"prepares_in_order", facts.prepares_in_order},
                 {"certificate_expires", facts.certificate_expires}}
         .dump();

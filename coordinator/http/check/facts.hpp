@@ -21,12 +21,10 @@ namespace concordat::http::check {
 struct NodeFacts {
     bool has_fsync = true;
     bool has_access_file = false;
-    bool is_on_loopback = true; ///< no other machine reaches its API
-    bool lacks_tls = false;     ///< a listener off loopback takes plain connections
-    bool enforces_owners = true;
+    bool is_on_loopback = true;    ///< no other machine reaches its API
+    bool lacks_tls = false;        ///< a listener off loopback takes plain connections
     bool has_refused_file = false; ///< its access file or secret file is missing or invalid
     bool has_recent_backup = true; ///< it has served a backup within check.restore_point_age
-    bool protects_names = true;
     bool prepares_in_order = true;
     bool certificate_expires = false;
 };

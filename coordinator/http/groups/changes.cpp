@@ -27,6 +27,25 @@ transport::Response as_half_done(transport::Response problem) {
     return problem;
 }
 
+/// Each group draws its own secret for a service. Whichever answer is passed on gets them all.
+void pool_secrets(std::vector<transport::Response>& answers) {
+    std::vector<nlohmann::ordered_json> documents;
+    auto secrets = nlohmann::ordered_json::array();
+    for (const transport::Response& answer : answers) {
+        const auto& document =
+            documents.emplace_back(nlohmann::ordered_json::parse(answer.body, nullptr, false));
+        if (const auto own = document.find("secrets"); own != document.end() && own->is_array()) {
+            secrets.insert(secrets.end(), own->begin(), own->end());
+        }
+    }
+    for (std::size_t i = 0; i < answers.size() && !secrets.empty(); ++i) {
+        if (documents[i].is_object()) {
+            documents[i]["secrets"] = secrets;
+            answers[i].body = documents[i].dump();
+        }
+    }
+}
+
 } // namespace
 
 bool passes_refusal_on(Api& api, const ExchangePtr& exchange,
@@ -58,6 +77,7 @@ bool change_all(Api& api, const ExchangePtr& exchange) {
             .name;
     send_all(api, exchange, copies_of(*exchange),
              [self = api.shared_from_this(), exchange, harmless](auto answers) {
+                 pool_secrets(answers);
                  if (!passes_refusal_on(*self, exchange, answers, harmless)) {
                      self->answer(*exchange,
                                   std::move(*std::ranges::find_if(answers, is_confirmed)));

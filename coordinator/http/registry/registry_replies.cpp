@@ -138,6 +138,18 @@ transport::Response render_participant(const core::ParticipantName& name,
     return response;
 }
 
+transport::Response render_with_secret(const core::ParticipantName& name,
+                                       const core::ParticipantDefinition& definition) {
+    transport::Response response = render_participant(name, definition);
+    if (!definition.secret.empty()) {
+        response.body.back() = ',';
+        response.body += "\"secrets\":[";
+        wire::append_json_string(response.body, definition.secret);
+        response.body += "]}";
+    }
+    return response;
+}
+
 transport::Response render_recheck(const core::RecheckReply& reply) {
     transport::Response response;
     std::string& out = response.body;

@@ -4,6 +4,7 @@
 #include "coordinator/http/plain/function.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
+#include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <algorithm>
@@ -88,6 +89,8 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
                 plain::read_service(reader, plain::find_value(body, "/plain").value_or("null"));
         } else if (key == "database") {
             read_pin(reader, out);
+        } else if (key == "wants_secret") {
+            out.secret = reader.boolean().value_or(false) ? transport::new_secret() : "";
         } else if (key == "metadata") {
             read_metadata_headers(reader, out.metadata_headers);
         } else {

@@ -38,9 +38,12 @@ transport::Response render_removed(const core::Acknowledged&) {
 
 transport::Response render_stored_participant(const Exchange& exchange, const core::Reply& reply) {
     if (const auto* stored = std::get_if<core::ParticipantsReply>(&reply)) {
-        return stored->items.empty() // a renewal of a known name
-                   ? transport::Response{.status = 204, .headers = {}, .body = {}}
-                   : render_one_participant(exchange, *stored);
+        if (stored->items.empty()) { // a renewal of a known name
+            return {.status = 204, .headers = {}, .body = {}};
+        }
+        const auto& [name, definition] = stored->items.front();
+        return exchange.definition.secret.empty() ? render_participant(name, definition)
+                                                  : render_with_secret(name, definition);
     }
     return std::holds_alternative<core::Acknowledged>(reply)
                ? render_participant(core::ParticipantName{exchange.parameter}, exchange.definition)

@@ -125,6 +125,29 @@ bool is_conflict(const core::TransactionView& view) {
                vocabulary::RefusalKind::conflict;
 }
 
+constexpr std::string_view withheld_detail =
+    "it belongs to another caller: only the role viewer reads more than its state and outcome";
+
+/// What only the transaction's caller, viewers and operators may read.
+void append_content(std::string& out, wire::ObjectWriter& writer, const core::TransactionView& view,
+                    bool with_timeline) {
+    if (!view.detail.empty()) {
+        writer.text("detail", view.detail);
+    }
+    append_branches(out, writer, view.branches);
+    if (!view.metadata.empty()) {
+        writer.key("metadata");
+        append_metadata(out, view.metadata);
+    }
+    if (!view.locks.empty()) {
+        writer.boolean("waits_for_locks", view.waits_for_locks);
+        append_grants(out, writer, view.locks);
+    }
+    if (with_timeline) {
+        append_timeline(out, writer, view.timeline);
+    }
+}
+
 void append_transaction(std::string& out, const core::TransactionView& view, bool with_timeline) {
     wire::ObjectWriter writer(out);
     const auto write_time = [&](std::string_view name, const std::optional<core::WallTime>& time) {
@@ -149,29 +172,20 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     if (view.reason) {
         writer.text("reason", name_of(*view.reason));
     }
-    if (!view.detail.empty()) {
-        writer.text("detail", view.detail);
-    }
     if (is_conflict(view)) {
         writer.boolean("conflict", true);
     }
-    append_branches(out, writer, view.branches);
-    if (!view.metadata.empty()) {
-        writer.key("metadata");
-        append_metadata(out, view.metadata);
+    if (view.is_withheld) {
+        writer.text("detail", withheld_detail);
+        append_branches(out, writer, {});
+    } else {
+        append_content(out, writer, view, with_timeline);
     }
     write_time("created_at", view.created_at);
     write_time("decided_at", view.decided_at);
     write_time("finished_at", view.finished_at);
     writer.number("log_index", view.changed_index.value());
     writer.boolean("needs_attention", view.needs_attention);
-    if (!view.locks.empty()) {
-        writer.boolean("waits_for_locks", view.waits_for_locks);
-        append_grants(out, writer, view.locks);
-    }
-    if (with_timeline) {
-        append_timeline(out, writer, view.timeline);
-    }
     writer.end();
 }
 

@@ -99,9 +99,8 @@ core::Duration wait_of(const Api& api, const Preferences& preferences) {
 }
 
 /// See core::EnlistRequest.
-std::string owner_of(const Api& api, const Identity& caller) {
-    return api.options.enforces_owners && !holds(caller.roles, Role::operations) ? caller.name
-                                                                                 : std::string();
+std::string owner_of(const Identity& caller) {
+    return holds(caller.roles, Role::operations) ? std::string() : caller.name;
 }
 
 /// Each name counts once, because carts with any number of branches there are one flow.
@@ -189,7 +188,7 @@ void decide(Api& api, const ExchangePtr& exchange, core::Outcome wanted) {
     request.wanted = wanted;
     request.by_operator = decoded->by_operator;
     request.who = exchange->caller.name;
-    request.owner = owner_of(api, exchange->caller);
+    request.owner = owner_of(exchange->caller);
     request.why = std::move(decoded->reason);
     request.steps = std::move(decoded->steps);
     request.counts = std::move(decoded->counts);
@@ -288,7 +287,7 @@ void handle_enlist(Api& api, const ExchangePtr& exchange) {
     }
     branch->enlist_key = enlist_key_of(key, *branch);
     api.ask<render_enlisted>(exchange, core::EnlistRequest{std::move(*xid), std::move(*branch),
-                                                           owner_of(api, exchange->caller)});
+                                                           owner_of(exchange->caller)});
 }
 
 void handle_commit(Api& api, const ExchangePtr& exchange) {
@@ -349,7 +348,7 @@ void handle_step(Api& api, const ExchangePtr& exchange) {
     request.xid = std::move(*xid);
     request.wait_limit = exchange->wait;
     request.stays_open = preferences.stays_open;
-    request.owner = owner_of(api, caller);
+    request.owner = owner_of(caller);
     if ((is_own || caller.proof == Proof::none) && api.options.coordinators) { // nobody else votes
         request.carries_vote = preferences.carries_vote;
         request.vote = preferences.vote;
@@ -492,10 +491,10 @@ constexpr Route with_stamp(Route route) {
 constexpr std::array transaction_table{
     Route{"POST", "/v1/transactions", writers, handle_submit, Repeat::with_key, Waits::for_outcome,
           Reach::home},
-    Route{"GET", "/v1/transactions", readers, handle_list, Repeat::safe, Waits::no,
+    Route{"GET", "/v1/transactions", observers, handle_list, Repeat::safe, Waits::no,
           Reach::all_groups, true, groups::search_lists},
-    Route{"GET", "/v1/summary", readers, handle_summary, Repeat::safe, Waits::no, Reach::one_group,
-          true},
+    Route{"GET", "/v1/summary", observers, handle_summary, Repeat::safe, Waits::no,
+          Reach::one_group, true},
     Route{"PUT", "/v1/transactions/{xid}", writers, handle_put, Repeat::safe, Waits::for_outcome,
           Reach::home},
     Route{"GET", "/v1/transactions/{xid}", readers, handle_get, Repeat::safe, Waits::for_change,

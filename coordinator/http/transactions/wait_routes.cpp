@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <set>
 #include <utility>
 
@@ -21,30 +20,6 @@ struct WaitTexts {
     std::string_view detail;
     std::string command;
 };
-
-/// Some shells know no comments at their prompt.
-std::string shell_safe(std::string url) {
-    std::ranges::replace_if(
-        url,
-        [](unsigned char c) {
-            return std::isalnum(c) == 0 &&
-                   !std::string_view(":/._-%[]").contains(static_cast<char>(c));
-        },
-        '_');
-    return url;
-}
-
-/// The name may have moved already, so the command prefers neither. The URLs stay in a comment.
-std::string pin_command(const core::ListedWait& wait) {
-    std::string command =
-        "concordat participant set " + wait.service.value() + " --database ID --url URL";
-    const char* lead = " # now ";
-    for (const auto& [database, url] : wait.rivals) {
-        command +=
-            std::exchange(lead, " and refused ") + core::to_text(database) + " " + shell_safe(url);
-    }
-    return command;
-}
 
 WaitTexts texts_of(const core::ListedWait& wait) {
     using Cause = core::ListedWait::Cause;
@@ -87,11 +62,6 @@ WaitTexts texts_of(const core::ListedWait& wait) {
                 "Another database answers at the participant's address. Bring the branch's own "
                 "back. Only if the other has taken over its data, resolve with --force.",
                 finish};
-    case Cause::second_database:
-        return {"second_database",
-                "A service with another database asks for this name, and gets it when the present "
-                "one stops. Pin the right database.",
-                pin_command(wait)};
     }
     return {};
 }
@@ -238,7 +208,7 @@ void handle_resolve(Api& api, const ExchangePtr& exchange) {
 }
 
 constexpr std::array wait_table{
-    Route{"GET", "/v1/waits", readers, handle_waits, Repeat::safe, Waits::no, Reach::one_group},
+    Route{"GET", "/v1/waits", observers, handle_waits, Repeat::safe, Waits::no, Reach::one_group},
     Route{"POST", "/v1/transactions/{xid}/resolve", operators, handle_resolve, Repeat::safe,
           Waits::no, Reach::holder_or_named},
 };

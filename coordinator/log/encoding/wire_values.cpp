@@ -271,6 +271,7 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
     out.set_database(definition.database.value());
     out.set_pinned(definition.pinned);
     out.set_announced(definition.announced);
+    out.set_secret(definition.secret);
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
         item.set_key(key);
@@ -493,6 +494,7 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
     result.database = core::DatabaseId{definition.database()};
     result.pinned = definition.pinned();
     result.announced = definition.announced();
+    result.secret = definition.secret();
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();
     }

@@ -75,29 +75,40 @@ std::string variable_of_key(const Catalogue& catalogue, std::string_view key) {
     return name;
 }
 
-/// Warns if an ignored variable looks like a setting: it has other separators, another case, one
-/// wrong letter, or no section. That is no error, because another program may own the variable.
-void warn_of_near_miss(const Catalogue& catalogue, std::string_view name, Complaints& warnings) {
+/// An ignored variable looks like a setting if it has other separators, another case, one wrong
+/// letter, or no section. That is an error if the setting has its default, which the user has not
+/// meant. Otherwise a script may own the variable and pass it on, so it only gets a warning.
+void judge_near_miss(const Catalogue& catalogue, std::string_view variable,
+                     const SourcedValues& values, Complaints& errors, Complaints& warnings) {
+    const std::string_view name = variable.substr(0, variable.find('='));
     const std::string letters = wire::letters_of_name(name);
-    // The command line and the libraries read these two.
+    // The command line and the libraries read these two. Kubernetes sets NAME_PORT=tcp://...
     if (!letters.starts_with(wire::letters_of_name(catalogue.environment_prefix)) ||
-        name == "CONCORDAT_CA_FILE" || name == "CONCORDAT_SECRET_FILE") {
+        name == "CONCORDAT_CA_FILE" || name == "CONCORDAT_SECRET_FILE" ||
+        variable.contains("_PORT=tcp://")) {
         return;
     }
+    const auto report = [name](Complaints& list, std::string_view meant) {
+        list.push_back(
+            fmt::format("{} is not a setting; did you mean {}? Rename or unset it", name, meant));
+    };
     for (const SettingText& setting : catalogue.settings) {
         const std::string meant = variable_of_key(catalogue, setting.key);
         const std::string_view own_name = setting.key.substr(setting.key.find('.') + 1);
         const bool lacks_section =
             own_name.contains('_') && name == variable_of_key(catalogue, own_name);
         if (lacks_section || distance(letters, wire::letters_of_name(meant)) <= 1) {
-            warnings.push_back(fmt::format("{} is ignored; did you mean {}?", name, meant));
+            report(values.find(setting.key)->second.text == setting.fallback &&
+                           variable.substr(name.size()) != "=" + std::string(setting.fallback)
+                       ? errors
+                       : warnings,
+                   meant);
         }
     }
     for (const OpenGroup& group : catalogue.open) {
         const std::string meant = variable_of_key(catalogue, group.prefix);
         if (letters.starts_with(wire::letters_of_name(meant))) {
-            warnings.push_back(
-                fmt::format("{} is ignored; did you mean {}<{}>?", name, meant, group.placeholder));
+            report(errors, fmt::format("{}<{}>", meant, group.placeholder));
         }
     }
 }
@@ -108,6 +119,8 @@ std::expected<SourcedValues, Complaints>
 collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* warnings) {
     SourcedValues values;
     Complaints complaints;
+    Complaints doubts;
+    std::vector<std::string_view> ignored;
     for (const auto& setting : catalogue.settings) {
         values[std::string(setting.key)] = {std::string(setting.fallback), "default"};
     }
@@ -131,9 +144,7 @@ collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* w
     if (!sources.file.empty()) {
         SettingsFile file = read_settings_file(catalogue, sources.file);
         complaints = std::move(file.complaints);
-        if (warnings != nullptr) {
-            *warnings = std::move(file.warnings);
-        }
+        doubts = std::move(file.warnings);
         for (const auto& [key, value] : file.values) {
             take(key, value, value.source);
         }
@@ -148,12 +159,18 @@ collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* w
             name.find("__") != std::string_view::npos && name.size() < variable.size()) {
             take(key_of_variable(name.substr(catalogue.environment_prefix.size())),
                  {std::string(variable.substr(name.size() + 1)), "environment"}, name);
-        } else if (warnings != nullptr) {
-            warn_of_near_miss(catalogue, name, *warnings);
+        } else {
+            ignored.push_back(variable);
         }
     }
     for (const auto& [key, value] : sources.flags) {
         take(key, {value, "flag"}, "flag");
+    }
+    for (const std::string_view variable : ignored) {
+        judge_near_miss(catalogue, variable, values, complaints, doubts);
+    }
+    if (warnings != nullptr) {
+        *warnings = std::move(doubts);
     }
     if (!complaints.empty()) {
         return std::unexpected(std::move(complaints));

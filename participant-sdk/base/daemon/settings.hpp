@@ -109,9 +109,9 @@ struct SettingSources {
 using Complaints = std::vector<std::string>;
 
 /// The text of every setting from its strongest source. Complaints: unknown keys, with the nearest
-/// known one; a file that cannot be read. What is taken though it may not be meant goes to
-/// `warnings`: a key that stands twice, of which the last one counts; a file without a setting;
-/// a variable that is ignored although its name is nearly that of a setting.
+/// known one; a file that cannot be read; a key that stands twice; a second YAML document; a
+/// variable whose name is nearly that of a setting with its default. `warnings` gets other such
+/// variables, and a file without a setting.
 std::expected<SourcedValues, Complaints>
 collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* warnings = nullptr);
 /// All variables of this process, as `SettingSources` has them.

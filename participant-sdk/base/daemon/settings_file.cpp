@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <map>
-#include <sstream>
 #include <utility>
 
 namespace concordat::daemon {
@@ -25,13 +24,17 @@ public:
             return;
         }
         try {
-            const YAML::Node document = YAML::Load(*text);
-            if (document.IsMap()) {
-                take(document, "");
-            } else if (!document.IsNull()) {
-                file_.complaints.push_back(path_ + " is not a map of sections");
+            const std::vector<YAML::Node> documents = YAML::LoadAll(*text);
+            const auto is_filled = [](const YAML::Node& one) { return !one.IsNull(); };
+            const auto first = std::ranges::find_if(documents, is_filled);
+            if (first != documents.end()) {
+                take_document(*first);
+                if (const auto next = std::find_if(first + 1, documents.end(), is_filled);
+                    next != documents.end()) {
+                    complain(next->Mark(), "this is a second YAML document. Move its settings into "
+                                           "the first one");
+                }
             }
-            warn_of_second_document(*text);
             if (file_.values.empty() && file_.complaints.empty()) {
                 file_.warnings.push_back(path_ + " holds no setting");
             }
@@ -69,30 +72,11 @@ private:
         const std::size_t first = line.find_first_not_of(' ');
         return first == std::string_view::npos || line[first] == '#';
     }
-    /// It looks at the lines, because a mistake in the ignored part must not fail the file.
-    void warn_of_second_document(const std::string& text) {
-        std::istringstream lines(text);
-        bool has_begun = false;
-        bool has_ended = false;
-        int number = 1;
-        for (std::string line; std::getline(lines, line); ++number) {
-            const std::string first_word = line.substr(0, line.find_first_of(" \t"));
-            if (first_word == "---" || first_word == "...") {
-                has_ended = std::exchange(has_begun, true);
-                line.erase(0, first_word.size());
-            }
-            const std::size_t first = line.find_first_not_of(" \t");
-            if (first == std::string::npos || line[first] == '#' || line.starts_with('%')) {
-                continue;
-            }
-            if (has_ended) {
-                file_.warnings.push_back(
-                    fmt::format("{}:{}: this is a second YAML document, which is ignored. Move its "
-                                "settings into the first one",
-                                path_, number));
-                return;
-            }
-            has_begun = true;
+    void take_document(const YAML::Node& document) {
+        if (document.IsMap()) {
+            take(document, "");
+        } else {
+            file_.complaints.push_back(path_ + " is not a map of sections");
         }
     }
     void complain(const YAML::Mark& mark, std::string_view what) {
@@ -129,9 +113,8 @@ private:
     void put(const std::string& key, const YAML::Mark& mark, std::string text) {
         const auto [first, is_new] = places_.try_emplace(key, mark.line + 1);
         if (!is_new) {
-            file_.warnings.push_back(fmt::format("{}: '{}' stands in line {}, too; this one counts",
-                                                 place(mark), key, first->second));
-            first->second = mark.line + 1;
+            complain(mark, fmt::format("'{}' stands in line {}, too. Remove one of the two", key,
+                                       first->second));
         }
         file_.values.push_back({key, {std::move(text), place(mark)}});
     }

@@ -269,8 +269,10 @@ void ClientPool::connect_waiting(const std::vector<Endpoint>& endpoints) {
         }
     }
     if (allowed.empty()) {
-        fail_waiting({Kind::address_refused, Effect::none,
-                      "no address of " + host_header_ + " is in an allowed network"});
+        fail_waiting(
+            {Kind::address_refused, Effect::none,
+             "no address of " + host_header_ +
+                 " is in participants.allowed_networks, which must also list link-local ones"});
         return;
     }
     const auto connections = connections_;

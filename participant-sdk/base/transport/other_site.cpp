@@ -1,5 +1,8 @@
 #include "participant-sdk/base/transport/other_site.hpp"
 
+#include <algorithm>
+#include <array>
+
 namespace concordat::transport {
 
 bool comes_from_another_site(const BrowserFields& fields) noexcept {
@@ -30,6 +33,24 @@ bool comes_from_another_site(const Request& request) noexcept {
                                     .origin = origin,
                                     .host = field("Host"),
                                     .user_agent = field("User-Agent")});
+}
+
+std::string_view host_named_in(const Request& request) noexcept {
+    const std::string_view host = request.headers.find("Host").value_or(std::string_view{});
+    return host.substr(0, host.starts_with('[') ? host.find(']') + 1 : host.find(':'));
+}
+
+bool names_local_host(const Request& request) noexcept {
+    std::string_view host = host_named_in(request);
+    host = host.substr(0, host.find_last_not_of('.') + 1);
+    const std::string_view last = host.substr(host.rfind('.') + 1);
+    static constexpr std::array<std::string_view, 4> private_domains{"localhost", "local",
+                                                                     "internal", "test"};
+    return host.starts_with('[') || last == host ||
+           last.find_first_not_of("0123456789") == std::string_view::npos ||
+           std::ranges::any_of(private_domains, [last](std::string_view domain) {
+               return equals_ignoring_case(last, domain);
+           });
 }
 
 } // namespace concordat::transport

@@ -26,7 +26,13 @@ struct BrowserFields {
 [[nodiscard]] bool comes_from_another_site(const BrowserFields& fields) noexcept;
 [[nodiscard]] bool comes_from_another_site(const Request& request) noexcept;
 
-// What such a request is told.
+// The Host field without its port.
+[[nodiscard]] std::string_view host_named_in(const Request& request) noexcept;
+// True if Host is an address, or a name that no other site can register. A page whose own name was
+// pointed at this machine (DNS rebinding) counts as the same origin, and only its Host reveals it.
+[[nodiscard]] bool names_local_host(const Request& request) noexcept;
+
+// What a request from another site is told.
 inline constexpr std::string_view another_site_may_not =
     "a page of another site made the browser send this, and without a bearer token such requests "
     "change nothing here";

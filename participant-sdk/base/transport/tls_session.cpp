@@ -37,21 +37,26 @@ std::string text_of(const ASN1_STRING* string) {
     return text;
 }
 
+// The last one is the most specific. In CN=ops-1,CN=Users the first is the folder of all users.
 std::string common_name_of(const X509* certificate) {
     X509_NAME* const subject = X509_get_subject_name(certificate);
-    const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    int index = -1;
+    for (int next = -1; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;) {
+        index = next;
+    }
     return index < 0 ? std::string{}
                      : text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index)));
 }
 
-std::string first_host_of(X509* certificate) {
+// `type` is GEN_DNS or GEN_URI.
+std::string first_alternative_name(X509* certificate, int type) {
     const std::unique_ptr<GENERAL_NAMES, OpensslDeleter<GENERAL_NAMES_free>> names(
         static_cast<GENERAL_NAMES*>(
             X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
     for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names.get()); ++i) {
         const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
-        if (name->type == GEN_DNS) {
-            return text_of(name->d.dNSName);
+        if (name->type == type) {
+            return text_of(name->d.ia5);
         }
     }
     return {};
@@ -333,13 +338,12 @@ std::string TlsSession::peer_name() const {
 }
 
 std::string name_in(X509* certificate) {
+    const bool is_for_clients = X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1;
     std::string name = common_name_of(certificate);
-    const bool is_proved = X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1 ||
-                           (!name.empty() && names_host(certificate, name));
-    if (name.empty() || !is_proved) {
-        name = first_host_of(certificate);
+    if (name.empty() || !(is_for_clients || names_host(certificate, name))) {
+        name = first_alternative_name(certificate, GEN_DNS);
     }
-    return name;
+    return name.empty() && is_for_clients ? first_alternative_name(certificate, GEN_URI) : name;
 }
 
 CertificateTerm TlsSession::peer_term() const {

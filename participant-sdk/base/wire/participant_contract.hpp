@@ -199,6 +199,8 @@ inline constexpr std::string_view database_header = "Concordat-Database";
 inline constexpr std::size_t max_database_ids = 16;
 /// No database has this id. The leader sends it to learn a participant's ids from the 421.
 inline constexpr std::string_view probing_database_id = "ffffffffffffffff";
+/// The secret that the answer to the participant's registration has handed out.
+inline constexpr std::string_view secret_header = "Concordat-Secret";
 /// "1" with steps of sagas and their undos, and with nothing else: results are understood. Earlier
 /// coordinators refuse what they do not know.
 inline constexpr std::string_view results_header = "Concordat-Results";

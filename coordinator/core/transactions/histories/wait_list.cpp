@@ -119,7 +119,6 @@ const std::set<BranchPlace>* WaitList::branches_of(const Xid& xid) const {
 
 std::vector<ListedWait> WaitList::own_waits() const {
     std::vector<ListedWait> waits;
-    registry_.list_waits(waits);
     for (const auto& [name, definition] : state_.registry().participants()) {
         if (definition->awaited) {
             waits.push_back({.cause = ListedWait::Cause::awaited_service,

@@ -2,7 +2,6 @@
 
 // The waits that replace a guess. A branch is listed for as long as it keeps asking this leader.
 
-#include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 
 #include <set>
@@ -13,8 +12,7 @@ namespace concordat::core {
 
 class WaitList : LeaderContext {
 public:
-    WaitList(const LeaderContext& context, const Registry& registry)
-        : LeaderContext(context), registry_(registry) {}
+    explicit WaitList(const LeaderContext& context) : LeaderContext(context) {}
 
     void begin_leadership();
     /// The inquiry gets no outcome.
@@ -40,7 +38,6 @@ private:
     [[nodiscard]] bool is_long(Duration age) const;
     [[nodiscard]] std::vector<ListedWait> own_waits() const;
 
-    const Registry& registry_;
     /// Figures are read often, and most groups never have a transaction that waits.
     mutable bool has_suspects_ = true;
     std::unordered_map<Xid, Stray> strays_;

@@ -178,20 +178,23 @@ std::optional<std::string> SagaDriver::steps_differ(VolatileTransaction& transac
 }
 
 void Transactions::serve(RequestToken token, StepRequest&& request, bool confirmed) {
+    const Step& wanted = *request.branch.step;
+    // The callees of a joined transaction are other callers. Its owner commits only their receipts.
+    const auto is_forbidden = [&](const Begin& begin) {
+        return (!wanted.joined || !begin.joined || !request.counts.empty()) &&
+               is_of_other_caller(token, begin, request.owner);
+    };
     VolatileTransaction* transaction = live_.find(request.xid);
     if (transaction == nullptr) {
-        if (const TransactionRecord* record = find_or_remember(request.xid)) {
-            answer_ended_step(token, request, *record);
-        } else {
+        if (const TransactionRecord* record = find_or_remember(request.xid); record == nullptr) {
             reject_unknown_xid(turn_, token, request.xid, confirmed,
                                [&] { confirm(token, std::move(request)); });
+        } else if (!is_forbidden(record->begin)) {
+            answer_ended_step(token, request, *record);
         }
         return;
     }
-    const Step& wanted = *request.branch.step;
-    // The callees of a joined transaction are other callers. Its owner commits only their receipts.
-    if ((!wanted.joined || !request.counts.empty()) &&
-        is_of_other_caller(token, *transaction, request.owner)) {
+    if (is_forbidden(transaction->begin)) {
         return;
     }
     auto step = find_step(*transaction, wanted.name);
