@@ -255,7 +255,6 @@ paths:
       tags:
       - transactions
       x-roles:
-      - client
       - operator
       - viewer
       parameters:
@@ -593,7 +592,8 @@ paths:
       operationId: getTransaction
       summary: Read a transaction
       description: Linearizable unless consistency=stale. With wait_index the answer waits until the transaction
-        has changed after that log index.
+        has changed after that log index. Without the role viewer or operator, a caller reads only the state and the outcome
+        of another caller's transaction, and `branches` is empty. The same holds for the answer to a repeated submission.
       tags:
       - transactions
       x-roles:
@@ -1366,7 +1366,6 @@ paths:
       tags:
       - transactions
       x-roles:
-      - client
       - operator
       - viewer
       responses:
@@ -2990,8 +2989,8 @@ paths:
       description: A caller that has only the role participant may register only its own name from the access file. Only an
         operator may register or replace an external HTTP API, and the field `plain` cannot change while an unfinished
         transaction names the participant. A base_url with 0.0.0.0 or [::] is rejected unless the caller and all nodes run
-        on one machine. When a service registers itself, omitted fields keep their values. With participants.protect_names,
-        the old base_url also stays while the same database answers there.
+        on one machine. When a service registers itself, omitted fields keep their values, and the old base_url stays while
+        the same database answers there. Nodes with TLS reject a new http URL off loopback, unless they have api.insecure.
       tags:
       - participants
       x-roles:
@@ -3003,9 +3002,10 @@ paths:
       - name: renew
         in: query
         description: 'A running service sends true to check that the cluster still knows it. A known name stays unchanged
-          (204), a name whose removal is in the audit trail is rejected (404), and any other name is registered (200). The
-          cluster also adopts the base_url in three cases: it was restored and awaits the service, it assigns the name to
-          this service''s database, or the registered replica of the same database does not respond.'
+          (204, or 200 with wants_secret), a name whose removal is in the audit trail is rejected (404), and any other name
+          is registered (200). The cluster also adopts the base_url in three cases: it was restored and awaits the
+          service, it assigns the name to this service''s database, or the registered replica of the same database does not
+          respond.'
         schema:
           type: boolean
       - name: Concordat-Database
@@ -3054,7 +3054,7 @@ paths:
                     call_timeout: 10s
                     max_concurrent_calls: 64
         '204':
-          description: With renew, the name is registered already.
+          description: With renew and without wants_secret, the name is registered already.
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -4109,7 +4109,6 @@ paths:
       tags:
       - transactions
       x-roles:
-      - client
       - operator
       - viewer
       parameters:
@@ -4811,7 +4810,6 @@ paths:
       tags:
       - transactions
       x-roles:
-      - client
       - operator
       - viewer
       parameters:
@@ -4997,6 +4995,7 @@ paths:
       summary: Do the work, make it durable, vote
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5125,6 +5124,7 @@ paths:
       summary: 'Quorum 3PC: accept ballot 0'
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5237,6 +5237,7 @@ paths:
       summary: Make the branch's effect visible
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5346,6 +5347,7 @@ paths:
       summary: Roll the branch back, and refuse any later prepare for it
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5456,6 +5458,7 @@ paths:
       summary: Run and commit a saga step, or a transaction's only branch
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5573,6 +5576,7 @@ paths:
       summary: 'Quorum 3PC: tell an outcome that participants reached by themselves'
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5685,6 +5689,7 @@ paths:
       summary: Ensure that a step which has not committed never will
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Xid'
@@ -5806,6 +5811,7 @@ paths:
         no prepares come in batches; for longer, up to a minute, where that happens again.'
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/Results'
@@ -5890,6 +5896,7 @@ paths:
         and retry_after_ms 0. The coordinator repeats them, and sends work without batches for up to a minute.'
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       parameters:
       - $ref: '#/components/parameters/CalledDatabase'
@@ -5957,6 +5964,7 @@ paths:
           type: string
       security:
       - {}
+      - drawnSecret: []
       - participantSecret: []
       responses:
         '200':
@@ -6193,6 +6201,11 @@ components:
       scheme: bearer
       description: The secret that coordinators send if participants.secret_file is set. Each participant has a different
         one.
+    drawnSecret:
+      type: apiKey
+      in: header
+      name: Concordat-Secret
+      description: One of the secrets that the answer to the participant's registration has handed out (wants_secret).
   parameters:
     Xid:
       name: xid
@@ -7441,8 +7454,7 @@ components:
         cause:
           type: string
           description: Why the transaction is blocked (see docs/operating/trouble.md). Today other_group, unknown_history,
-            unproven_abort, unproven_undo, awaited_service, other_database or second_database; later versions may send
-            others.
+            unproven_abort, unproven_undo, awaited_service or other_database; later versions may send others.
           x-known-values:
           - other_group
           - unknown_history
@@ -7450,7 +7462,6 @@ components:
           - unproven_undo
           - awaited_service
           - other_database
-          - second_database
         database:
           type: string
           description: The id of the database that is expected.
@@ -7769,12 +7780,6 @@ components:
         lacks_tls:
           type: boolean
           description: A listener that other machines reach takes connections without TLS.
-        enforces_owners:
-          type: boolean
-          description: The setting api.enforce_owners.
-        protects_names:
-          type: boolean
-          description: The setting participants.protect_names.
         prepares_in_order:
           type: boolean
           description: The setting transactions.prepare_in_order.
@@ -8288,6 +8293,11 @@ components:
         plain:
           $ref: '#/components/schemas/PlainService'
           description: Registers the service as an external HTTP API, and describes how to call it.
+        wants_secret:
+          type: boolean
+          description: Asks for the secret by which the service recognises the nodes' calls. The cluster draws one for each
+            name, and keeps it until a restore or the name's removal. The answer lacks `secrets` until every node has been
+            connected with version 0.10.0 or later. A node of 0.9.0 rejects this field.
       additionalProperties: false
     PlainService:
       type: object
@@ -8444,6 +8454,12 @@ components:
         name:
           $ref: '#/components/schemas/ParticipantName'
           description: The name by which transactions refer to the participant.
+        secrets:
+          type: array
+          description: Only in the answer to a registration with wants_secret. It has the secret of each shard, and replaces
+            the service's list. Calls carry one of them in the header Concordat-Secret.
+          items:
+            type: string
         base_url:
           type: string
           description: The URL below which the coordinator calls the participant.
@@ -10018,6 +10034,12 @@ components:
           items:
             $ref: '#/components/schemas/Complaint'
           maxItems: 32
+        secrets:
+          type: array
+          description: Only for a registration with wants_secret that some shards have accepted. The service adds their secrets
+            to its list.
+          items:
+            type: string
     ParticipantProblem:
       type: object
       description: The problem document of a participant. It has the fields of Problem, but all are optional.

@@ -29,7 +29,7 @@ class Certificates:
         self.certificate = folder / f"{name}.pem"
         self.key = folder / f"{name}.key"
 
-    def issue(self, name: str, purpose: str, hosts: str = "") -> ssl.SSLContext:
+    def issue(self, name: str, purpose: str, hosts: str = "", subject: str = "") -> ssl.SSLContext:
         """NAME.pem and NAME.key for nothing but the purposes ("serverAuth,clientAuth"), and a client that shows them."""
         self.certificate, self.key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         settings = self.folder / "openssl.cnf"
@@ -38,7 +38,7 @@ class Certificates:
         extensions += [f"subjectAltName={hosts}"] if hosts else []
         subprocess.run(
             ["openssl", "req", "-x509", "-config", settings, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-             "-nodes", "-days", "365", "-subj", f"/CN={name}", "-CA", self.authority, "-CAkey", self.folder / "ca.key",
+             "-nodes", "-days", "365", "-subj", subject or f"/CN={name}", "-CA", self.authority, "-CAkey", self.folder / "ca.key",
              "-keyout", self.key, "-out", self.certificate, *(part for one in extensions for part in ("-addext", one))],
             check=True, capture_output=True)
         return self.trust(with_certificate=True)

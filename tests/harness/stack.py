@@ -104,10 +104,12 @@ def _opener(context: ssl.SSLContext | None = None) -> urllib.request.OpenerDirec
 _OPENER = _opener()
 
 
-def trust(context: ssl.SSLContext | None) -> None:
-    """What call() believes of https servers, from now on."""
+def trust(context: ssl.SSLContext | None, token: str | None = None) -> None:
+    """What call() believes of https servers from now on, and the token that it sends unless it is given another."""
     global _OPENER
-    _OPENER = _opener(context)
+    opener = _opener(context)
+    opener.addheaders += [("Authorization", f"Bearer {token}")] if token else []
+    _OPENER = opener
 
 
 def call(method: str, url: str, body=None, timeout: float = 30.0, headers: dict | None = None) -> Answer:
@@ -308,13 +310,13 @@ class Cluster:
     """Coordinator nodes 1..count. close() ends them; their data stays until the folder is removed."""
 
     def __init__(self, count: int, folder: Path, settings: dict[str, str] | None = None,
-                 keep: bool = False, scheme: str = "http") -> None:
+                 keep: bool = False, scheme: str = "http", interface: str = "127.0.0.1") -> None:
         ports = free_ports(2 * count)
         apis, peers = ports[:count], ports[count:]
         members = [f"{number + 1},127.0.0.1:{peers[number]},{scheme}://127.0.0.1:{apis[number]}"
                    for number in range(count)]
         self.nodes = [Node(number + 1, apis[number], peers[number], members, folder, settings or {}, keep,
-                           scheme=scheme)
+                           interface=interface, scheme=scheme)
                       for number in range(count)]
 
     def __enter__(self) -> Cluster:

@@ -4,7 +4,9 @@ import hashlib
 import http.client
 import subprocess
 
+import node_routes
 import pytest
+from fake_participant import FakeParticipant, answer
 from openapi import Specification
 from stack import Cluster, call, program
 
@@ -31,7 +33,8 @@ def guarded(tmp_path_factory):
     access = folder / "callers"
     access.write_text("# test callers\n" + "".join(
         f"token {role} {role} {hashlib.sha256(role.encode()).hexdigest()}\n" for role in ROLES)
-        + f"token client billing {hashlib.sha256(b'billing').hexdigest()} locks=billing/,prices\n")
+        + f"token client billing {hashlib.sha256(b'billing').hexdigest()} locks=billing/,prices\n"
+        + f"token client,participant mail {hashlib.sha256(b'mail').hexdigest()}\n")
     with Cluster(1, folder, {"api.access_file": str(access)}) as cluster:
         node = cluster.nodes[0]
         node.start()
@@ -73,6 +76,40 @@ def test_a_caller_may_take_the_locks_of_its_line(guarded):
 def test_callers_are_told_who_they_are(guarded, role):
     answer = call("GET", f"{guarded.url}/v1/caller", headers={"Authorization": f"Bearer {role}"})
     assert answer.json == {"name": role, "roles": [role]}
+
+
+def test_only_the_listed_routes_answer_without_credentials(guarded):
+    assert set(node_routes.answers(guarded.url, None)) == node_routes.routes_of(node_routes.PUBLIC)
+
+
+def test_another_caller_reads_and_changes_nothing(guarded):
+    """Of an open saga and of a finished one, with the roles that `concordat init` gives a service."""
+    def ask(method, path, body=None, token="client"):
+        return call(method, f"{guarded.url}/v1/{path}", body, headers={"Authorization": f"Bearer {token}"})
+
+    saga = {"protocol": "saga", "mode": "interactive", "timeout": "10m", "metadata": {"customer": "canary"}}
+    step = {"name": "pay", "participant": "cards", "payload": 1, "compensation": {}}
+    with FakeParticipant() as cards:
+        cards.script("commit-one-phase", answer(200, outcome="committed", result="canary"))
+        [secret] = ask("PUT", "participants/cards", {"base_url": cards.url, "wants_secret": True}, "operator").json["secrets"]
+        for xid in ("open", "finished"):
+            assert ask("PUT", f"transactions/{xid}", saga).status == 201
+            assert ask("POST", f"transactions/{xid}/steps", step).member("result") == "canary"
+        assert ask("POST", "transactions/finished/commit", {"steps": ["pay"], "wait_for": "completion"}).status == 200
+        for xid, state in (("open", "active"), ("finished", "committed")):
+            path = f"transactions/{xid}"
+            before = ask("GET", path, token="viewer")
+            assert before.text.count("canary") == 2
+            found = node_routes.answers(guarded.url, "mail", xid=xid, name="cards")
+            # A finished transaction takes no branch from any caller.
+            closed = found.pop("POST /v1/transactions/{xid}/branches") if xid == "finished" else ""
+            assert set(found) == node_routes.routes_of(node_routes.PUBLIC, node_routes.FOR_ANY_SERVICE)
+            replayed, polled = ask("PUT", path, saga, "mail"), ask("GET", path, token="mail")
+            assert (replayed.member("state"), polled.member("state")) == (state, state)
+            assert ask("POST", f"{path}/steps", step, "mail").status == 403
+            everything = "".join([*found.values(), closed, replayed.text, polled.text])
+            assert "canary" not in everything and secret not in everything
+            assert ask("GET", path).json == before.json
 
 
 @pytest.mark.parametrize(("method", "path", "roles"), operations())
@@ -139,4 +176,4 @@ def test_a_token_is_made_with_its_line_of_the_access_file(tmp_path):
     with Cluster(1, tmp_path, {"api.access_file": str(callers)}) as cluster:
         cluster.nodes[0].start()
         cluster.nodes[0].wait_for_url(f"{cluster.urls[0]}/healthz")  # a node is ready before it leads
-        run_cli("--server", cluster.nodes[0].url, "--token-file", token, "txn", "list")
+        run_cli("--server", cluster.nodes[0].url, "--token-file", token, "participant", "list")

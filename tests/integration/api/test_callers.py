@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import pytest
 from callers import SUBMISSION, Group
+from certificates import Certificates
 from fake_participant import FakeParticipant
 from ports import free_ports
-from stack import Program, call, program, register_participant, trust, wait_until
+from stack import Cluster, Program, call, program, register_participant, trust, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -88,10 +89,35 @@ def test_a_key_belongs_to_its_caller(group):
     assert "another caller" in other.member("detail")
 
 
-def test_a_node_for_development_serves_local_names(tmp_path):
+@pytest.mark.parametrize(("subject", "names", "seen"), [
+    ("Users/CN=ops-1", "DNS:host.example", "ops-1"),
+    ("", "URI:spiffe://shop.example/orders,DNS:host.example", "host.example"),
+    ("", "URI:spiffe://shop.example/orders", "spiffe://shop.example/orders")])
+def test_the_name_of_a_certificate_is_its_most_specific_one(tmp_path, subject, names, seen):
+    """The first common name can be a directory's folder, which made all its people one caller."""
+    made = Certificates(tmp_path)
+    settings = made.settings() | {"api.access_file": tmp_path / "callers"}
+    (tmp_path / "callers").write_text("certificate operator Users\n")
+    trust(made.issue("person", "clientAuth", names, f"/O=shop{subject and '/CN=' + subject}"))
+    try:
+        with Cluster(1, tmp_path, settings, scheme="https") as cluster:
+            [node] = cluster.nodes
+            node.start()
+            node.wait_until_ready()
+            refused = call("GET", f"{node.url}/v1/caller")
+            assert refused.status == 401 and f"'{seen}'" in refused.member("detail")
+            wait_until(lambda: f'"certificate":"{seen}"' in node.log_text(), "the log has the name", explain=node.log_tail)
+            (tmp_path / "callers").write_text(f"certificate client {seen}\n")
+            wait_until(lambda: call("GET", f"{node.url}/v1/caller").member("name") == seen, "the caller is known")
+    finally:
+        trust(None)
+
+
+@pytest.mark.parametrize("options", [["--dev"], ["--data", "data"]])
+def test_a_node_without_an_access_file_serves_local_names(tmp_path, options):
     """A page whose own name leads to this machine is a stranger to it."""
     port = free_ports(1)[0]
-    node = Program("node", [program("concordatd"), "--dev", "--listen", f"127.0.0.1:{port}"], tmp_path / "log")
+    node = Program("node", [program("concordatd"), *options, "--listen", f"127.0.0.1:{port}"], tmp_path / "log")
     node.start()
     try:
         url = f"http://localhost:{port}"

@@ -163,11 +163,9 @@ def test_an_open_node_is_named_until_it_has_tokens_and_tls(start, tmp_path):
     settings = certificates.settings() | {"api.access_file": tmp_path / "callers"}
     restart(group, *(word for key, value in settings.items() for word in ("--set", f"{key}={value}")))
     urls, options = [f"https://127.0.0.1:{port}"], ("--ca", certificates.authority, "--token-file", tmp_path / "token")
-    assert set(check_until(urls, [], *options).advice) == {"owners-not-enforced", "names-not-protected"}
-    restart(group, "--set", "api.enforce_owners=true", "--set", "participants.protect_names=true")
     assert not check_until(urls, [], *options).advice
     callers = (tmp_path / "callers").read_text()
-    (tmp_path / "callers").write_text("tokn viewer ann\n")
+    (tmp_path / "callers").write_text(callers + "tokn viewer bob\n")
     assert check_until(urls, ["file-refused"], *options).verdicts["only-known-callers"] == "fails"
     (tmp_path / "callers").write_text(callers)
     check_until(urls, [], *options)

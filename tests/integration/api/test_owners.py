@@ -51,7 +51,7 @@ def stock():
 
 @pytest.fixture(scope="module")
 def follower(tmp_path_factory, callers, stock):
-    settings = STEADY | {"log.election_timeout": "3s", "api.access_file": callers, "api.enforce_owners": "true"}
+    settings = STEADY | {"log.election_timeout": "3s", "api.access_file": callers}
     with Cluster(3, tmp_path_factory.mktemp("owners"), settings) as cluster:
         start(cluster, stock)
         roles = {call("GET", f"{one.url}/v1/cluster", headers=by("ada")).member("role"): one for one in cluster.nodes}
@@ -96,15 +96,6 @@ def test_callees_join_the_transaction_of_another_caller(api):
     commit = {"steps": ["stock", "mail"], "wait_for": "completion"}
     api.problem("POST", f"{path}/commit", 403, "forbidden", commit, by("mail"))
     assert api("POST", f"{path}/commit", commit, by("shop")).member("outcome") == "committed"
-
-
-def test_callers_share_transactions_by_default(tmp_path, specification, callers, stock):
-    with Cluster(1, tmp_path, {"api.access_file": callers}) as cluster:
-        start(cluster, stock)
-        api = Api(cluster.urls[0], specification)
-        api("PUT", "/v1/transactions/shared", {"mode": "interactive", "timeout": "10m"}, by("shop"))
-        committed = api("POST", "/v1/transactions/shared/commit", {}, by("mail"))
-        assert (committed.member("outcome"), committed.member("caller")) == ("committed", "shop")
 
 
 @pytest.mark.parametrize(("other", "statuses"), [("dump", [403, 200]), ("ada", [200, 409])])

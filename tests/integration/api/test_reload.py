@@ -5,7 +5,9 @@ import signal
 import urllib.request
 
 import pytest
-from stack import Cluster, call, wait_until
+from certificates import Certificates
+from ports import free_ports
+from stack import Cluster, Program, call, program, trust, wait_until
 
 
 @pytest.fixture
@@ -84,13 +86,33 @@ def test_callers_follow_their_file_without_a_signal(node, files, tmp_path):
         wait_until(lambda: is_known(node, "new"), "the new caller is known", explain=node.log_tail)
         assert not is_known(node, "old")
         assert b"" in [events.readline() for _ in range(4)], "the stream goes on"
-    publish("..third", "nonsense\n")
+    publish("..third", caller("new") + "nonsense\n")
     wait_until(lambda: "concordat_credential_files_refused 1" in call("GET", f"{node.url}/metrics", headers={"Authorization": "Bearer new"}).text,
                "the metric counts the file", explain=node.log_tail)
     wait_until(lambda: node.log_text().count('"file_refused"') == 1, "the log names the file", explain=node.log_tail)
 
 
-@pytest.mark.parametrize(("of_settings", "text"), [(True, "api: [\n"), (True, "api:\n  port: 1\n"), (False, "nonsense\n")])
+def test_a_reload_does_not_open_a_listener_on_the_network(tmp_path, files):
+    """The new settings are safe as a whole, but the node keeps its listener until it restarts."""
+    settings, callers = files
+    callers.write_text(caller("old"))
+    made, [port] = Certificates(tmp_path / "tls"), free_ports(1)
+    settings.write_text(f"api:\n  listen: 0.0.0.0:{port}\n  access_file: {callers}\n")
+    tls = [word for key, value in made.settings().items() for word in ("--set", f"{key}={value}")]
+    node = Program("node", [program("concordatd"), "--data", "data", "--config", settings, *tls], tmp_path / "log")
+    node.start()
+    try:
+        trust(made.trust())
+        node.wait_for_url(f"https://127.0.0.1:{port}/healthz")
+        settings.write_text(f"api:\n  listen: 127.0.0.1:{port}\n")
+        reload(node, '"reload_refused"')
+        assert call("GET", f"https://127.0.0.1:{port}/v1/cluster").status == 401
+    finally:
+        trust(None)
+        node.kill()
+
+
+@pytest.mark.parametrize(("of_settings", "text"), [(True, "api: [\n"), (True, "api:\n  port: 1\n"), (False, caller("old") + "nonsense\n")])
 def test_what_cannot_be_read_changes_nothing(node, files, of_settings, text):
     """A mistake in a file is told, and what was in force stays."""
     files[0 if of_settings else 1].write_text(text)

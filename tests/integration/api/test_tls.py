@@ -256,9 +256,32 @@ def test_keys_of_every_form(made, tmp_path):
 
 
 def test_off_loopback(made, tmp_path):
-    """TLS lifts the refusal to listen there, unless plain connections are served as well."""
+    """It needs TLS without plain connections and an access file, or else api.insecure."""
+    (tmp_path / "callers").write_text("certificate operator ops\n")
     files = {name.replace(".", "__"): value for name, value in made.settings().items()}
-    assert check(tmp_path, api__listen="0.0.0.0:0", **files).returncode == 0
-    for settings in ({}, {**files, "tls__accept_plain": "true"}):
+    callers = {"api__access_file": str(tmp_path / "callers")}
+    assert check(tmp_path, api__listen="0.0.0.0:0", **files, **callers).returncode == 0
+    for settings in ({}, files, callers, {**files, **callers, "tls__accept_plain": "true"}):
+        assert check(tmp_path, api__listen="0.0.0.0:0", api__insecure="true", **settings).returncode == 0
         done = check(tmp_path, api__listen="0.0.0.0:0", **settings)
-        assert done.returncode == 2 and "api.insecure" in done.stderr, done.stderr
+        assert done.returncode == 2 and "api.insecure" in done.stderr and "concordat init" in done.stderr, done.stderr
+
+
+def test_a_new_participant_on_the_network_needs_https(made, tmp_path):
+    """One that was registered without TLS before may stay so. No transaction names these, and no check calls them."""
+    def register(name, url):
+        return call("PUT", f"{node.url}/v1/participants/{name}", {"base_url": url})
+
+    with Cluster(1, tmp_path, {**made.settings(), "check.interval": "0s"}, scheme="https") as cluster:
+        [node] = cluster.nodes
+        node.command += ["--insecure"]
+        cluster.start()
+        assert register("old", "http://old.invalid").status == 200
+        node.terminate()
+        node.command.pop()
+        cluster.start()
+        assert register("old", "http://replica.invalid").status == 200
+        for url in ("http://127.0.0.1:9", "https://new.invalid"):
+            assert register("new", url).status == 200
+            refused = register("new", "http://new.invalid")
+            assert refused.status == 400 and "api.insecure" in refused.member("detail")

@@ -295,7 +295,7 @@ def test_raising_the_level_is_accepted_and_changes_nothing(group, own):
     group.nodes[0].command += ["--set", "node.level=6"]
     group.start()
     view = own("GET", "/v1/cluster").json
-    assert (view["level"], view["newest_level"]) == (6, 6)
+    assert (view["level"], view["newest_level"]) == (6, 7)
     for options in ((), CONSENT):
         concordat(own, "cluster", "raise-level", *options)
     assert own("PUT", "/v1/cluster/level", {"level": 6}).json == {"level": 6}

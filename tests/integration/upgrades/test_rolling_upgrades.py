@@ -1,6 +1,6 @@
 """An installation of the last release becomes one of this version under load: nothing is lost, doubled or stands still.
 
-Nodes, services, relay and consumer are replaced one after the other, in an order drawn anew. CONCORDAT_UPGRADES says
+The nodes are replaced first, and then services, relay and consumer, each in an order drawn anew. CONCORDAT_UPGRADES says
 how often, CONCORDAT_SEED repeats a run.
 """
 
@@ -75,8 +75,8 @@ def order(worker, number):
 def test_a_released_version_is_upgraded_under_load(earlier_shop, rng, round_):
     shop, events = earlier_shop
     shop.fill(STOCK, BALANCES)
-    steps = [*(partial(replace_node, shop, node) for node in shop.cluster.nodes),
-             partial(replace_service, shop, shop.orders, shop.orders_url, shop.ORDERS),
+    nodes = [partial(replace_node, shop, node) for node in rng.sample(shop.cluster.nodes, 3)]
+    steps = [partial(replace_service, shop, shop.orders, shop.orders_url, shop.ORDERS),
              partial(replace_service, shop, shop.inventory, shop.inventory_url, shop.INVENTORY),
              *(partial(replace_relay_or_consumer, events, one) for one in (events.relay, events.shippers[0]))]
     rng.shuffle(steps)
@@ -84,7 +84,7 @@ def test_a_released_version_is_upgraded_under_load(earlier_shop, rng, round_):
     placed = set()
     try:
         customers.resume()
-        for step in steps:
+        for step in nodes + steps:
             assert customers.wait_for_outcomes(10, seconds=60), shop.log_tails()
             step()
             answer = shop.place(Order("", f"customer-{WORKERS}", "chair", 1))  # by the service's own client

@@ -202,7 +202,8 @@ TEST(Configuration, refuses_a_listener_off_loopback_without_tls_unless_insecure)
     // Purpose: nobody opens an unauthenticated coordinator to a network by accident.
     SettingSources sources = with_data();
     sources.flags.emplace_back("api.listen", "0.0.0.0:8700");
-    EXPECT_THAT(errors_of(sources), ElementsAre(HasSubstr("api.listen")));
+    EXPECT_THAT(errors_of(sources),
+                ElementsAre(HasSubstr("there is no TLS"), HasSubstr("no api.access_file")));
     sources.flags.emplace_back("api.insecure", "true");
     EXPECT_TRUE(errors_of(sources).empty());
 }

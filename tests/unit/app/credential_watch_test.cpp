@@ -43,7 +43,7 @@ protected:
     const std::string folder = ::testing::TempDir() + "credentials-" + std::to_string(::getpid());
     const std::string callers = folder + "/callers";
     const std::string secret_file = folder + "/secret";
-    http::AccessTable access = http::AccessTable::parse(line_of_caller("ann")).value();
+    http::AccessTable access = http::AccessTable::parse(line_of_caller("ann"));
     std::string secret = "the first secret of the group";
 };
 
@@ -69,7 +69,7 @@ TEST_F(CredentialFiles, an_earlier_change_counts_at_the_start) {
     EXPECT_TRUE(!knows("ann") && knows("bob"));
 }
 
-TEST_F(CredentialFiles, a_missing_or_broken_file_changes_nothing_and_is_counted) {
+TEST_F(CredentialFiles, a_missing_file_or_a_broken_secret_changes_nothing_and_is_counted) {
     CredentialWatch files = watch();
     std::filesystem::remove(callers);
     std::ofstream(secret_file) << "short";
@@ -77,14 +77,21 @@ TEST_F(CredentialFiles, a_missing_or_broken_file_changes_nothing_and_is_counted)
     EXPECT_EQ(files.refused(), 0U);
     files.poll();
     EXPECT_EQ(files.refused(), 2U);
-    std::ofstream(callers) << line_of_caller("bob") << "token viewer eve 0123";
-    poll(files, CredentialWatch::polls_in_doubt);
-    EXPECT_TRUE(knows("ann") && !knows("bob"));
+    EXPECT_TRUE(knows("ann"));
     EXPECT_EQ(secret, "the first secret of the group");
     std::ofstream(callers) << line_of_caller("ann");
     std::ofstream(secret_file) << secret;
     poll(files, CredentialWatch::polls_to_settle);
     EXPECT_EQ(files.refused(), 0U);
+}
+
+TEST_F(CredentialFiles, a_typo_in_another_line_does_not_keep_a_revoked_token) {
+    CredentialWatch files = watch();
+    std::ofstream(callers) << "token veiwer eve 0123\n" << line_of_caller("bob");
+    poll(files, CredentialWatch::polls_to_settle);
+    EXPECT_TRUE(!knows("ann") && knows("bob"));
+    poll(files, CredentialWatch::polls_in_doubt);
+    EXPECT_EQ(files.refused(), 1U);
 }
 
 TEST_F(CredentialFiles, a_file_without_callers_revokes_all_and_opens_nothing) {

@@ -21,6 +21,7 @@ concordat_add_test(
         newest_first_test.cpp
         one_state_per_index_test.cpp
         names_test.cpp
+        participant_secrets_test.cpp
         plain_pauses_test.cpp
         plan_test.cpp
         queue_ranks_test.cpp

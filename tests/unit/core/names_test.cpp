@@ -23,16 +23,8 @@ struct Replica {
     bool drops_ids = false; ///< A proxy removes them from its refusals.
 };
 
-/// The parameter is participants.protect_names.
-class ParticipantNames : public testing::WithParamInterface<bool>, public OneNode {
+class ParticipantNames : public OneNode {
 protected:
-    ParticipantNames() : OneNode(options()) {}
-    static CoordinatorOptions options() {
-        CoordinatorOptions all = defaults();
-        all.protects_names = GetParam();
-        return all;
-    }
-
     void ask(ClientRequest request) {
         core.request(next_token(), std::move(request));
         turn();
@@ -93,15 +85,9 @@ protected:
         }
         settle();
     }
-    /// A leader of 0.6.0 writes the registration without the field that it does not know.
-    void elect(bool after_earlier_version) {
+    void elect() {
         core.lost_leadership(std::nullopt);
         calls.clear();
-        if (after_earlier_version) {
-            ParticipantDefinition known = holder();
-            known.announced = false;
-            core.apply(LogIndex{++index}, {PutParticipant{name, known}});
-        }
         core.became_leader({});
         turn();
     }
@@ -122,7 +108,7 @@ protected:
     std::set<std::string> found_silent;
 };
 
-TEST_P(ParticipantNames, end_at_a_live_replica_after_any_deployments) {
+TEST_F(ParticipantNames, end_at_a_live_replica_after_any_deployments) {
     const char* const chosen = std::getenv("CONCORDAT_SEED");
     const std::string seed = chosen != nullptr ? chosen : "1";
     SCOPED_TRACE("CONCORDAT_SEED=" + seed);
@@ -141,20 +127,19 @@ TEST_P(ParticipantNames, end_at_a_live_replica_after_any_deployments) {
             } else if (event < 8 && replica.is_up) {
                 announce(replica);
             } else if (event == 8) {
-                elect(false);
+                elect();
             } else {
                 answer_probes();
             }
-            if (holder().database != before.database ||
-                (GetParam() && holder().base_url != before.base_url)) {
+            if (holder().base_url != before.base_url) {
                 ASSERT_TRUE(found_silent.contains(before.base_url)) << "a live holder has lost";
             }
-            ASSERT_TRUE(!GetParam() || holder().database == production);
+            ASSERT_EQ(holder().database, production);
         }
         renew_all();
         ASSERT_TRUE(senders.empty()) << "a registration has no answer";
         for (const Replica& replica : replicas) {
-            if (replica.is_up && (!GetParam() || replica.database == production)) {
+            if (replica.is_up && replica.database == production) {
                 ASSERT_NE(answering(holder().base_url), nullptr);
                 ASSERT_EQ(answering(holder().base_url)->database, holder().database);
             }
@@ -167,15 +152,15 @@ TEST_P(ParticipantNames, end_at_a_live_replica_after_any_deployments) {
     }
 }
 
-TEST_P(ParticipantNames, go_to_the_last_start_unless_they_are_protected) {
+TEST_F(ParticipantNames, stay_with_the_first_database_and_a_live_address) {
     start(blue);
     start(green);
     renew_all();
-    EXPECT_EQ(holder().base_url, GetParam() ? blue.url : green.url);
-    EXPECT_EQ(holder().pinned, GetParam());
+    EXPECT_EQ(holder().base_url, blue.url);
+    EXPECT_TRUE(holder().pinned);
 }
 
-TEST_P(ParticipantNames, do_not_move_between_replicas_that_the_leader_cannot_reach) {
+TEST_F(ParticipantNames, do_not_move_between_replicas_that_the_leader_cannot_reach) {
     start(blue);
     start(green);
     renew_all();
@@ -185,14 +170,14 @@ TEST_P(ParticipantNames, do_not_move_between_replicas_that_the_leader_cannot_rea
     EXPECT_EQ(index, before);
 }
 
-TEST_P(ParticipantNames, do_not_fill_the_audit_trail_with_equal_registrations) {
+TEST_F(ParticipantNames, do_not_fill_the_audit_trail_with_equal_registrations) {
     start(blue);
     const std::size_t before = core.state().registry().audit().size();
     start(blue);
     EXPECT_EQ(core.state().registry().audit().size(), before);
 }
 
-TEST_P(ParticipantNames, keep_what_an_operator_has_set) {
+TEST_F(ParticipantNames, keep_what_an_operator_has_set) {
     start(blue);
     ask(PutParticipantRequest{name, {"http://gateway", "stock.example", 25s, 8}, "operator"});
     renew_all();
@@ -205,21 +190,6 @@ TEST_P(ParticipantNames, keep_what_an_operator_has_set) {
     EXPECT_EQ(kept.call_timeout, 25s);
     EXPECT_EQ(kept.max_concurrent_calls, 8U);
 }
-
-TEST_P(ParticipantNames, move_again_one_renewal_after_a_leader_of_an_earlier_version) {
-    start(blue);
-    start(green);
-    renew_all();
-    const std::string before = holder().base_url;
-    elect(true);
-    renew_all();
-    EXPECT_EQ(holder().base_url, before);
-    (before == blue.url ? blue : green).is_up = false;
-    renew_all();
-    EXPECT_NE(holder().base_url, before);
-}
-
-INSTANTIATE_TEST_SUITE_P(ByDefaultAndProtected, ParticipantNames, testing::Bool());
 
 } // namespace
 } // namespace concordat::core

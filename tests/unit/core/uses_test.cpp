@@ -20,6 +20,16 @@ protected:
                 .who = name,
                 .databases = {database}};
     }
+    /// As `concordat participant set --database any` does, while the service runs.
+    void unpin() {
+        PutParticipantRequest request = registration("a", production);
+        request.is_renewal = true;
+        ask(request);
+        request.is_renewal = false;
+        request.databases.clear();
+        request.sets_pin = true;
+        ask(std::move(request));
+    }
     void ask(ClientRequest request) {
         replies.clear();
         core.request(next_token(), std::move(request));
@@ -230,12 +240,12 @@ TEST_F(Uses, own_work_proves_nothing_for_a_saga_from_the_backup) {
     EXPECT_EQ(state(), TransactionState::active);
 }
 
-TEST_F(Uses, a_database_keeps_its_name_while_it_answers_and_its_branches_afterwards) {
+TEST_F(Uses, an_unpinned_database_keeps_its_name_while_it_answers_and_its_branches_afterwards) {
+    unpin();
     submit(Protocol::two_phase);
     ask(registration("a", staging));
     answer(probe, stranger(production));
     EXPECT_EQ(std::get<Rejected>(replies.back().second).code, RejectCode::database_mismatch);
-    EXPECT_EQ(waits(), std::vector{ListedWait::Cause::second_database});
     ask(registration("a", staging));
     answer(probe, CallResult::Unknown{"connection refused"});
     EXPECT_EQ(holder(), staging);
@@ -246,6 +256,7 @@ TEST_F(Uses, a_database_keeps_its_name_while_it_answers_and_its_branches_afterwa
 }
 
 TEST_F(Uses, a_holder_keeps_its_name_although_its_ids_are_left_out) {
+    unpin();
     PutParticipantRequest by_operator = registration("a", production);
     by_operator.databases.clear();
     ask(std::move(by_operator));
@@ -257,6 +268,7 @@ TEST_F(Uses, a_holder_keeps_its_name_although_its_ids_are_left_out) {
 }
 
 TEST_F(Uses, a_registration_that_waits_for_a_probe_hears_of_a_lost_leadership) {
+    unpin();
     ask(registration("a", staging));
     elect();
     EXPECT_EQ(std::get<Rejected>(replies.at(0).second).code, RejectCode::no_leader);

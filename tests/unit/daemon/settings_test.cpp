@@ -96,34 +96,24 @@ TEST(Settings, tell_why_a_file_cannot_be_read) {
     EXPECT_THAT(complaints_about("listen: x\n"), ElementsAre(":1: section 'listen' is not a map"));
 }
 
-TEST(Settings, take_the_last_of_two_and_say_so) {
-    // Purpose: released versions took it silently; a file that is not meant so is found out.
-    const TemporaryFile file("log:\n  level: info\napi:\n  listen: x\nlog:\n  level: debug\n");
-    Complaints warnings;
-    const auto values = collect(catalogue(), {.file = file.path()}, &warnings);
-    ASSERT_TRUE(values) << values.error().front();
-    EXPECT_EQ(values->at("log.level").text, "debug");
-    EXPECT_THAT(warnings, ElementsAre(file.path() +
-                                      ":6: 'log.level' stands in line 2, too; this one counts"));
+TEST(Settings, refuse_a_key_that_stands_twice) {
+    // Purpose: an empty second value would silently drop the access file.
+    EXPECT_THAT(complaints_about("log:\n  level: info\napi:\n  listen: x\nlog:\n  level: debug\n"),
+                ElementsAre(":6: 'log.level' stands in line 2, too. Remove one of the two"));
 }
 
-TEST(Settings, warn_of_a_second_document) {
+TEST(Settings, refuse_a_second_document) {
     // Purpose: two files that are joined with "---" lose the second, perhaps with the access file.
-    const auto warnings_about = [](const std::string& content) {
-        const TemporaryFile file(content);
-        Complaints warnings;
-        EXPECT_TRUE(collect(catalogue(), {.file = file.path()}, &warnings)) << content;
-        return warnings;
-    };
     const std::string first = "log:\n  level: info\n";
-    for (const char* rest : {"---\napi:\n  listen: x\n", "--- # more\r\napi: [\r\n",
+    for (const char* rest : {"---\napi:\n  listen: x\n", "--- # more\r\napi: {}\r\n",
                              "...\napi: {}\n", "\n--- {api: {}}\n"}) {
-        EXPECT_THAT(warnings_about(first + rest),
+        EXPECT_THAT(complaints_about(first + rest),
                     ElementsAre(testing::HasSubstr(":4: this is a second YAML document")));
     }
     for (const std::string& content :
          {"# ours\n%YAML 1.2\n---\n" + first, first + "---\n# none\n", "---\n" + first + "...\n"}) {
-        EXPECT_THAT(warnings_about(content), ElementsAre()) << content;
+        const TemporaryFile file(content);
+        EXPECT_TRUE(collect(catalogue(), {.file = file.path()})) << content;
     }
 }
 

@@ -28,42 +28,43 @@ TEST(Access, recognises_callers) {
     const auto table =
         AccessTable::parse(std::string("# callers\n\ntoken client shop ") + secret_digest +
                            "\ncertificate operator ops.example # me\n");
-    ASSERT_TRUE(table) << table.error();
-    const auto shop = table->identify(with_token("bearer secret"));
+    ASSERT_EQ(table.error(), "");
+    const auto shop = table.identify(with_token("bearer secret"));
     ASSERT_TRUE(shop);
     EXPECT_EQ(shop->name, "shop");
     EXPECT_EQ(shop->roles, set_of(Role::client));
     for (const char* bad :
          {"Bearer wrong", "Bearer ", "secret", "Basic secret", "Bearer secret "}) {
-        EXPECT_FALSE(table->identify(with_token(bad))) << bad;
+        EXPECT_FALSE(table.identify(with_token(bad))) << bad;
     }
-    EXPECT_FALSE(table->identify({}));
+    EXPECT_FALSE(table.identify({}));
     transport::Request certified;
     certified.peer_identity = "ops.example";
-    EXPECT_EQ(table->identify(certified)->roles, operators);
+    EXPECT_EQ(table.identify(certified)->roles, operators);
     certified.peer_identity = "evil.example";
-    EXPECT_FALSE(table->identify(certified));
+    EXPECT_FALSE(table.identify(certified));
 }
 
 // A service begins transactions and takes part in them with one token.
 TEST(Access, gives_a_caller_several_roles) {
     const auto table =
         AccessTable::parse(std::string("token client,participant order ") + secret_digest);
-    ASSERT_TRUE(table) << table.error();
-    EXPECT_EQ(table->identify(with_token("Bearer secret"))->roles,
-              Role::client | Role::participant);
-    EXPECT_FALSE(AccessTable::parse(std::string("token client, order ") + secret_digest));
+    ASSERT_EQ(table.error(), "");
+    EXPECT_EQ(table.identify(with_token("Bearer secret"))->roles, Role::client | Role::participant);
+    EXPECT_FALSE(
+        AccessTable::parse(std::string("token client, order ") + secret_digest).has_callers());
 }
 
 // A prefix of a lock's name, and no pattern: one that is misread would open all locks.
 TEST(Access, limits_a_caller_to_some_locks) {
     const auto table = AccessTable::parse(std::string("token client shop ") + secret_digest +
                                           " locks=billing/,prices\ncertificate client a locks=b\n");
-    ASSERT_TRUE(table) << table.error();
-    EXPECT_EQ(table->identify(with_token("Bearer secret"))->lock_prefixes,
+    ASSERT_EQ(table.error(), "");
+    EXPECT_EQ(table.identify(with_token("Bearer secret"))->lock_prefixes,
               (std::vector<std::string>{"billing/", "prices"}));
     for (const char* bad : {"locks=", "locks=a,,b", "locks=a*", "lock=a", "locks=a b"}) {
-        EXPECT_FALSE(AccessTable::parse(std::string("certificate client a ") + bad)) << bad;
+        EXPECT_FALSE(AccessTable::parse(std::string("certificate client a ") + bad).has_callers())
+            << bad;
     }
 }
 
@@ -72,13 +73,13 @@ TEST(Access, tells_of_callers_that_stand_there_twice) {
     const std::string token = std::string(" shop ") + secret_digest + "\n";
     const auto table = AccessTable::parse("token client" + token + "token viewer" + token +
                                           "certificate client a\ncertificate viewer a\n");
-    ASSERT_TRUE(table) << table.error();
-    EXPECT_TRUE(holds(table->identify(with_token("Bearer secret"))->roles, Role::viewer));
+    ASSERT_EQ(table.error(), "");
+    EXPECT_TRUE(holds(table.identify(with_token("Bearer secret"))->roles, Role::viewer));
     transport::Request certified;
     certified.peer_identity = "a";
-    EXPECT_TRUE(holds(table->identify(certified)->roles, Role::client));
+    EXPECT_TRUE(holds(table.identify(certified)->roles, Role::client));
     EXPECT_EQ(
-        table->warnings(),
+        table.warnings(),
         (std::vector<std::string>{"lines 1 and 2 are for the same token: the last one counts",
                                   "lines 3 and 4 are for the same certificate: the first counts"}));
 }
@@ -86,10 +87,10 @@ TEST(Access, tells_of_callers_that_stand_there_twice) {
 // A wrong certificate-less second Authorization header is not picked from: two are refused.
 TEST(Access, refuses_two_tokens) {
     const auto table = AccessTable::parse(std::string("token client shop ") + secret_digest);
-    ASSERT_TRUE(table);
+    ASSERT_EQ(table.error(), "");
     auto request = with_token("Bearer secret");
     request.headers.add("Authorization", "Bearer other");
-    EXPECT_FALSE(table->identify(request));
+    EXPECT_FALSE(table.identify(request));
 }
 
 // A mistake in the file names its line, never its content.
@@ -97,7 +98,7 @@ TEST(Access, names_the_wrong_line) {
     for (const char* bad : {"password x y", "token", "token king shop 00", "token client shop abcd",
                             "certificate client a b"}) {
         const auto table = AccessTable::parse(std::string("# one\n") + bad);
-        ASSERT_FALSE(table) << bad;
+        EXPECT_FALSE(table.identify({})) << bad;
         EXPECT_EQ(table.error().find("line 2: "), 0U) << table.error();
         EXPECT_EQ(table.error().find("abcd"), std::string::npos);
     }

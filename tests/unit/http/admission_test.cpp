@@ -29,7 +29,7 @@ protected:
     }
     static ApiOptions guarded(const std::string& access) {
         ApiOptions options;
-        options.access = AccessTable::parse(access).value();
+        options.access = AccessTable::parse(access);
         return options;
     }
     std::string identity_; ///< after the last verdict
@@ -95,8 +95,14 @@ TEST_F(AdmissionTest, serves_local_names_only_when_told) {
          {"evil.example", "evil.example.:8700", "127.0.0.1.evil.example"}) {
         EXPECT_EQ(verdict("GET /v1/cluster", with("Host", host)), 403) << host;
     }
+    make_node(options).view.nodes = {
+        {core::NodeId{2}, "http://node2.example:8700", "", false, false, std::nullopt}};
+    EXPECT_EQ(verdict("GET /v1/cluster", with("Host", "node2.example:8700")), 0);
     make_node();
     EXPECT_EQ(verdict("GET /v1/cluster", with("Host", "evil.example")), 0);
+    options.access = AccessTable::parse(shop_token);
+    make_node(options);
+    EXPECT_EQ(verdict("GET /v1/cluster", with("Host", "evil.example")), 401);
 }
 
 class CertificateFor final : public transport::PeerCertificate {

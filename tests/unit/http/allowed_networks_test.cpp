@@ -5,10 +5,23 @@
 namespace concordat::http {
 namespace {
 
-// Without rules everything is allowed; with none() nothing is.
+// Without rules ordinary addresses are allowed; with none() nothing is.
 TEST(AllowedNetworks, allows_all_or_nothing) {
     EXPECT_TRUE(AllowedNetworks().allows("192.0.2.1"));
     EXPECT_FALSE(AllowedNetworks::none().allows("192.0.2.1"));
+}
+
+// A registered name must not lead the node to a cloud's credentials. No socket is involved here.
+TEST(AllowedNetworks, refuses_link_local_addresses_unless_they_are_listed) {
+    const auto listed = AllowedNetworks::parse({"169.254.0.0/16", "fe80::/10"});
+    ASSERT_TRUE(listed);
+    for (const char* local : {"169.254.7.7", "::ffff:169.254.7.7", "fe80::1%eth0", "febf::1"}) {
+        EXPECT_FALSE(AllowedNetworks().allows(local)) << local;
+        EXPECT_TRUE(listed->allows(local)) << local;
+    }
+    for (const char* other : {"169.253.255.255", "169.255.0.0", "fec0::1", "127.0.0.1", "::1"}) {
+        EXPECT_TRUE(AllowedNetworks().allows(other)) << other;
+    }
 }
 
 // Prefixes are compared bit by bit, in both address families and across the mapped form.

@@ -60,9 +60,9 @@ TEST_F(ApiTest, refuses_new_transactions_when_it_is_overloaded) {
 // effect.
 TEST_F(ApiTest, refuses_a_waiting_read_of_a_revoked_caller) {
     ApiOptions options;
-    options.access = AccessTable::parse("token client ann " + transport::digest_of("ann")).value();
+    options.access = AccessTable::parse("token client ann " + transport::digest_of("ann"));
     make_node(options).reply = [&](const core::ClientRequest&) -> core::Reply {
-        node_->api->replace_access(AccessTable::closed());
+        node_->api->replace_access(AccessTable::parse(""));
         core::TransactionReply reply;
         reply.view.state = core::TransactionState::committing;
         return reply;
