@@ -51,7 +51,7 @@ def wait_until(saga: AsyncSaga, moment: datetime) -> None:
 class Program:
     """Serves a function at `router`. `secret` is the output of `concordat participant secret NAME`."""
 
-    def __init__(self, client: AsyncClient, function: Function, secret: str | None) -> None:
+    def __init__(self, client: AsyncClient, function: Function, secret: str) -> None:
         self.router = APIRouter()
         self.router.add_api_route("/v1/branches/{xid}/{branch}/{operation}", self._serve, methods=["POST"])
         self._client = client
@@ -65,9 +65,7 @@ class Program:
         call: dict[str, Any],
         authorization: Annotated[str, Header()] = "",
     ) -> JSONResponse:
-        if self._secret is not None and not hmac.compare_digest(
-            authorization.encode(), f"Bearer {self._secret}".encode()
-        ):
+        if not hmac.compare_digest(authorization.encode(), f"Bearer {self._secret}".encode()):
             raise HTTPException(401, "the secret is missing or wrong")
         if not xid.endswith(INNER):
             answer = await self._answer(xid, None if operation == "seal" else call)

@@ -21,4 +21,4 @@ async def trip(saga: AsyncSaga, order: dict[str, Any]) -> Any:
 
 client = AsyncClient(os.environ["CONCORDAT_COORDINATORS"].split(","), strict=True)
 app = FastAPI()
-app.include_router(Program(client, trip, os.environ.get("CONCORDAT_SECRET")).router)
+app.include_router(Program(client, trip, os.environ["CONCORDAT_SECRET"]).router)

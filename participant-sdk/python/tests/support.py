@@ -11,11 +11,15 @@ import psycopg
 import sqlalchemy as sa
 from concordat_sdk import Participants, Reply
 from concordat_sdk.psycopg import PsycopgStore
+from secret_files import file_for, header_for
 from stub import Stub
 
 SOURCE = Path(__file__).resolve().parents[3]
 ORDER = {"order": "A-1", "quantity": 1}
 INSERT = "INSERT INTO orders VALUES ('{order}', {quantity})"
+# For a service that does not register, or that a test calls as a node does.
+SECRET_FILE = file_for("orders")
+AUTHORIZED = {"authorization": header_for("orders")["Authorization"]}
 
 
 class Request(NamedTuple):
@@ -57,16 +61,19 @@ def engine_of(url: str, **options: Any) -> sa.Engine:
     return sa.create_engine(url.replace("postgresql:", "postgresql+psycopg:"), **options)
 
 
-def orders_on(url: str, **options: Any) -> Participants:
+def orders_on(url: str, /, **options: Any) -> Participants:
     """A service on psycopg whose participant `orders` inserts its payload."""
-    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), **options)
+    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), **{"secret_file": SECRET_FILE} | options)
     service.on("orders")(lambda connection, order: connection.execute(INSERT.format(**order)) and None)
     return service
 
 
 def send(service: Participants, operation: str, xid: str = "", headers: dict | None = None, **members: Any) -> Reply:
+    assert service._settings.secret_file is not None, "the service would answer 503 to every call"
     body = json.dumps({"operation": operation, "epoch": 1, "participant": "orders", "payload": ORDER, **members})
-    return service.serve("POST", f"/v1/branches/{xid or uuid.uuid4()}/0/{operation}", headers or {}, body.encode())
+    return service.serve(
+        "POST", f"/v1/branches/{xid or uuid.uuid4()}/0/{operation}", headers or AUTHORIZED, body.encode()
+    )
 
 
 def leave_branch_on_old_tables(database: psycopg.Connection, work: str = "SELECT 1") -> None:

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 from concordat_sdk import AsyncParticipants, current_branch
 from concordat_sdk.asyncpg import AsyncpgStore
-from support import prepared, rows
+from support import AUTHORIZED, SECRET_FILE, prepared, rows
 
 pytestmark = pytest.mark.usefixtures("database")
 
@@ -19,7 +19,7 @@ def run(url, work, scene, **options):
 
     async def main():
         async with asyncpg.create_pool(url, min_size=1, max_size=1, **options) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), max_prepares=1)
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), max_prepares=1, secret_file=SECRET_FILE)
             service.on("orders")(work)
 
             async def order(**members):
@@ -35,7 +35,9 @@ def run(url, work, scene, **options):
 
 async def send(service, operation, xid, **members):
     body = json.dumps({"operation": operation, "epoch": 1, "participant": "orders", "payload": xid, **members})
-    return json.loads((await service.serve("POST", f"/v1/branches/{xid}/0/{operation}", {}, body.encode())).body)
+    return json.loads(
+        (await service.serve("POST", f"/v1/branches/{xid}/0/{operation}", AUTHORIZED, body.encode())).body
+    )
 
 
 async def insert(connection, xid):

@@ -11,7 +11,7 @@ import pytest
 from concordat_sdk import AsyncParticipants, Participants
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
-from support import ORDER, orders_on, rows, send
+from support import AUTHORIZED, ORDER, SECRET_FILE, orders_on, rows, send
 from test_stores import stored  # noqa: F401 - it is a fixture
 
 tenant = contextvars.ContextVar("tenant", default="none")
@@ -22,7 +22,7 @@ def post_batch(service):
     body = json.dumps({"operation": "commit-one-phase", "epoch": 1, "participant": "orders"})
     step = {"path": f"/v1/branches/{uuid.uuid4()}/0/commit-one-phase", "headers": {}, "body": body}
     tenant.set("acme")
-    return service.serve("POST", "/v1/branches/batch", {}, json.dumps({"requests": [step]}).encode())
+    return service.serve("POST", "/v1/branches/batch", AUTHORIZED, json.dumps({"requests": [step]}).encode())
 
 
 def test_batches_need_the_option(url):
@@ -33,7 +33,7 @@ def test_batches_need_the_option(url):
 
 
 def test_a_blocking_call_runs_outside_its_request(url):
-    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), batches=True)
+    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), batches=True, secret_file=SECRET_FILE)
     service.on("orders")(lambda _connection, _payload: tenant.get())
     reply = contextvars.Context().run(post_batch, service)
     assert [answer["result"] for answer in json.loads(reply.body)["answers"]] == ["none"]
@@ -42,7 +42,7 @@ def test_a_blocking_call_runs_outside_its_request(url):
 def test_an_asynchronous_call_runs_outside_its_request(url):
     async def main():
         async with asyncpg.create_pool(url, min_size=1) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True)
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True, secret_file=SECRET_FILE)
 
             @service.on("orders")
             async def tell(_connection, _payload):
@@ -58,7 +58,7 @@ def batch_of(operation, xids):
         body = {"operation": operation, "epoch": 1, "participant": "orders", "payload": ORDER | {"order": xid}}
         return {"path": f"/v1/branches/{xid}/0/{operation}", "headers": {}, "body": json.dumps(body)}
 
-    return "POST", "/v1/branches/batch", {}, json.dumps({"requests": [request(xid) for xid in xids]}).encode()
+    return "POST", "/v1/branches/batch", AUTHORIZED, json.dumps({"requests": [request(xid) for xid in xids]}).encode()
 
 
 def members(reply, name):
@@ -77,7 +77,7 @@ def test_one_commit_records_the_prepares_of_a_batch(url, database, is_async):
 
     async def main():
         async with asyncpg.create_pool(url, min_size=1) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True)
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True, secret_file=SECRET_FILE)
 
             @service.on("orders")
             async def idle(_connection, _payload): ...
@@ -94,7 +94,7 @@ def test_one_commit_records_the_prepares_of_a_batch(url, database, is_async):
 
 @pytest.mark.usefixtures("patient_batches")
 def test_one_failed_commit_changes_no_other_answer(stored, database):  # noqa: F811
-    service, execute = Participants(stored[0]._store._store, batches=True), stored[1]
+    service, execute = Participants(stored[0]._store._store, batches=True, secret_file=SECRET_FILE), stored[1]
     service.on("orders")(lambda tx, order: execute(tx, f"INSERT INTO orders VALUES ('{order['order']}', 1)") and None)
     xids = sorted(uuid.uuid4().hex for _ in range(7))
     service.serve(*batch_of("prepare", xids))
@@ -110,7 +110,9 @@ def test_one_failed_asynchronous_commit_changes_no_other_answer(url, database):
 
     async def main():
         async with asyncpg.create_pool(url, min_size=1) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True, max_prepares=9)
+            service = AsyncParticipants(
+                AsyncpgStore(pool, pool_timeout=60), batches=True, secret_file=SECRET_FILE, max_prepares=9
+            )
 
             @service.on("orders")
             async def place(connection, order):

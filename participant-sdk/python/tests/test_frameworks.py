@@ -22,7 +22,7 @@ from django.conf import settings
 from django.test import Client
 from django.urls import clear_url_caches, re_path
 from fastapi import FastAPI
-from support import ORDER, SOURCE, Node, orders_on, rows
+from support import AUTHORIZED, ORDER, SECRET_FILE, SOURCE, Node, orders_on, rows
 
 PREPARE = {"operation": "prepare", "epoch": 1, "participant": "orders", "payload": ORDER}
 COMMIT = {"operation": "commit", "epoch": 1}
@@ -59,7 +59,8 @@ def django_store(url: str, using: str = "default") -> DjangoStore:
 
 async def post(app: Any, path: str, body: dict) -> Any:
     """Calls an ASGI application, and returns the JSON of its answer."""
-    sent, headers = [], [(b"content-type", b"application/json")]
+    sent, headers = [], [(b"content-type", b"application/json"), (b"concordat-secret", b"drawn")]
+    headers.append((b"authorization", AUTHORIZED["authorization"].encode()))
 
     async def receive() -> dict:
         return {"type": "http.request", "body": json.dumps(body).encode()}
@@ -79,24 +80,28 @@ async def prepare_and_commit(app: Any) -> None:
 
 def test_fastapi_with_asyncpg(database: psycopg.Connection, node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CONCORDAT_COORDINATORS", node.url)
-    monkeypatch.delenv("SERVICE_URL", raising=False)
-    node.answers = [(200, {"state": "committed", "outcome": "committed"})]
+    monkeypatch.setenv("SERVICE_URL", "http://127.0.0.1:1")
+    node.answers = [(200, {"state": "committed", "outcome": "committed", "secrets": ["drawn"]})]
 
     # uvicorn may import the application before it starts its loop.
     example = runpy.run_path(str(SOURCE / "participant-sdk/python/examples/orders_async.py"))
 
     async def main() -> None:
         async with example["lifespan"](example["app"]):
+            while await example["service"].problem():  # until it has registered
+                await asyncio.sleep(0.02)
             await prepare_and_commit(example["app"])
             assert await post(example["app"], "/orders", ORDER | {"price": "0.10"}) == "A-1"
 
     asyncio.run(main())
     assert rows(database) == [("A-1", 1)]
-    assert node.requests[-1].body["branches"][0]["payload"] == ORDER | {"price": "0.10"}
+    [submission] = [one for one in node.requests if one.path.startswith("/v1/transactions/")]
+    assert submission.body["branches"][0]["payload"] == ORDER | {"price": "0.10"}
 
 
 def test_fastapi_passes_its_context_to_a_store_that_blocks(url: str, database: psycopg.Connection) -> None:
-    service, tenant = Participants(PsycopgStore(lambda: psycopg.connect(url))), contextvars.ContextVar("tenant")
+    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), secret_file=SECRET_FILE)
+    tenant = contextvars.ContextVar("tenant")
     service.on("orders")(lambda connection, _: connection.execute("INSERT INTO orders VALUES (%s, 1)", [tenant.get()]))
     app = FastAPI()
     app.mount("/v1/branches", service.asgi)
@@ -109,6 +114,7 @@ def test_wsgi_reads_a_body_without_a_length(url: str, database: psycopg.Connecti
     service, xid = orders_on(url), uuid.uuid4()
     for call, answer in CALLS:
         environ = {"REQUEST_METHOD": "POST", "PATH_INFO": f"/{xid}/0/{call['operation']}"}
+        environ["HTTP_AUTHORIZATION"] = AUTHORIZED["authorization"]
         environ |= {"wsgi.input": io.BytesIO(json.dumps(call).encode()), "wsgi.input_terminated": True}
         assert json.loads(b"".join(service.wsgi(environ, lambda *_: None))) == answer
 
@@ -116,11 +122,11 @@ def test_wsgi_reads_a_body_without_a_length(url: str, database: psycopg.Connecti
 @pytest.mark.parametrize("using", ["default", "second"])
 def test_django(url: str, database: psycopg.Connection, using: str) -> None:
     """The project wraps each request in a transaction, requires a login, and checks where forms come from."""
-    service = Participants(django_store(url, using))
+    service = Participants(django_store(url, using), secret_file=SECRET_FILE)
     service.on("orders")(lambda connection, _: connection.cursor().execute("INSERT INTO orders VALUES ('C-1', 1)"))
     urlpatterns[:] = [re_path("^v1/branches/", view(service))]
     clear_url_caches()
-    client = Client(enforce_csrf_checks=True)
+    client = Client(enforce_csrf_checks=True, headers=AUTHORIZED)
     for call, answer in CALLS:
         path = f"/v1/branches/django-{using}/0/{call['operation']}"
         assert client.post(path, call, content_type="application/json").json() == answer
@@ -129,7 +135,7 @@ def test_django(url: str, database: psycopg.Connection, using: str) -> None:
 
 def test_django_logs_no_error_for_a_503(url: str, caplog: pytest.LogCaptureFixture) -> None:
     """By default Django mails each such error to the administrators, before it answers."""
-    service = Participants(django_store(url))
+    service = Participants(django_store(url), secret_file=SECRET_FILE)
 
     @service.on("orders")
     def put_off(_connection: Any, _order: Any) -> None:
@@ -138,7 +144,8 @@ def test_django_logs_no_error_for_a_503(url: str, caplog: pytest.LogCaptureFixtu
     unready = Participants(django_store(url, "sqlite"))
     urlpatterns[:] = [re_path("^v1/branches/", view(service)), re_path("^readyz", readiness_view(unready))]
     clear_url_caches()
-    assert Client().post("/v1/branches/later/0/prepare", PREPARE, content_type="application/json").status_code == 503
+    client = Client(headers=AUTHORIZED)
+    assert client.post("/v1/branches/later/0/prepare", PREPARE, content_type="application/json").status_code == 503
     assert Client().get("/readyz").status_code == 503
     assert [record for record in caplog.records if record.name == "django.request"] == []
 

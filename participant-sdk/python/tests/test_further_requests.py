@@ -99,7 +99,7 @@ def test_a_bad_option_names_its_cause(url, secret, option, cause):
     with pytest.raises(ValueError, match=cause):
         orders_on(url, instance_url=option, secret_file=secret)
     with pytest.raises(ValueError, match="needs a secret"):
-        orders_on(url, instance_url=f"{HERE}/")
+        orders_on(url, instance_url=f"{HERE}/", secret_file=None)
 
 
 def test_the_option_excludes_independent_endpoints(url, secret):

@@ -118,7 +118,7 @@ def gunicorn(environment, *arguments):
     def request(method, path, body=None):
         """An iterator makes the body chunked."""
         with contextlib.closing(http.client.HTTPConnection(*address, timeout=120)) as connection:
-            connection.request(method, path, body and iter([json.dumps(body).encode()]))
+            connection.request(method, path, body and iter([json.dumps(body).encode()]), {"Concordat-Secret": "drawn"})
             return connection.getresponse().read().decode()
 
     try:
@@ -131,12 +131,13 @@ def gunicorn(environment, *arguments):
 
 def test_a_django_project_is_deployed(environment, empty_url, node):
     """A later `migrate` upgrades the functions, and passes a branch that a dead process has left."""
-    node.answers = [(200, {"outcome": "committed"})]
+    node.answers = [(200, {"outcome": "committed", "secrets": ["drawn"]})]
+    environment["SERVICE_URL"] = "http://127.0.0.1:{port}"
     with psycopg.connect(empty_url, autocommit=True) as database:
         manage(environment, "migrate")
         database.execute("INSERT INTO bank_account VALUES ('anna', 100)")
         with gunicorn(environment) as (request, output):
-            assert request("GET", "/readyz") == "ready"
+            wait_until(lambda: request("GET", "/readyz") == "ready", "the service has its secret")
             call = {"operation": "prepare", "epoch": 1, "payload": {"account": "anna", "amount": "-0.10"}}
             assert '"yes"' in request("POST", "/v1/branches/x/0/prepare", call)
         assert "notified anna" in output[0]  # the stop has asked for the outcome, and run on_commit

@@ -44,7 +44,7 @@ from postgres import UNSYNCED, PostgresCluster
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import sessionmaker
 from stack import call, free_ports, wait_until
-from support import ORDER, SOURCE, orders_on, send
+from support import ORDER, SECRET_FILE, SOURCE, orders_on, send
 from test_further_requests import HERE, client_of
 from test_migrations import manage, migrate_with_alembic
 
@@ -89,7 +89,7 @@ def execute(tx, sql):
 
 
 def service_on(store, **options):
-    service = Participants(store, **options)
+    service = Participants(store, secret_file=SECRET_FILE, **options)
     service.on("orders")(lambda tx, _: execute(tx, TAKE) and None)
     return service
 
@@ -104,7 +104,7 @@ def store(request, server):
 def test_sagas_need_no_global_right(server, lamps):
     store = MySQLStore(connector(server, user="limited"))
     assert "XA_RECOVER_ADMIN" in Participants(store).problem()
-    service = Participants(store, prepared_transactions=False)
+    service = Participants(store, prepared_transactions=False, secret_file=SECRET_FILE)
     service.on("orders")(lambda tx, _: execute(tx, TAKE))
     assert_only_sagas(service)
     assert lamps() == 9
@@ -152,7 +152,7 @@ def test_decisions_never_get_a_connection_of_the_work(server):
 
 
 def test_work_without_xa_cannot_commit(store, lamps):
-    service = Participants(store, prepared_transactions=False)
+    service = Participants(store, prepared_transactions=False, secret_file=SECRET_FILE)
     service.on("orders")(lambda tx, texts: [execute(tx, one) for one in texts] and None)
     for text in ("/* now */ commit", "ROLLBACK", "BEGIN", "SET @@autocommit = 1", "-- x\nDROP TABLE IF EXISTS other"):
         with pytest.raises(Refused, match="would end the transaction"):
@@ -342,7 +342,7 @@ def test_a_redirect_after_a_write_has_a_receipt(store, lamps):
 
 
 def test_endpoints_without_xa_work_but_do_not_join(store, lamps, caplog):
-    service = Participants(store, name="shop", prepared_transactions=False)
+    service = Participants(store, name="shop", prepared_transactions=False, secret_file=SECRET_FILE)
     client, reason = endpoint_of(service), "endpoints need prepared transactions to join: this service has switched"
     with JoinedRehearsal(service) as caller:
         for _ in range(2):

@@ -8,7 +8,7 @@ from typing import Any
 import pydantic
 import pytest
 from concordat_sdk import Client
-from support import orders_on
+from support import AUTHORIZED, orders_on
 
 LONG = "1.234567890123456789"
 PAYLOAD = f'{{"amounts": [{LONG}], "rate": {LONG}, "other": {LONG}, "id": 9007199254740993}}'
@@ -45,7 +45,7 @@ def test_a_payload_keeps_its_digits_until_it_is_confirmed(url, kind):
     service.reservation("bank", reserve=note, confirm=note, release=note)
     for operation in ("prepare", "commit"):
         body = f'{{"operation": "{operation}", "epoch": 1, "participant": "bank", "payload": {PAYLOAD}}}'
-        assert service.serve("POST", f"/v1/branches/{xid}/0/{operation}", {}, body.encode()).status == 200
+        assert service.serve("POST", f"/v1/branches/{xid}/0/{operation}", AUTHORIZED, body.encode()).status == 200
     assert len(seen) == 2
     for one in seen:
         assert_exact(one)

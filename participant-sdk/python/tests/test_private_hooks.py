@@ -25,7 +25,7 @@ from django.http import HttpResponse
 from packaging.requirements import Requirement
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session, SessionTransaction
-from support import ORDER, SOURCE, engine_of, orders_on, rows, send
+from support import ORDER, SECRET_FILE, SOURCE, engine_of, orders_on, rows, send
 from test_frameworks import django_store
 
 
@@ -45,7 +45,7 @@ def message(hook, library):
 
 
 def assert_refuses(store, hook, library):
-    service, worked = Participants(store), []
+    service, worked = Participants(store, secret_file=SECRET_FILE), []
     service.on("orders")(lambda *_: worked.append(True))
     service.start()
     try:
@@ -109,7 +109,7 @@ def test_the_check_runs_no_listener_and_ignores_the_version(url, monkeypatch):
 def test_a_service_that_lacks_a_hook_still_ends_the_branches_of_its_predecessor(url, database, take_away):
     xid = Rehearsal(orders_on(url)).prepare("orders", ORDER).xid
     take_away(SessionTransaction, "_prepare_impl")
-    send(Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool))), "commit", xid)
+    send(Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)), secret_file=SECRET_FILE), "commit", xid)
     assert rows(database) == [("A-1", 1)]
 
 

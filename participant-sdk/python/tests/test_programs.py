@@ -15,8 +15,8 @@ from support import SOURCE
 ORDER = {"cities": ["Rome", "Bari"], "cooling_off": 0}
 
 
-def post(app, path, body):
-    client = httpx.AsyncClient(transport=httpx.ASGITransport(app))
+def post(app, path, body, secret="secret"):
+    client = httpx.AsyncClient(transport=httpx.ASGITransport(app), headers={"Authorization": f"Bearer {secret}"})
     response = asyncio.run(client.post(f"http://127.0.0.1{path}", json=body))
     return response.status_code, response.json()
 
@@ -25,11 +25,12 @@ def post(app, path, body):
 def stage(coordinators, node, monkeypatch):
     """`deploy(function)` replaces the program, as a new process with other code does."""
     monkeypatch.setenv("CONCORDAT_COORDINATORS", coordinators[0])
+    monkeypatch.setenv("CONCORDAT_SECRET", "secret")
     monkeypatch.syspath_prepend(SOURCE / "participant-sdk/python/examples")
     program, trips = map(importlib.import_module, ("program", "trips"))
 
-    def deploy(function, secret=None):
-        (app := FastAPI()).include_router(program.Program(trips.client, function, secret).router)
+    def deploy(function):
+        (app := FastAPI()).include_router(program.Program(trips.client, function, "secret").router)
         stage.app = app
 
     def respond(call):
@@ -108,5 +109,4 @@ def test_a_call_after_the_seal_begins_nothing(stage):
 
 
 def test_a_call_needs_the_secret(stage):
-    stage.deploy(stage.trips.trip, "secret")
-    assert post(stage.app, "/v1/branches/x/0/seal", {"operation": "seal"})[0] == 401
+    assert post(stage.app, "/v1/branches/x/0/seal", {"operation": "seal"}, "wrong")[0] == 401

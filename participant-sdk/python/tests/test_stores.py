@@ -22,7 +22,7 @@ from django.db import connections, transaction
 from psycopg_pool import ConnectionPool
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import sessionmaker
-from support import INSERT, ORDER, engine_of, orders_on, prepared, rows, send
+from support import INSERT, ORDER, SECRET_FILE, engine_of, orders_on, prepared, rows, send
 from test_frameworks import django_store
 
 
@@ -42,7 +42,7 @@ def on_django(url: str) -> tuple[Any, Callable]:
 def stored(request: pytest.FixtureRequest, url: str, database: psycopg.Connection) -> tuple[Participants, Callable]:
     """A service with the participant `orders`, and a function that runs SQL in its transactions."""
     store, execute = request.param(url)
-    service = Participants(store)
+    service = Participants(store, secret_file=SECRET_FILE)
 
     @service.on("orders")
     def place(tx: Any, order: dict) -> dict:
@@ -370,7 +370,7 @@ def test_a_cancelled_request_keeps_the_hooks_of_its_commit(url: str, database: p
 
     async def main() -> None:
         async with asyncpg.create_pool(url, min_size=1) as pool:
-            service = AsyncParticipants(CancelledAtCommit(pool))
+            service = AsyncParticipants(CancelledAtCommit(pool), secret_file=SECRET_FILE)
 
             @service.on("orders")
             async def place(connection: Any, order: dict) -> None:
@@ -467,14 +467,14 @@ def test_another_database_is_named(url: str) -> None:
     assert "remove its setting AUTOCOMMIT" in Participants(django_store(url, "manual")).problem()
 
 
-def test_a_small_pool_and_a_missing_secret_get_a_warning(url: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_small_pool_gets_a_warning(url: str, caplog: pytest.LogCaptureFixture) -> None:
     with ConnectionPool(url, min_size=1, max_size=2) as pool, caplog.at_level(logging.WARNING):
         service = Participants(PsycopgStore(pool.connection))
         for _ in range(2):
             service.start()
         assert service.problem() is None
         service.stop()
-    assert (caplog.text.count("all 2 connections"), caplog.text.count("no secret_file")) == (1, 1)
+    assert caplog.text.count("all 2 connections") == 1
 
 
 def test_an_empty_secret_admits_no_call(url: str, tmp_path) -> None:

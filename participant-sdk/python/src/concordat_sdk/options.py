@@ -21,11 +21,12 @@ class Options(TypedDict, total=False):
     name: the participant's name under which the service joins transactions, and opens them with transaction().
     coordinators: the base URLs of all nodes.
     groups: all groups, in place of `coordinators`, for a service that takes part in several.
-    url: the base URL at which coordinators and participants reach this service. Without it, it does not register.
+    url: the base URL at which coordinators and participants reach this service. Without it, the service does not
+        register, and needs `secret_file`.
     instance_url: the URL at which the other replicas reach this process, without a path. With it a transaction may call
         the service several times. It needs `secret_file`. Several workers of gunicorn need `concordat_sdk.gunicorn`.
-    secret_file: a file with the output of `concordat participant secret NAME`, one secret a line. Without it, any
-        client that reaches the service can commit and abort.
+    secret_file: a file with the output of `concordat participant secret NAME`, one secret a line. Without it, the
+        service requires the secret that it gets from the cluster when it registers.
     token: the token for coordinators with an access file.
     token_file: a file whose token takes its place. A change counts within a second.
     tls: the context for coordinators and participants behind https://.

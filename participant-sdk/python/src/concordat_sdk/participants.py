@@ -12,7 +12,7 @@ from typing import Any, Unpack
 from concordat_sdk._internal import forks, web
 from concordat_sdk._internal.batches import Batches
 from concordat_sdk._internal.call_threads import CallThreads
-from concordat_sdk._internal.facts import asks_for_facts
+from concordat_sdk._internal.facts import FactsRequest
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.calls import Call, Reply
@@ -113,9 +113,10 @@ class Participants(Service[Tx]):
     def serve(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answers a request below /v1/branches, for any framework. The names of the headers must be in lower case."""
         self._resume_after_fork()
-        if asks_for_facts(method, path):
-            return run(self._serve_facts(headers))
-        incoming = run(self._check_database(self._read(method, path, headers, body), headers))
+        incoming = self._read(method, path, headers, body)
+        if isinstance(incoming, FactsRequest):
+            return run(self._runtime._facts.answer(incoming))
+        incoming = run(self._check_database(incoming, headers))
         return run(self._serve_incoming(incoming, self._batches))
 
     def carry_out(self, call: Call) -> Reply:
@@ -132,9 +133,9 @@ class Participants(Service[Tx]):
 
     async def _serve_on_thread(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         self._resume_after_fork()
-        if asks_for_facts(method, path):
-            return await self._serve_facts(headers, in_loop=True)
         incoming = self._read(method, path, headers, body)
+        if isinstance(incoming, FactsRequest):
+            return await self._runtime._facts.answer(incoming, in_loop=True)
         if self._doubts_database(incoming, headers):
             checked = self._threads.decisions.submit(run, self._check_database(incoming, headers))
             incoming = await asyncio.wrap_future(checked)
@@ -229,9 +230,9 @@ class AsyncParticipants(Service[Tx]):
 
         If the caller is cancelled, the call goes on. So its connection returns to the pool, and its hooks run.
         """
-        if asks_for_facts(method, path):
-            return await self._serve_facts(headers)
         incoming = self._read(method, path, headers, body)
+        if isinstance(incoming, FactsRequest):
+            return await self._runtime._facts.answer(incoming)
         if self._doubts_database(incoming, headers):
             incoming = await uninterrupted(self._check_database(incoming, headers))
         return await uninterrupted(self._serve_incoming(incoming, self._batches))

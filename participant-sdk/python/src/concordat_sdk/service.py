@@ -14,9 +14,10 @@ from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import secret, tracing
+from concordat_sdk._internal import routes, secret, tracing
 from concordat_sdk._internal.admissions import Admission
-from concordat_sdk._internal.batches import INTERRUPTED, Batches, is_batch, read_batch
+from concordat_sdk._internal.batches import INTERRUPTED, Batches, read_batch
+from concordat_sdk._internal.facts import FactsRequest
 from concordat_sdk._internal.functions import Function, Functions, Reservation
 from concordat_sdk._internal.identity import HEADER
 from concordat_sdk._internal.inner.blocks import set_level
@@ -26,7 +27,7 @@ from concordat_sdk._internal.recovery import Recovery
 from concordat_sdk._internal.registration import check_url
 from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk._internal.work_state import current_work
-from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
+from concordat_sdk.calls import Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
 from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.options import Settings
@@ -193,8 +194,6 @@ class Service(Generic[Tx]):
     async def _log_problems(self) -> None:
         if problem := await self._own_problem():
             log.error("%s", problem)
-        if self._settings.secret_file is None:
-            log.warning("the service has no secret_file, so any client that reaches it can commit and abort")
         limit, prepares = self._store.pool_limit(), self._settings.max_prepares
         if limit is not None and limit <= prepares:
             remedy = "enlarge the pool, or lower max_prepares"
@@ -214,25 +213,37 @@ class Service(Generic[Tx]):
         await branches.wait_for_hooks(max(end - time.monotonic(), 1))
 
     async def _own_problem(self) -> str | None:
-        problem = secret.secret_problem(self._settings.secret_file) or await self._runtime.database.check()
-        return NO_COORDINATORS if self._settings.name and not problem and not self._member.exchange("") else problem
+        settings = self._settings
+        if problem := secret.secret_problem(settings.secret_file) or await self._runtime.database.check():
+            return problem
+        if settings.name and not self._member.exchange(""):
+            return NO_COORDINATORS
+        needs_secret = settings.secret_file is None and (settings.name or self._functions.names())
+        return secret.DOES_NOT_REGISTER if needs_secret and not (settings.url and settings.nodes_by_group()) else None
 
     async def _problem(self) -> str | None:
         recovery = self._recovery
         return await self._own_problem() or (recovery.problem() if recovery else None)
 
-    def _read(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Incoming:
-        """Authenticates and parses a request. Other participants show a capability, which the database compares."""
-        has_several = self._settings.batches and is_batch(method, path)
-        if has_several or path.rsplit("/", 1)[-1] in ORDERS:
-            rejected = secret.check_secret(self._settings.secret_file, headers.get("authorization", ""))
-            if rejected:
-                return rejected
-        return read_batch(body) if has_several else read_call(method, path, headers, body)
+    def _read(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Incoming | FactsRequest:
+        """Authenticates and parses a request."""
+        route = routes.route_of(method, path)
+        if route is None or (route == "batch" and not self._settings.batches):
+            return rejection(404, "no such path")
+        if route not in routes.OF_PEERS and (rejected := self._check_secret(headers)):
+            return rejected
+        if route == "facts":
+            return FactsRequest(headers.get("concordat-probe", ""))
+        if route == "batch":
+            return read_batch(body)
+        return read_call(method, path, {name: one for name, one in headers.items() if name != secret.HEADER}, body)
 
-    async def _serve_facts(self, headers: Mapping[str, str], *, in_loop: bool = False) -> Reply:
-        rejected = secret.check_secret(self._settings.secret_file, headers.get("authorization", ""))
-        return rejected or await self._runtime._facts.answer(headers.get("concordat-probe", ""), in_loop=in_loop)
+    def _check_secret(self, headers: Mapping[str, str]) -> Reply | None:
+        if self._settings.secret_file is not None:
+            return secret.check_file(self._settings.secret_file, headers.get("authorization", ""))
+        registrations = list(self._runtime._facts.registrations.values())
+        drawn = [one for registration in registrations for one in registration.secrets]
+        return secret.check_drawn(drawn, headers.get(secret.HEADER, ""))
 
     def _doubts_database(self, incoming: Incoming, headers: Mapping[str, str]) -> bool:
         wanted = headers.get(HEADER.lower(), "")

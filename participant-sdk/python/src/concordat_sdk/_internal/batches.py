@@ -21,11 +21,6 @@ _PREPARE_RUNS = Reply(503, '{"status": 503, "retry_after_ms": 0, "reason": "stil
 INTERRUPTED = rejection(500, "the call was interrupted")
 
 
-def is_batch(method: str, path: str) -> bool:
-    """Tells whether a request is a batch. The application may have removed the prefix of its path."""
-    return method == "POST" and (path == "/batch" or path.endswith("/branches/batch"))
-
-
 def read_batch(body: bytes) -> list[Call | Reply] | Reply:
     """Parses a batch. A Reply stands for an invalid batch, or for an invalid call in it."""
     if len(body) > MAX_BODY:

@@ -8,6 +8,7 @@ import functools
 import json
 import threading
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from typing import Any
 
 from concordat_sdk._internal.clean_up import CleanUp
@@ -27,9 +28,11 @@ MISSING = (
 MISSING_CODES = ("42883", "42501", 1305, 1370)
 
 
-def asks_for_facts(method: str, path: str) -> bool:
-    """Tells whether a request is for this route. The application may have removed the prefix of its path."""
-    return method == "GET" and (path == "/facts" or path.endswith("/branches/facts"))
+@dataclass(frozen=True)
+class FactsRequest:
+    """`probes` is the header Concordat-Probe: the URLs of nodes and peers, separated by spaces."""
+
+    probes: str
 
 
 class Facts:
@@ -41,7 +44,7 @@ class Facts:
         self._service = {
             "library": "python",
             "strict": settings.strict,
-            "has_secret": settings.secret_file is not None,
+            "has_secret": True,
             "groups": len(settings.groups) or 1,
         }
         self.shares_pooler = False
@@ -54,19 +57,15 @@ class Facts:
         self._asked: Any = None
         self._job: Any = None  # a loop keeps only weak references
 
-    async def answer(self, probes: str, *, in_loop: bool = False) -> Reply:
-        """Returns within SECONDS. With `in_loop`, a blocking service waits in the running event loop.
-
-        `probes` is the header Concordat-Probe: the URLs of nodes and peers, separated by spaces.
-        """
+    async def answer(self, request: FactsRequest, *, in_loop: bool = False) -> Reply:
+        """Returns within SECONDS. With `in_loop`, a blocking service waits in the running event loop."""
         with self._lock:
             if self._asked is None or self._asked.done():
                 future = self._scheduler._future()
                 self._job = contextvars.Context().run(self._scheduler.spawn, functools.partial(self._fulfil, future))
                 self._asked = future
             asked = self._asked
-        # Without a secret, any caller could use the service to explore its network.
-        errors = {url: self._scheduler._future() for url in probes.split() if self._service["has_secret"]}
+        errors = {url: self._scheduler._future() for url in request.probes.split()}
         for url, error in errors.items():
             contextvars.Context().run(self._scheduler.spawn, functools.partial(self._probe, url, error))
         awaited = [asked, *errors.values()]

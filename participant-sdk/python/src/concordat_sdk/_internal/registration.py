@@ -9,9 +9,12 @@ from urllib.parse import urlsplit
 
 from concordat_sdk._internal.http_calls import Response
 from concordat_sdk._internal.identity import database_header
+from concordat_sdk._internal.secret import REMEDY
 from concordat_sdk._internal.token import Token
 
 LONGEST_PAUSE = 5  # polls between two attempts
+MOST_SECRETS = 256  # that failed attempts may add up to
+NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secret_file"
 
 
 def _address(url: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
@@ -35,12 +38,16 @@ def check_url(url: str | None, coordinators: list[str]) -> None:
 class Registration:
     """The first registration replaces what the group has. Renewals never undo what an operator has done."""
 
-    def __init__(self, name: str, url: str, coordinators: list[str], token: str | Token | None) -> None:
+    def __init__(
+        self, name: str, url: str, coordinators: list[str], token: str | Token | None, wants_secret: bool
+    ) -> None:
         # Why the service is not ready. None while the group is down, because ballots must still reach the service.
         self.problem: str | None = f"{name} is not registered yet"
         self._failure: dict[str, object] | None = None  # of the last attempt, for the facts
         self._name = name
-        self._body = json.dumps({"base_url": url})
+        self.secrets: list[str] = []  # one for each shard. Other threads read the list, so it is only replaced.
+        self._wants_secret = wants_secret
+        self._body = json.dumps({"base_url": url} | ({"wants_secret": True} if wants_secret else {}))
         self._coordinators = coordinators
         self._token = token if isinstance(token, Token) else Token(token)
         self._ids = ""  # of the database
@@ -66,8 +73,10 @@ class Registration:
         for coordinator in self._coordinators:
             url = f"{coordinator}/v1/participants/{self._name}"
             response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
+            self._take_secrets(response)
             if 200 <= response.status < 300:
-                self._is_registered, self.problem, self._failure = True, None, None
+                self._is_registered, self._failure = True, None
+                self.problem = f"{self._name} {NO_SECRET}" if self._lacks_secret() else None
                 return
             if self._is_registered and response.body.get("code") == "participant-not-found":
                 self._is_removed, self.problem, self._failure = True, None, None
@@ -78,9 +87,31 @@ class Registration:
             status = status or response.status
             if response.body.get("code") == "database-mismatch":  # another database has the name
                 is_known = False
-            if response.status == 403 and not is_known:  # an operator may have registered the participant
+            # An operator may have registered the participant, but only a registration brings a secret.
+            if response.status == 403 and not is_known and not self._wants_secret:
                 is_known = (await request("GET", url, self._token.header())).status == 200
-        self.problem = f"{self._name} is not registered: {refusal}" if refusal and not is_known else None
+        self.problem = self._problem_after(status, refusal, is_known) if refusal else None
         self._failure = {"status": status, "error": str(refusal or why)}
         verb = "renews" if self._is_registered else "registers"
         raise ConnectionError(f"no coordinator {verb} this participant: {refusal or why}")
+
+    def _lacks_secret(self) -> bool:
+        return self._wants_secret and not self.secrets
+
+    def _take_secrets(self, response: Response) -> None:
+        """A success names the secrets of all shards. A failure may lack those of the shards that are down."""
+        listed = response.body.get("secrets")
+        drawn = [one for one in listed if one and isinstance(one, str)] if isinstance(listed, list) else []
+        if drawn and 200 <= response.status < 300:
+            self.secrets = drawn
+        elif drawn:
+            self.secrets = list(dict.fromkeys([*drawn, *self.secrets]))[:MOST_SECRETS]
+
+    def _problem_after(self, status: int, refusal: str, is_known: bool) -> str | None:
+        if self._lacks_secret() and (is_known or status == 400):  # a node of 0.9.0 rejects wants_secret
+            return f"{self._name} {NO_SECRET} ({refusal})"
+        if is_known:
+            return None
+        if self._wants_secret and status == 403:
+            refusal += f". If an operator registers the name, the service needs secret_file: {REMEDY}"
+        return f"{self._name} is not registered: {refusal}"

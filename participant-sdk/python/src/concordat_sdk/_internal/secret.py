@@ -1,19 +1,25 @@
-"""Checks the secret that coordinators send. The file is read for each call, so a new secret needs no restart."""
+"""Checks the secret that coordinators send: that of the file, or without a file those that the cluster has drawn.
+
+The file is read for each call, so a new secret needs no restart.
+"""
 
 from __future__ import annotations
 
 import hmac
 import logging
+from collections.abc import Iterable
 from pathlib import Path
 
-from concordat_sdk.calls import Reply, rejection
+from concordat_sdk.calls import Reply, later, rejection
 
 log = logging.getLogger("concordat")
 
+HEADER = "concordat-secret"
 REMEDY = (
     "write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, "
     "and name that file in secret_file"
 )
+DOES_NOT_REGISTER = f"the service does not register itself, so it needs secret_file: {REMEDY}"
 
 
 def secret_problem(file: str | None) -> str | None:
@@ -28,14 +34,23 @@ def secret_problem(file: str | None) -> str | None:
         return f"the secret file cannot be read: {error}"
 
 
-def check_secret(file: str | None, authorization: str) -> Reply | None:
+def check_file(file: str, authorization: str) -> Reply | None:
     """Returns the rejection of a call with this header, or None if the call may go on."""
-    if file is None:
-        return None
     try:
         secrets = Path(file).read_bytes().split()
     except OSError:
         log.error("%s", secret_problem(file))
         return rejection(500, "the secret file cannot be read")
-    matches = [hmac.compare_digest(b"Bearer " + secret, authorization.encode()) for secret in secrets]
+    return _compare((b"Bearer " + secret for secret in secrets), authorization)
+
+
+def check_drawn(secrets: list[str], shown: str) -> Reply | None:
+    """Does the same for the secrets that the registrations have brought."""
+    if not secrets:
+        return later("the service has no secret from its cluster yet, and no secret_file", 0.25)
+    return _compare((secret.encode() for secret in secrets), shown)
+
+
+def _compare(accepted: Iterable[bytes], shown: str) -> Reply | None:
+    matches = [hmac.compare_digest(one, shown.encode(errors="replace")) for one in accepted]
     return None if any(matches) else rejection(401, "the secret is missing or wrong")
