@@ -58,14 +58,17 @@ export interface ParticipantOptions {
    * Sharding is beta: see docs/reference/stability.md.
    */
   groups?: readonly Group[] | undefined;
-  /** The base URL of this service. With it the service registers its participants. */
+  /** The base URL of this service. With it the service registers its participants, and otherwise needs `secretFile`. */
   url?: string | undefined;
   /**
    * The scheme, host and port at which other replicas reach this very process. With it a joined transaction may call the
    * service several times. It needs `secretFile`, and one of the package's stores.
    */
   instanceUrl?: string | undefined;
-  /** A file with the output of `concordat participant secret NAME`. Without it any client can commit and abort. */
+  /**
+   * A file with the output of `concordat participant secret NAME`. Without it the service requires the secret that it
+   * gets from the cluster when it registers.
+   */
   secretFile?: string | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;

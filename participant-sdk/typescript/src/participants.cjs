@@ -2,16 +2,32 @@
 const { JoinedWork } = require("./joining/joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining/joining.cjs");
 const { Owner } = require("./joining/owner.cjs");
-const { Batches, isBatch } = require("./participant/batches.cjs");
+const { Batches } = require("./participant/batches.cjs");
 const { sharedQuestion } = require("./participant/blockers.cjs");
-const { Facts, asksForFacts } = require("./participant/facts.cjs");
+const { Facts } = require("./participant/facts.cjs");
 const { Places } = require("./participant/places.cjs");
 const { nameOf } = require("./participant/prepared_branches.cjs");
 const { Protocol } = require("./participant/protocol.cjs");
 const { Repetitions } = require("./participant/repetitions.cjs");
 const { Reservations } = require("./participant/reservations.cjs");
-const { isVote, isWork, readBody, readRoute, readStream, reply } = require("./participant/routes.cjs");
-const { NO_SECRET, isAuthorized, readSecrets, secretProblem } = require("./participant/secret.cjs");
+const {
+  OF_PEERS,
+  isVote,
+  isWork,
+  readBody,
+  readRoute,
+  readStream,
+  reply,
+  routeOf,
+} = require("./participant/routes.cjs");
+const {
+  DOES_NOT_REGISTER,
+  checkDrawn,
+  checkFile,
+  readSecrets,
+  secretProblem,
+  withoutSecret,
+} = require("./participant/secret.cjs");
 const { Recovery } = require("./recovery/recovery.cjs");
 const { outsideBranch } = require("./shared/context.cjs");
 const { Exchange } = require("./shared/coordinators/exchange.cjs");
@@ -50,8 +66,6 @@ const SHARED_POOLER =
 const POOLER_WAIT = 5000;
 const ROLLBACK_WAIT = 3000; // for open parts that a stop ends
 const ALL_OPEN = "open parts have all its places: raise maxPrepares and the size of the pool";
-
-const notAuthorized = () => reply(401, "the secret is missing or wrong");
 
 /** Reads the arguments of on() and undo(). @param {Schemas | Work} first @param {Work} [second] @returns {Work} */
 function typed(first, second) {
@@ -103,7 +117,7 @@ class Participants {
     this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
     this.#batches = options.batches
       ? new Batches(
-          ({ path, headers, body }) => this.#serveCall("POST", path, headers, body, true),
+          ({ path, headers, body }) => this.#serveCall("POST", path, headers, body),
           () => this.#busy(),
           blockers,
         )
@@ -165,7 +179,7 @@ class Participants {
    * @param {string} body
    */
   async #serveCarried(path, headers, body) {
-    return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body, true);
+    return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body);
   }
 
   /**
@@ -214,15 +228,17 @@ class Participants {
     const { database, functions, store } = this.#protocol;
     const other = (await secretProblem(this.#secretFile)) ?? (await database.problem());
     const problem = (await hookProblem(store)) ?? other; // some hooks show only after the first connection
-    if (problem || functions.joined.size === 0) return problem;
-    return this.#groups || this.#options.coordinators.length > 0 ? undefined : NO_COORDINATORS;
+    if (problem) return problem;
+    const hasNodes = this.#groups || this.#options.coordinators.length > 0;
+    if (functions.joined.size > 0 && !hasNodes) return NO_COORDINATORS;
+    const needsSecret = this.#secretFile === undefined && functions.names().length + functions.joined.size > 0;
+    return needsSecret && !(hasNodes && this.#options.url) ? DOES_NOT_REGISTER : undefined;
   }
 
   #warnings() {
     const { store, database } = this.#protocol;
     const { connections = Infinity } = store;
     return [
-      this.#secretFile === undefined && NO_SECRET,
       database.sharesPool && SHARED_POOL,
       connections <= SPARE_CONNECTIONS &&
         `with a pool of ${connections}, only one branch works at a time: give the pool 10 connections`,
@@ -283,41 +299,45 @@ class Participants {
    * @returns {Promise<Reply>}
    */
   async serve(method, path, headers, body = "") {
-    const batches = isBatch(method, path) ? this.#batches : undefined;
-    if (!batches && !asksForFacts(method, path)) return this.#serveCall(method, path, headers, body, false);
-    try {
-      if (!(await isAuthorized(this.#secretFile, headers.authorization ?? ""))) return notAuthorized();
-    } catch (error) {
-      this.#protocol.log.error(`concordat: ${describe(error)}`);
-      return reply(500, describe(error));
-    }
-    if (!batches)
+    const route = routeOf(method, path);
+    const batches = route === "batch" ? this.#batches : undefined;
+    if (!route || (route === "batch" && !batches)) return reply(404, "no such path");
+    const rejection = OF_PEERS.includes(route) ? undefined : await this.#checkSecret(headers);
+    if (rejection) return rejection;
+    if (route === "facts")
       return this.#facts.answer(
         String(headers["concordat-probe"] ?? ""),
         this.#recovery.failedRegistrations(),
         this.#recovery.cleanUp.status(),
       );
-    return (await this.#protocol.identity.rejection(headers)) ?? batches.serve(body);
+    return (
+      (await this.#protocol.identity.rejection(headers)) ??
+      (batches ? batches.serve(body) : this.#serveCall(method, path, withoutSecret(headers), body))
+    );
+  }
+
+  /** @param {IncomingHttpHeaders} headers */
+  async #checkSecret(headers) {
+    if (this.#secretFile === undefined) return checkDrawn(this.#recovery.drawnSecrets(), headers);
+    return checkFile(this.#secretFile, headers).catch((error) => {
+      this.#protocol.log.error(`concordat: ${describe(error)}`);
+      return reply(500, describe(error));
+    });
   }
 
   /**
+   * Serves a call whose secret and database have been checked.
    * @param {string} method
    * @param {string} path
    * @param {IncomingHttpHeaders} headers
    * @param {unknown} body
-   * @param {boolean} isChecked the secret and the database need no check
    * @returns {Promise<Reply>}
    */
-  async #serveCall(method, path, headers, body, isChecked) {
+  async #serveCall(method, path, headers, body) {
     const route = readRoute(method, path);
     if ("status" in route) return route;
     const { isOrder, ...target } = route;
     try {
-      // Other participants do not know the secret. They show the capability, which the database compares.
-      if (isOrder && !isChecked && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
-        return notAuthorized();
-      const rejection = !isChecked && (await this.#protocol.identity.rejection(headers));
-      if (rejection) return rejection;
       const content = readBody(body, isOrder ? target.operation : undefined, this.#options.json);
       if (content) return await this.#admit({ ...target, ...content, headers });
       return reply(

@@ -12,19 +12,21 @@ import { TypeOrmStore, initializeWithRecovery } from "concordat-sdk/typeorm";
 import knexOf, { type Knex } from "knex";
 import { DataSource, type QueryRunner } from "typeorm";
 import { BankModule } from "./bank.js";
-import { rows, until, withEmptyDatabase } from "./database.js";
+import { AUTHORIZED, rows, secretFile, until, withEmptyDatabase } from "./database.js";
 
 test("the bank installs the tables, is ready, and waits for its branch before it closes", () =>
   withEmptyDatabase(async (url) => {
     process.env.DATABASE_URL = url;
+    process.env.CONCORDAT_SECRET_FILE = secretFile;
     const app = await NestFactory.create(BankModule, { logger: false, abortOnError: false });
+    delete process.env.CONCORDAT_SECRET_FILE;
     app.use("/v1/branches", app.get(Participants).handler);
     await app.listen(0, "127.0.0.1");
     const [source, base] = [app.get(DataSource), await app.getUrl()];
     const post = (operation: string, xid: string, account = "ada") =>
       fetch(`${base}/v1/branches/${xid}/0/${operation}`, {
         method: "POST",
-        headers: { "Content-Type": "application/json", Connection: "close" },
+        headers: { "Content-Type": "application/json", Connection: "close", ...AUTHORIZED },
         body: JSON.stringify({ operation, epoch: 1, payload: { account, amount: 0 } }),
       });
     let closed;

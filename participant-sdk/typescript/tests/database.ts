@@ -1,12 +1,21 @@
 // DATABASE_URL names a database with Concordat's functions and nothing else.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { Pool } from "pg";
 
 export const url = process.env.DATABASE_URL!;
 export const pool = new Pool({ connectionString: url });
+
+export const folder = mkdtempSync(`${tmpdir()}/secret-`);
+process.once("exit", () => rmSync(folder, { recursive: true }));
+/** For a service that does not register, or that a test calls as a node does. */
+export const secretFile = `${folder}/secret`;
+export const AUTHORIZED = { authorization: "Bearer 0123456789abcdef" };
+writeFileSync(secretFile, "0123456789abcdef\n");
 
 /** The library waits 5 s for a connection or a hook, and 10 s for a decision. A busy machine may need longer. */
 export const connectionWait = { isExtended: true };

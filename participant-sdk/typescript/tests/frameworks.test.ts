@@ -8,9 +8,9 @@ import { Participants } from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import express from "express";
 import { Hono } from "hono";
-import { pool, rows, withOrders } from "./database.js";
+import { AUTHORIZED, pool, rows, secretFile, withOrders } from "./database.js";
 
-const service = new Participants(new PgStore(pool));
+const service = new Participants(new PgStore(pool), { secretFile });
 service.on("orders", (client, { order }: { order: string }) =>
   client.query("INSERT INTO orders VALUES ($1, 1)", [order]),
 );
@@ -28,7 +28,7 @@ async function place(
     const body = JSON.stringify({ operation, epoch: 1, participant: "orders", payload: { order } });
     const said = await send(`/v1/branches/${xid}/0/${operation}`, {
       method: "POST",
-      headers: { "Content-Type": "application/json" },
+      headers: { "Content-Type": "application/json", ...AUTHORIZED },
       body,
     });
     assert.deepEqual(await said.json(), { status: 200, ...answer });

@@ -295,7 +295,10 @@ for (const [name, make] of Object.entries(APPLICATIONS))
 test("a service without functions registers, and names what it lacks", () => {
   const paths: unknown[] = [];
   return withServer(
-    (request, response) => response.end(void paths.push(request.url)),
+    (request, response) => {
+      paths.push(request.url);
+      response.end('{"secrets": ["drawn"]}');
+    },
     async (base) => {
       const [alone, known] = [[], [base]].map(
         (coordinators) => new Participants(store, { coordinators, url: base, log: recorder() }),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Participants, type Store } from "concordat-sdk";
-import { recorder } from "./database.js";
+import { AUTHORIZED, recorder, secretFile } from "./database.js";
 
 const { devDependencies } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));
 
@@ -22,7 +22,7 @@ export function without<T>(root: T, path: string): T {
 export async function assertRefuses(store: Store<any>, hook: string, library: string): Promise<void> {
   let hasWorked = false;
   const work = async () => void (hasWorked = true);
-  const service = new Participants(store, { log: recorder() }).on("orders", work);
+  const service = new Participants(store, { log: recorder(), secretFile }).on("orders", work);
   try {
     const problem = String(await service.problem());
     const version = devDependencies[library].replace(/\.\d+$/, "");
@@ -30,7 +30,7 @@ export async function assertRefuses(store: Store<any>, hook: string, library: st
     assert.match(problem, new RegExp(`tested .*${library} [^,]*${version}`));
     await assert.rejects(store.transaction(work), { message: problem });
     const body = JSON.stringify({ operation: "prepare", epoch: 1, participant: "orders", payload: null });
-    const { status } = await service.serve("POST", `/v1/branches/${randomUUID()}/0/prepare`, {}, body);
+    const { status } = await service.serve("POST", `/v1/branches/${randomUUID()}/0/prepare`, AUTHORIZED, body);
     assert.deepEqual([status >= 500, hasWorked], [true, false]);
   } finally {
     await service.stop();

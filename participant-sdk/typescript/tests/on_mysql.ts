@@ -3,10 +3,8 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { test, type TestContext } from "node:test";
 import { PrismaMariaDb } from "@prisma/adapter-mariadb";
 import {
@@ -36,7 +34,7 @@ import knexOf, { type Knex } from "knex";
 import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/promise";
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource, EntitySchema, type MigrationInterface, type QueryRunner } from "typeorm";
-import { nobody, recorder, until } from "./database.js";
+import { nobody, recorder, secretFile, until } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { assertRefuses, without } from "./lost_hooks.js";
 import { replica, transaction, type Task } from "./replicas.js";
@@ -53,7 +51,7 @@ const items = (prefix: string) => column(`SELECT SUBSTRING(id, 37) FROM item WHE
 const insert = (id: string) => `INSERT INTO item (id) VALUES ('${id}')`;
 
 function serviceOn<Tx>(store: Store<Tx>, options?: ParticipantOptions) {
-  const service = new Participants(store, { log: recorder(), ...options });
+  const service = new Participants(store, { log: recorder(), secretFile, ...options });
   services.push(service);
   return service;
 }
@@ -427,15 +425,9 @@ await test("a redirect fails a joined POST", async (t) => {
 
 for (const [name, open] of Object.entries(MYSQL_APPLICATIONS))
   await test(`${name}: each block on a second database has its own handle, and a lost connection aborts`, async (t) => {
-    const [app, id, folder] = [open(url), randomUUID(), mkdtempSync(`${tmpdir()}/concordat-`)];
-    writeFileSync(`${folder}/secret`, "0123456789abcdef");
-    const service = serviceOn(app.store, { instanceUrl: await nobody(), secretFile: `${folder}/secret` });
-    t.after(() =>
-      service
-        .stop()
-        .then(app.close)
-        .finally(() => rmSync(folder, { recursive: true })),
-    );
+    const [app, id] = [open(url), randomUUID()];
+    const service = serviceOn(app.store, { instanceUrl: await nobody() });
+    t.after(() => service.stop().then(app.close));
     await app.connect?.();
     const second = service.joining("ledger");
     const asCaller = (work: () => unknown) => rehearseJoining([second], (caller) => caller.transaction(work));

@@ -31,9 +31,20 @@ import { SequelizeStore } from "concordat-sdk/sequelize";
 import { rehearseJoining } from "concordat-sdk/testing";
 import { Pool, type PoolClient } from "pg";
 import { Sequelize } from "sequelize";
-import { nobody, pool, recorder, rows, until, url, withEmptyDatabase, withOrders } from "./database.js";
+import {
+  folder,
+  nobody,
+  pool,
+  recorder,
+  rows,
+  secretFile,
+  until,
+  url,
+  withEmptyDatabase,
+  withOrders,
+} from "./database.js";
 import { PrismaClient } from "./generated/client.js";
-import { folder, secretFile, type Task, joinedFetch, tenants, serviceOn, replica, transaction } from "./replicas.js";
+import { type Task, joinedFetch, tenants, serviceOn, replica, transaction } from "./replicas.js";
 import { databaseOf } from "./scene_handlers.js";
 import { APPLICATIONS, transactionOptions } from "./scene_stores.js";
 

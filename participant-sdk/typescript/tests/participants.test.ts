@@ -31,14 +31,14 @@ import { Pool, type PoolClient } from "pg";
 import { Registry } from "prom-client";
 import { DataSource } from "typeorm";
 import { z } from "zod";
-import { connectionWait, pool, recorder, rows, until, url, withOrders } from "./database.js";
+import { AUTHORIZED, connectionWait, pool, recorder, rows, secretFile, until, url, withOrders } from "./database.js";
 
 const store = new PgStore(pool);
 const ORDER = { order: "A-1", quantity: 1 };
 const PLACE = "INSERT INTO orders VALUES ($1, $2)";
 
 function serviceWith(work: (client: PoolClient, payload: any) => unknown, options: ParticipantOptions = {}) {
-  return new Participants(store, { log: recorder(), ...options }).on("orders", work);
+  return new Participants(store, { log: recorder(), secretFile, ...options }).on("orders", work);
 }
 const place = (client: PoolClient, { order, quantity }: typeof ORDER) =>
   client.query(PLACE, [order, quantity]).then(() => {});
@@ -110,7 +110,7 @@ test("a long integer arrives exactly, or is refused before the work", async () =
     const body = `{"operation": "commit-one-phase", "epoch": 1, "participant": "${participant}", "payload": ${payload}}`;
     const path = `/${randomUUID()}/${branch}/commit-one-phase`;
     let reply = { status: 0, body: "" };
-    await until(async () => (reply = await service.serve("POST", path, {}, parse(body))).status !== 503);
+    await until(async () => (reply = await service.serve("POST", path, AUTHORIZED, parse(body))).status !== 503);
     return reply.body;
   }
   const id = 9007199254740993n;
@@ -261,6 +261,7 @@ test("batches need the option, and their calls run outside the request", async (
     const service = serviceWith(() => tenants.getStore() ?? "none", options);
     const request = new Request("http://shop/v1/branches/batch", {
       method: "POST",
+      headers: AUTHORIZED,
       body: JSON.stringify({ requests }),
     });
     const response = await tenants.run("acme", () => service.fetch(request));
@@ -272,7 +273,7 @@ test("batches need the option, and their calls run outside the request", async (
   assert.deepEqual(await post({ batches: true }), [200, "requests", "none"]);
 });
 
-test("an empty secret admits no call, and no secret gets a warning", async () => {
+test("an empty secret admits no call, and a small pool gets a warning", async () => {
   const folder = mkdtempSync(join(tmpdir(), "secret-"));
   writeFileSync(join(folder, "empty"), "\n");
   for (const secretFile of ["", join(folder, "empty")]) {
@@ -292,7 +293,7 @@ test("an empty secret admits no call, and no secret gets a warning", async () =>
   service.start();
   assert.equal(await service.problem(), undefined);
   await service.stop();
-  assert.match(log.lines.join("\n"), /^.*any client that reaches.*\n.*with a pool of 1.*$/);
+  assert.match(log.lines.join("\n"), /^.*with a pool of 1.*$/);
 });
 
 test("readiness names autocommit, and another kind of database", async () => {

@@ -17,7 +17,7 @@ import { Pool } from "pg";
 import postgres from "postgres";
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource } from "typeorm";
-import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { AUTHORIZED, pool, recorder, rows, secretFile, url, withOrders } from "./database.js";
 import { PrismaClient } from "./generated/client.js";
 import { assertRefuses, without } from "./lost_hooks.js";
 import { transactionOptions } from "./scene_stores.js";
@@ -49,7 +49,10 @@ test("an extended client of Prisma works, and so does an object with only the de
   const facade: any = Object.fromEntries(methods.map((name) => [name, prisma[name].bind(prisma)]));
   for (const client of [prisma.$extends({}), facade]) {
     const log = recorder();
-    const service = new Participants(new PrismaStore(client, { timeout: 60_000 }), { log }).on("orders", () => 1);
+    const service = new Participants(new PrismaStore(client, { timeout: 60_000 }), { log, secretFile }).on(
+      "orders",
+      () => 1,
+    );
     t.after(() => service.stop());
     service.start();
     assert.equal(await service.problem(), undefined);
@@ -117,8 +120,8 @@ test("a service that lacks a hook still ends the branches of its predecessor", (
     before.on("orders", (client) => client.query("INSERT INTO orders VALUES ('a', 1)"));
     const { xid } = await new Rehearsal(before).prepare("orders", null);
     await before.stop();
-    const after = new Participants(new PrismaStore(without(newPrisma(), "_request")));
+    const after = new Participants(new PrismaStore(without(newPrisma(), "_request")), { secretFile });
     t.after(() => after.stop());
-    await after.serve("POST", `/v1/branches/${xid}/0/commit`, {}, '{"operation": "commit", "epoch": 1}');
+    await after.serve("POST", `/v1/branches/${xid}/0/commit`, AUTHORIZED, '{"operation": "commit", "epoch": 1}');
     assert.deepEqual(await rows(), [["a", 1]]);
   }));

@@ -1,11 +1,9 @@
 // Replicas with `instanceUrl` whose endpoint runs functions of the test.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { type TestContext } from "node:test";
 import {
   Participants,
@@ -17,12 +15,7 @@ import {
 } from "concordat-sdk";
 import { rehearseJoining } from "concordat-sdk/testing";
 import express from "express";
-import { recorder } from "./database.js";
-
-export const folder = mkdtempSync(`${tmpdir()}/concordat-`);
-export const secretFile = `${folder}/secret`;
-writeFileSync(secretFile, "0123456789abcdef\n");
-process.once("exit", () => rmSync(folder, { recursive: true }));
+import { recorder, secretFile } from "./database.js";
 
 export type Task = () => unknown;
 type Layout = { certificate?: object; isParserFirst?: true; guard?: Task; endpoint?: EndpointOptions };

@@ -12,11 +12,7 @@ const MOST_CALLS = 256; // in one batch, and unfinished of each kind in all batc
 const PATIENCE = 50;
 const LONGEST_PATIENCE = 500;
 const WORK = /\/(prepare|commit-one-phase)$/;
-const ROUTE = /(?:^|\/branches)\/batch$/;
 const STILL_RUNNING = reply(500, "still running"); // 503 would say that a step or a decision has no effect
-
-/** @param {string} method @param {string} path */
-const isBatch = (method, path) => method === "POST" && ROUTE.test(path.split("?")[0] ?? "");
 
 /** @param {any} content text, bytes, or what a framework has parsed */
 function requestsIn(content) {
@@ -113,4 +109,3 @@ class Batches {
 }
 
 exports.Batches = Batches;
-exports.isBatch = isBatch;

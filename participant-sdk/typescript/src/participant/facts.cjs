@@ -8,15 +8,11 @@ const { settlesWithin } = require("../shared/waiting.cjs");
 /** @import { Database } from "./database.cjs" */
 /** @import { ParticipantOptions, Reply } from "../index.cjs" */
 
-const ROUTE = /(?:^|\/branches)\/facts$/;
 const LONGEST_WAIT = 3000;
 const PROBE_WAIT = 2000;
 const LATE = { problem: "the database has not answered within 3 s: check the server and its connections" };
 const MISSING =
   "concordat_facts() is missing or not granted: run `concordat schema apply --database URL --grant service=ROLE`";
-
-/** The application may have removed the prefix of the path. @param {string} method @param {string} path */
-const asksForFacts = (method, path) => method === "GET" && ROUTE.test(path.split("?")[0] ?? "");
 
 /** Requests share the read that is under way, so a silent database costs one connection for decisions. */
 class Facts {
@@ -29,15 +25,14 @@ class Facts {
   #open;
 
   /** @param {Database} database @param {ParticipantOptions} options */
-  constructor(database, { strict, secretFile, groups, tls, url }) {
+  constructor(database, { strict, groups, tls, url }) {
     this.#registers = Boolean(url);
     this.#tls = tls;
     this.#database = database;
-    const hasSecret = (secretFile ?? undefined) !== undefined;
     this.#service = {
       library: "typescript",
       strict: Boolean(strict),
-      has_secret: hasSecret,
+      has_secret: true,
       groups: groups?.length || 1,
     };
   }
@@ -69,7 +64,6 @@ class Facts {
   async #probe(urls) {
     /** @type {Record<string, string>} */
     const errors = {};
-    if (!this.#service.has_secret) return errors; // any caller could use the service to explore its network
     const probes = urls
       .split(" ")
       .filter(Boolean)
@@ -97,4 +91,3 @@ class Facts {
 }
 
 exports.Facts = Facts;
-exports.asksForFacts = asksForFacts;

@@ -19,9 +19,19 @@ const { isObject } = require("../shared/json.cjs");
  */
 
 const ORDERS = ["prepare", "commit", "abort", "commit-one-phase", "learn", "seal", "pre-commit"];
-const ROUTE = new RegExp(
-  `/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${ORDERS.join("|")}|ballots/promise|ballots/accept))?$`,
-);
+const BALLOTS = ["ballots/promise", "ballots/accept"];
+const OF_BRANCH = [...ORDERS, ...BALLOTS]; // and "status", whose path ends with the branch
+const OF_SERVICE = new Map([
+  ["facts", "GET"],
+  ["batch", "POST"],
+]);
+/**
+ * The only routes that need no secret, which other participants do not know. They show the transaction's capability,
+ * which the database compares.
+ */
+const OF_PEERS = ["status", ...BALLOTS];
+const ROUTE = new RegExp(`/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${OF_BRANCH.join("|")}))?$`);
+const SERVICE_ROUTE = /(?:^|\/branches)\/([a-z]+)$/;
 const LONGEST_BODY = 1 << 20;
 
 /** @param {number} status @param {string} reason @param {object} [more] @returns {Reply} */
@@ -35,6 +45,19 @@ const isVote = ({ operation, body }) => operation === "prepare" && body.joined =
 
 /** @param {Call} call */
 const isWork = (call) => (call.operation === "prepare" && !isVote(call)) || call.operation === "commit-one-phase";
+
+/**
+ * Returns the name of a request's route, or undefined. The application may have removed the prefix of the path.
+ * @param {string} method
+ * @param {string} target
+ */
+function routeOf(method, target) {
+  const [path = ""] = target.split("?");
+  const [isOfBranch, , , operation = "status"] = ROUTE.exec(path) ?? [];
+  if (isOfBranch) return operation;
+  const [, name = ""] = SERVICE_ROUTE.exec(path) ?? [];
+  return OF_SERVICE.get(name) === method ? name : undefined;
+}
 
 /**
  * @param {string} method
@@ -101,6 +124,9 @@ async function readStream(stream) {
   return size > LONGEST_BODY ? undefined : Buffer.concat(parts);
 }
 
+exports.OF_BRANCH = OF_BRANCH;
+exports.OF_PEERS = OF_PEERS;
+exports.OF_SERVICE = OF_SERVICE;
 exports.STILL_PREPARING = STILL_PREPARING;
 exports.checkIntegers = checkIntegers;
 exports.isVote = isVote;
@@ -109,3 +135,4 @@ exports.readBody = readBody;
 exports.readRoute = readRoute;
 exports.readStream = readStream;
 exports.reply = reply;
+exports.routeOf = routeOf;

@@ -91,17 +91,20 @@ class Recovery {
     return [...this.#registrations.values()].flatMap((one) => one.failure ?? []);
   }
 
+  drawnSecrets() {
+    return [...this.#registrations.values()].flatMap((one) => one.secrets());
+  }
+
   #addRegistrations() {
-    if (!this.#options.url) return;
+    const { url, secretFile } = this.#options;
+    if (!url) return;
+    const options = { url, token: this.#settings.token, wantsSecret: (secretFile ?? undefined) === undefined };
     const { functions } = this.#protocol;
     for (const { name: group, coordinators } of this.#groups)
       for (const name of [...functions.names(), ...functions.joined]) {
         const subject = group ? `${name} in the group ${group}` : name;
         if (coordinators.length > 0 && !this.#registrations.has(subject))
-          this.#registrations.set(
-            subject,
-            new Registration(name, { url: this.#options.url, token: this.#settings.token }, coordinators),
-          );
+          this.#registrations.set(subject, new Registration(name, options, coordinators));
       }
   }
 

@@ -1,12 +1,15 @@
 // Registers a participant, and checks from then on that the group still knows it.
 const { databaseHeader } = require("../participant/identity.cjs");
+const { REMEDY } = require("../participant/secret.cjs");
 
 /** @import { Inquiry } from "./inquiry.cjs" */
 /** @import { Token } from "../shared/token.cjs" */
 
-/** @typedef {{ url: string | undefined, token: Token }} Options */
+/** @typedef {{ url: string | undefined, token: Token, wantsSecret: boolean }} Options */
 
 const LONGEST_PAUSE = 5; // polls between two attempts
+const MOST_SECRETS = 256; // that failed attempts may add up to
+const NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secretFile";
 const UNSPECIFIED = /^(0\.0\.0\.0|\[::\])$/;
 const THIS_MACHINE = /^(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/;
 
@@ -37,6 +40,8 @@ class Registration {
   #name;
   #options;
   #coordinators;
+  /** One for each shard. @type {string[]} */
+  #secrets = [];
   #isRegistered = false;
   #isRemoved = false;
   #pause = 1;
@@ -48,6 +53,10 @@ class Registration {
     this.#name = name;
     this.#options = options;
     this.#coordinators = coordinators;
+  }
+
+  secrets() {
+    return this.#secrets;
   }
 
   /** Call it once in each poll. */
@@ -62,7 +71,8 @@ class Registration {
   /** @param {Inquiry["request"]} request @param {string} ids of the database */
   async attempt(request, ids) {
     const headers = { ...this.#options.token.header(), ...databaseHeader(ids) };
-    const body = JSON.stringify({ base_url: this.#options.url });
+    const { wantsSecret } = this.#options;
+    const body = JSON.stringify({ base_url: this.#options.url, ...(wantsSecret && { wants_secret: true }) });
     let why = "";
     let refusal = "";
     let status = 0; // of the refusal, or else of any answer
@@ -70,9 +80,12 @@ class Registration {
     for (const coordinator of this.#coordinators) {
       const url = `${coordinator}/v1/participants/${this.#name}`;
       const response = await request("PUT", this.#isRegistered ? `${url}?renew=true` : url, headers, body);
-      if (response.status >= 200 && response.status < 300) {
+      const isAccepted = response.status >= 200 && response.status < 300;
+      this.#takeSecrets(response.body.secrets, isAccepted);
+      if (isAccepted) {
         this.#isRegistered = true;
-        this.problem = this.failure = undefined;
+        this.problem = this.#lacksSecret() ? `${this.#name} ${NO_SECRET}` : undefined;
+        this.failure = undefined;
         return;
       }
       if (this.#isRegistered && response.body.code === "participant-not-found") {
@@ -87,14 +100,40 @@ class Registration {
       }
       status ||= response.status;
       if (response.body.code === "database-mismatch") isKnown = false; // another database has the name
-      // an operator may have registered the participant
-      if (response.status === 403 && !isKnown) isKnown = (await request("GET", url, headers)).status === 200;
+      // An operator may have registered the participant, but only a registration brings a secret.
+      if (response.status === 403 && !isKnown && !wantsSecret)
+        isKnown = (await request("GET", url, headers)).status === 200;
     }
     this.failure = { status, error: String(refusal || why) };
-    this.problem = refusal && !isKnown ? `${this.#name} is not registered: ${refusal}` : undefined;
+    this.problem = refusal ? this.#problemAfter(status, refusal, isKnown) : undefined;
     throw new Error(
       `no coordinator ${this.#isRegistered ? "renews" : "registers"} this participant: ${refusal || why}`,
     );
+  }
+
+  #lacksSecret() {
+    return this.#options.wantsSecret && this.#secrets.length === 0;
+  }
+
+  /**
+   * A success names the secrets of all shards. A failure may lack those of the shards that are down.
+   * @param {unknown} listed
+   * @param {boolean} isAccepted
+   */
+  #takeSecrets(listed, isAccepted) {
+    const drawn = Array.isArray(listed) ? listed.filter((one) => one && typeof one === "string") : [];
+    if (drawn.length === 0) return;
+    this.#secrets = isAccepted ? drawn : [...new Set([...drawn, ...this.#secrets])].slice(0, MOST_SECRETS);
+  }
+
+  /** @param {number} status @param {string} refusal @param {boolean} isKnown */
+  #problemAfter(status, refusal, isKnown) {
+    // A node of 0.9.0 rejects wants_secret with 400.
+    if (this.#lacksSecret() && (isKnown || status === 400)) return `${this.#name} ${NO_SECRET} (${refusal})`;
+    if (isKnown) return undefined;
+    const problem = `${this.#name} is not registered: ${refusal}`;
+    if (!this.#options.wantsSecret || status !== 403) return problem;
+    return `${problem}. If an operator registers the name, the service needs secretFile: ${REMEDY}`;
   }
 }
 
