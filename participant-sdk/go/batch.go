@@ -42,15 +42,7 @@ type placedAnswer struct {
 	text     string
 }
 
-func isBatch(request *http.Request) bool {
-	path := request.URL.Path
-	return request.Method == http.MethodPost && (path == "/batch" || strings.HasSuffix(path, "/branches/batch"))
-}
-
 func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http.Request) ([]batchedRequest, error) {
-	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
-		return nil, err
-	}
 	if err := p.identity.Check(response, request); err != nil {
 		return nil, err
 	}
@@ -74,7 +66,7 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *http.Request) (int, string) {
 	requests, err := p.readBatch(response, request)
 	if err != nil {
-		return p.answerCall(request.Context(), &participant.Call{Operation: "batch"}, err)
+		return p.answerCall(request.Context(), &participant.Call{Operation: participant.BatchOperation}, err)
 	}
 	calls := make([]batchedCall, len(requests))
 	for position, one := range requests {
@@ -112,7 +104,7 @@ func (p *Participants[Tx]) readBatched(request batchedRequest) batchedCall {
 	for name, value := range request.Headers {
 		header.Set(name, value)
 	}
-	c, err := participant.ParsePath(http.MethodPost, request.Path, header)
+	c, err := participant.ParsePath(http.MethodPost, request.Path, header, false)
 	if err == nil {
 		err = participant.ParseBody(c, []byte(request.Body))
 	}
@@ -138,7 +130,8 @@ func (p *Participants[Tx]) answerBatched(c batchedCall) (answer string) {
 	ctx := context.Background()
 	defer func() { // net/http recovers only on its own goroutine
 		if value := recover(); value != nil {
-			_, answer = p.answerCall(ctx, &participant.Call{Operation: "batch"}, fmt.Errorf("panic: %v", value))
+			batch := &participant.Call{Operation: participant.BatchOperation}
+			_, answer = p.answerCall(ctx, batch, fmt.Errorf("panic: %v", value))
 		}
 	}()
 	defer p.batched.Add(-1)

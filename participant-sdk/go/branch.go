@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -52,9 +53,6 @@ func CurrentBranch(ctx context.Context) *ActiveBranch {
 
 // Header returns a header of the coordinator's call, or "". The metadata of a transaction arrives in headers.
 func (b *ActiveBranch) Header(name string) string {
-	if http.CanonicalHeaderKey(name) == "Authorization" {
-		return ""
-	}
 	return b.header.Get(name)
 }
 
@@ -133,7 +131,9 @@ func markSavepoint(ctx context.Context) (drop func()) { return CurrentBranch(ctx
 
 // describe returns what the participant's function may know of the call.
 func describe(c *participant.Call, name string) *ActiveBranch {
-	branch := &ActiveBranch{XID: c.XID, Number: c.Branch, Participant: name, header: c.Header}
+	branch := &ActiveBranch{XID: c.XID, Number: c.Branch, Participant: name, header: maps.Clone(c.Header)}
+	branch.header.Del("Authorization")
+	branch.header.Del(participant.SecretHeader)
 	branch.IsUndo = c.Undo() != nil
 	branch.IsStep = !branch.IsUndo && c.Header.Get("Concordat-Results") != ""
 	var members map[string]json.RawMessage

@@ -29,7 +29,7 @@ type Options struct {
 	// a pool that was opened with [Driver] or [WatchPgx].
 	InstanceURL string
 	// SecretFile names a file with the output of `concordat participant secret NAME`, one secret a line. Without it,
-	// any client that reaches the service can commit and abort.
+	// the service gets a secret from its cluster when it registers. So a service without URL needs the file.
 	SecretFile string
 	// Token authenticates the service at coordinators that have an access file.
 	Token string
@@ -97,7 +97,7 @@ func (o Options) allGroups() groupList {
 
 func (o Options) facts() participant.ServiceFacts {
 	return participant.ServiceFacts{
-		Library: "go", Strict: o.Strict, HasSecret: o.SecretFile != "", Groups: len(o.allGroups()),
+		Library: "go", Strict: o.Strict, HasSecret: true, Groups: len(o.allGroups()),
 	}
 }
 

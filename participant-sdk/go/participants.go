@@ -138,7 +138,8 @@ func (p *Participants[Tx]) On(name string, work Func[Tx]) *Participants[Tx] {
 func (p *Participants[Tx]) addRegistration(name string) {
 	for _, group := range p.groups.list {
 		if p.options.URL != "" && len(shared.URLsOf(group.Coordinators)) > 0 {
-			one := participant.NewRegistration(name, group.Name, group.Coordinators, p.options.URL, p.token)
+			wantsSecret := p.options.SecretFile == ""
+			one := participant.NewRegistration(name, group.Name, group.Coordinators, p.options.URL, p.token, wantsSecret)
 			p.registrations = append(p.registrations, one)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 )
 
@@ -23,10 +24,13 @@ func (p *Participants[Tx]) Ready(response http.ResponseWriter, request *http.Req
 }
 
 // Problem returns nil if the service can take part in transactions. Otherwise the error says what is wrong with the
-// database, the store, the secret file or the registration, and how to correct it.
+// database, the store, the secret or the registration, and how to correct it.
 func (p *Participants[Tx]) Problem(ctx context.Context) error {
 	if err := p.problemOfInstallation(ctx); err != nil || !p.isStarted.Load() {
 		return err
+	}
+	if p.lacksSecretFile() {
+		return participant.ErrNeedsSecretFile
 	}
 	if p.protocol.metrics.HasBranchesInDoubt() { // their outcomes must reach the service
 		return nil
@@ -37,6 +41,12 @@ func (p *Participants[Tx]) Problem(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// lacksSecretFile is true if the service has participants, and no way to authenticate their coordinators.
+func (p *Participants[Tx]) lacksSecretFile() bool {
+	hasParticipants := len(p.protocol.names) > 0 || p.options.Name != ""
+	return hasParticipants && p.options.SecretFile == "" && len(p.registrations) == 0
 }
 
 func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
@@ -84,14 +94,14 @@ func (p *Participants[Tx]) logProblem(ctx context.Context) {
 	if problem := p.problemOfInstallation(ctx); problem != nil && ctx.Err() == nil {
 		p.options.Log.Error("concordat: " + problem.Error())
 	}
+	if p.lacksSecretFile() {
+		p.options.Log.Error("concordat: " + participant.ErrNeedsSecretFile.Error())
+	}
 }
 
 // logWarnings names settings with which the service works, but not well.
 func (p *Participants[Tx]) logWarnings() {
 	log := p.options.Log
-	if p.options.SecretFile == "" {
-		log.Warn("concordat: any client that reaches this service can commit and abort: set Options.SecretFile")
-	}
 	connections := connectionsOf(p.protocol.store)
 	cannotPin := p.lender == nil || p.lender.Spare() == 0 && adapters.IsTooSmallToPin(connections)
 	if cannotPin && !p.hasSecondPool && p.mysqlDecisions == nil {

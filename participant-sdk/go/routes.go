@@ -2,14 +2,11 @@ package concordat
 
 import (
 	"context"
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,17 +17,7 @@ import (
 
 // ServeHTTP answers the calls of coordinators and other participants below /v1/branches/.
 func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http.Request) {
-	var status int
-	var answer string
-	if p.options.Batches && isBatch(request) {
-		status, answer = p.answerBatch(response, request)
-	} else if participant.AsksForFacts(request) {
-		status, answer = p.answerFacts(request)
-	} else {
-		c, err := p.readCall(response, request)
-		// A coordinator that gives up must not interrupt PREPARE TRANSACTION: the driver would close the connection.
-		status, answer = p.answerCall(context.WithoutCancel(request.Context()), c, err)
-	}
+	status, answer := p.answerRequest(response, request)
 	if p.options.Batches {
 		response.Header().Set("Concordat-Batch", "requests")
 		response.Header().Set("Concordat-Batch-Prepares", "1")
@@ -41,11 +28,22 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 	_, _ = io.WriteString(response, answer)
 }
 
-func (p *Participants[Tx]) answerFacts(request *http.Request) (status int, answer string) {
-	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
-		return p.answerCall(request.Context(), &participant.Call{Operation: "facts"}, err)
+func (p *Participants[Tx]) answerRequest(response http.ResponseWriter, request *http.Request) (int, string) {
+	c, err := participant.ParsePath(request.Method, request.URL.Path, request.Header, p.options.Batches)
+	if err == nil && !c.IsOfPeer {
+		err = participant.Authenticate(request.Header, p.options.SecretFile, p.registrations)
 	}
-	return http.StatusOK, p.facts.Answer(request, p.registrations)
+	switch {
+	case err != nil:
+	case c.Operation == participant.BatchOperation:
+		return p.answerBatch(response, request)
+	case c.Operation == participant.FactsOperation:
+		return http.StatusOK, p.facts.Answer(request, p.registrations)
+	default:
+		err = p.readCall(c, response, request)
+	}
+	// A coordinator that gives up must not interrupt PREPARE TRANSACTION: the driver would close the connection.
+	return p.answerCall(context.WithoutCancel(request.Context()), c, err)
 }
 
 // answerCall carries a call out, unless reading it has failed with err.
@@ -84,50 +82,20 @@ func (p *Participants[Tx]) answerError(
 	return failure
 }
 
-// readCall checks the request. It returns a call with each error that is no HTTPError.
-func (p *Participants[Tx]) readCall(response http.ResponseWriter, request *http.Request) (*participant.Call, error) {
-	c, err := participant.ParsePath(request.Method, request.URL.Path, request.Header)
-	if err != nil {
-		return nil, err
-	}
-	// Other participants do not know the secret. They show the capability, which the database compares.
-	if slices.Contains(participant.Orders, c.Operation) {
-		if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
-			return c, err
-		}
-	}
+// readCall checks the database that the request names, and reads its body into the call.
+func (p *Participants[Tx]) readCall(c *participant.Call, response http.ResponseWriter, request *http.Request) error {
 	if err := p.identity.Check(response, request); err != nil {
-		return nil, err
+		return err
 	}
 	body, err := participant.ReadBody(response, request)
 	if err != nil {
-		return nil, err
-	}
-	return c, participant.ParseBody(c, body)
-}
-
-// secrets reads the secret file each time, so that a secret can be replaced without a restart.
-func (p *Participants[Tx]) secrets() ([]string, error) {
-	if p.options.SecretFile == "" {
-		return nil, nil
-	}
-	text, err := os.ReadFile(p.options.SecretFile)
-	return strings.Fields(string(text)), err
-}
-
-func (p *Participants[Tx]) authenticate(authorization string) error {
-	secrets, err := p.secrets()
-	if err != nil || p.options.SecretFile == "" {
 		return err
 	}
-	matches := 0
-	for _, secret := range secrets {
-		matches |= subtle.ConstantTimeCompare([]byte("Bearer "+secret), []byte(authorization))
-	}
-	if matches == 0 {
-		return participant.HTTPError{Status: http.StatusUnauthorized, Reason: "the secret is missing or wrong"}
-	}
-	return nil
+	return participant.ParseBody(c, body)
+}
+
+func (p *Participants[Tx]) secrets() ([]string, error) {
+	return participant.ReadSecrets(p.options.SecretFile)
 }
 
 // CarryOut performs a coordinator's call without HTTP and without the secret, for the package concordattest.

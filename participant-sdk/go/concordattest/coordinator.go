@@ -2,12 +2,14 @@ package concordattest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
 )
 
 // Younger branches may belong to the tests of another package, which run at the same time.
@@ -23,10 +25,11 @@ type Coordinator struct {
 }
 
 // New returns a coordinator for the test. The service need not be started. New fails the test if the service has a
-// [concordat.Participants.Problem]. It aborts the branches that a killed test has left more than a minute ago.
+// [concordat.Participants.Problem], except that it needs no secret file. It aborts the branches that a killed test has
+// left more than a minute ago.
 func New[Tx any](t testing.TB, service *concordat.Participants[Tx]) *Coordinator {
 	t.Helper()
-	if err := service.Problem(t.Context()); err != nil {
+	if err := service.Problem(t.Context()); err != nil && !errors.Is(err, participant.ErrNeedsSecretFile) {
 		t.Fatalf("concordattest: %v", err)
 	}
 	abandoned, err := service.InDoubt(t.Context(), abandonedAfter)

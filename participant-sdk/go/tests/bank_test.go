@@ -18,6 +18,7 @@ func TestTheBankInstallsItsTablesAndStopsAfterItsBranches(t *testing.T) {
 	url, address := bareDatabase(t), nobody()
 	bank := exec.CommandContext(t.Context(), exampleProgram(t, "bank"))
 	bank.Env = []string{"DATABASE_URL=" + url, "PORT=" + address[strings.LastIndex(address, ":")+1:]}
+	bank.Env = append(bank.Env, "CONCORDAT_SECRET_FILE="+secretFile(t))
 	bank.Stderr = os.Stderr
 	must(t, bank.Start())
 	eventually(t, "the bank is ready", func() bool {
@@ -28,7 +29,9 @@ func TestTheBankInstallsItsTablesAndStopsAfterItsBranches(t *testing.T) {
 		body := fmt.Sprintf(`{"operation": %q, "epoch": 1, "payload": {"account": %q, "amount": -30}}`,
 			operation, account)
 		path := "/v1/branches/" + xid + "/0/" + operation
-		response, err := http.Post(address+path, "application/json", strings.NewReader(body))
+		request, err := http.NewRequest(http.MethodPost, address+path, strings.NewReader(body))
+		must(t, err)
+		response, err := http.DefaultClient.Do(asCoordinator(request))
 		must(t, err)
 		defer response.Body.Close()
 		answer, err := io.ReadAll(response.Body)
@@ -42,7 +45,7 @@ func TestTheBankInstallsItsTablesAndStopsAfterItsBranches(t *testing.T) {
 	must(t, err)
 	defer endless.Close()
 	must(t, errorOf(io.WriteString(endless, "POST /v1/branches/x/0/abort HTTP/1.1\r\nHost: bank\r\n"+
-		"Content-Length: 2\r\nExpect: 100-continue\r\n\r\n")))
+		"Authorization: Bearer "+fileSecret+"\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n")))
 	must(t, errorOf(endless.Read(make([]byte, 1))))
 	must(t, bank.Process.Signal(syscall.SIGTERM))
 	eventually(t, "the bank puts new work off", func() bool {

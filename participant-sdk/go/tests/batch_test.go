@@ -25,8 +25,8 @@ func postBatch(t *testing.T, service http.Handler) *httptest.ResponseRecorder {
 	body, err := json.Marshal(map[string]any{"requests": []any{step}})
 	must(t, err)
 	ctx, response := context.WithValue(t.Context(), tenantKey{}, "acme"), httptest.NewRecorder()
-	service.ServeHTTP(response,
-		httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/branches/batch", strings.NewReader(string(body))))
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/branches/batch", strings.NewReader(string(body)))
+	service.ServeHTTP(response, asCoordinator(request))
 	return response
 }
 
@@ -40,7 +40,8 @@ func TestBatchesNeedTheOptionAndRunOutsideTheirRequest(t *testing.T) {
 	equal(t, response.Code, http.StatusNotFound)
 	equal(t, response.Header().Get("Concordat-Batch"), "")
 
-	postBatch(t, newService(concordat.SQL(db), concordat.Options{Batches: true}).On("orders", work))
+	options := concordat.Options{Batches: true, SecretFile: secretFile(t)}
+	postBatch(t, newService(concordat.SQL(db), options).On("orders", work))
 	equal(t, placed(t, db), []string{"A-1 1"})
 	equal(t, tenants, []any{nil})
 }
@@ -52,7 +53,8 @@ func TestAPanicInABatchDoesNotEndTheProcess(t *testing.T) {
 		}
 		return ctx
 	}}
-	service := newService(concordat.SQL(database(t)), concordat.Options{Batches: true, Propagator: broken})
+	options := concordat.Options{Batches: true, Propagator: broken, SecretFile: secretFile(t)}
+	service := newService(concordat.SQL(database(t)), options)
 	var batch struct{ Answers []struct{ Status int } }
 	must(t, json.Unmarshal(postBatch(t, service).Body.Bytes(), &batch))
 	equal(t, batch.Answers, []struct{ Status int }{{http.StatusInternalServerError}})

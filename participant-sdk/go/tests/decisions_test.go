@@ -40,7 +40,7 @@ func hold(t *testing.T, pool *sql.DB, count int) {
 func TestOnePinnedConnectionServesAllDecisionsAtAFullPool(t *testing.T) {
 	db, pool := database(t), open(t, databaseURL(t)+named)
 	pool.SetMaxOpenConns(3)
-	service := newService(concordat.SQL(pool), concordat.Options{})
+	service := newService(concordat.SQL(pool), concordat.Options{SecretFile: secretFile(t)})
 	branch := started(t, service)
 	column(t, db, "SELECT pg_terminate_backend(pid) FROM ("+namedSessions+") named")
 	eventually(t, "the sessions have ended", func() bool { return column(t, db, namedSessions) == nil })

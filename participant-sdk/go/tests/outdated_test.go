@@ -37,6 +37,7 @@ func refusesUntil(t *testing.T, r remedy, refusesBranches bool, connect func() *
 	ctx, runs := t.Context(), 0
 	count := func(context.Context, *sql.Tx) error { runs++; return nil }
 	options, _ := logged()
+	options.SecretFile = secretFile(t)
 	pool := connect()
 	must(t, pool.Ping()) // this session begins with the old privileges
 	service := newService(concordat.SQL(pool), options).WithDecisionPool(concordat.SQL(connect())).

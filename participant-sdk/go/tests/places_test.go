@@ -143,11 +143,12 @@ func TestOnlyTheSamePrepareWaitsForTheFirst(t *testing.T) {
 
 func TestNoCallPassesASinglePlace(t *testing.T) {
 	db, holder := database(t), rand.Text()
-	service := newService(concordat.SQL(db), concordat.Options{MaxPrepares: 1, MaxQueued: -1})
+	service := newService(concordat.SQL(db), concordat.Options{MaxPrepares: 1, MaxQueued: -1, SecretFile: secretFile(t)})
 	send := func(operation, xid, branch string) int {
 		response := httptest.NewRecorder()
 		body := strings.NewReader(`{"operation": "` + operation + `", "epoch": 1, "payload": "` + xid + `"}`)
-		service.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/"+xid+"/"+branch+"/"+operation, body))
+		request := httptest.NewRequest(http.MethodPost, "/"+xid+"/"+branch+"/"+operation, body)
+		service.ServeHTTP(response, asCoordinator(request))
 		return response.Code
 	}
 	service.On("p", concordat.Work(func(_ context.Context, _ *sql.Tx, xid string) error {

@@ -78,10 +78,10 @@ func TestStartWarnsOnce(t *testing.T) {
 	warnings := func(store concordat.Store[*sql.Tx]) []int {
 		options, log := logged()
 		newService(store, options).Start().Start().Stop()
-		return []int{log.count("set Options.SecretFile"), log.count("pool is so small"), log.count("WithDecisionPool")}
+		return []int{log.count("pool is so small"), log.count("WithDecisionPool")}
 	}
-	equal(t, warnings(concordat.SQL(db)), []int{1, 1, 1})
-	equal(t, warnings(ownStore{db}), []int{1, 0, 1})
+	equal(t, warnings(concordat.SQL(db)), []int{1, 1})
+	equal(t, warnings(ownStore{db}), []int{0, 1})
 	db.SetMaxOpenConns(4)
-	equal(t, warnings(concordat.SQL(db)), []int{1, 0, 0})
+	equal(t, warnings(concordat.SQL(db)), []int{0, 0})
 }

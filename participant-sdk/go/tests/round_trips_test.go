@@ -212,7 +212,8 @@ func TestOpenRowsRefuseABareTransaction(t *testing.T) {
 func TestABatchSharesItsRecord(t *testing.T) {
 	db, xid, pool := database(t), rand.Text(), openTapped(t, nil, func(string) {})
 	work := concordat.Work(func(ctx context.Context, tx pgx.Tx, _ any) error { return insertPgx(ctx, tx, rand.Text()) })
-	service := newService(concordat.Pgx(pool), concordat.Options{Batches: true}).On("p", work).Start()
+	options := concordat.Options{Batches: true, SecretFile: secretFile(t)}
+	service := newService(concordat.Pgx(pool), options).On("p", work).Start()
 	defer service.Stop()
 	post := func(operation, expected string) {
 		var requests []string
@@ -222,7 +223,7 @@ func TestABatchSharesItsRecord(t *testing.T) {
 		}
 		eventually(t, "all calls are answered", func() bool {
 			response, body := httptest.NewRecorder(), `{"requests": [`+strings.Join(requests, ",")+`]}`
-			service.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/batch", strings.NewReader(body)))
+			service.ServeHTTP(response, asCoordinator(httptest.NewRequest(http.MethodPost, "/batch", strings.NewReader(body))))
 			return strings.Count(response.Body.String(), expected) == 6
 		})
 	}

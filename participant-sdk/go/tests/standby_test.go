@@ -82,7 +82,8 @@ func checkCancelledWaits[Tx any](t *testing.T, proxy *proxy, store, second conco
 		concordat.CurrentBranch(ctx).AfterCommit(func(context.Context) error { committed <- struct{}{}; return nil })
 		return work(ctx, tx, routine)
 	}
-	service := newService(store, concordat.Options{}).On("p", concordat.Work(work)).On("hooked", concordat.Work(hooked))
+	service := newService(store, concordat.Options{SecretFile: secretFile(t)}).
+		On("p", concordat.Work(work)).On("hooked", concordat.Work(hooked))
 	if second != nil {
 		service.WithDecisionPool(second)
 	}

@@ -1,40 +1,59 @@
 package tests
 
 import (
+	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/concordattest"
 )
 
 const bookings = "SELECT item FROM booking ORDER BY id"
 
 // trips runs the example of that name.
 type trips struct {
-	t             *testing.T
-	url, database string
-	db            *sql.DB
+	t                *testing.T
+	url, database    string
+	node, secretFile string
+	secret           string // of the program
+	db               *sql.DB
 }
 
 func newTrips(t *testing.T) trips {
 	url := bareDatabase(t)
-	example := trips{t, nobody(), url, open(t, url)}
+	clusterSecret := secretFile(t)
+	needsNode(t)
+	node := concordattest.NewDevNode(t, concordattest.DevNodeOptions{
+		Settings: map[string]string{"participants.secret_file": clusterSecret},
+	})
+	var secrets []string
+	for _, name := range []string{"trips", "rooms", "flights"} {
+		program := filepath.Join(filepath.Dir(os.Getenv("CONCORDATD")), "concordat")
+		secret, err := exec.Command(program, "participant", "secret", name, "--group-secret-file", clusterSecret).Output()
+		must(t, err)
+		secrets = append(secrets, strings.TrimSpace(string(secret)))
+	}
+	example := trips{t, nobody(), url, node.URL, writeFile(t, strings.Join(secrets, "\n")), secrets[0], open(t, url)}
 	must(t, errorOf(example.db.Exec(concordat.Schema())))
-	exchange(t, http.MethodPut, node(t)+"/v1/participants/trips", `{"base_url": "`+example.url+`/trips"}`)
+	exchange(t, http.MethodPut, node.URL+"/v1/participants/trips", `{"base_url": "`+example.url+`/trips"}`, nil)
 	return example
 }
 
 func (e trips) command(arguments ...string) *exec.Cmd {
 	command := exec.CommandContext(e.t.Context(), exampleProgram(e.t, "trips"), arguments...)
 	port := e.url[strings.LastIndex(e.url, ":")+1:]
-	command.Env = []string{"DATABASE_URL=" + e.database, "CONCORDAT_COORDINATORS=" + node(e.t), "PORT=" + port}
+	command.Env = []string{"DATABASE_URL=" + e.database, "CONCORDAT_COORDINATORS=" + e.node, "PORT=" + port}
+	command.Env = append(command.Env, "CONCORDAT_SECRET_FILE="+e.secretFile)
 	return command
 }
 
@@ -50,7 +69,7 @@ func (e trips) start(command *exec.Cmd) (kill func()) {
 func (e trips) call(xid, operation, order string) (answer map[string]any) {
 	body := `{"payload": {"timeout": "1h", "input": ` + order + `}}`
 	eventually(e.t, "the program answers", func() bool {
-		answer = exchange(e.t, http.MethodPost, e.url+"/trips/v1/branches/"+xid+"/0/"+operation, body)
+		answer = exchange(e.t, http.MethodPost, e.url+"/trips/v1/branches/"+xid+"/0/"+operation, body, bearer(e.secret))
 		reason, _ := answer["reason"].(string)
 		return answer["status"] != 503.0 || strings.Contains(reason, "waits until")
 	})
@@ -61,10 +80,11 @@ func (e trips) awaitBookings(count int) {
 	eventually(e.t, "the bookings are as expected", func() bool { return len(column(e.t, e.db, bookings)) == count })
 }
 
-func exchange(t *testing.T, method, url, body string) (answer map[string]any) {
+func exchange(t *testing.T, method, url, body string, header http.Header) (answer map[string]any) {
 	request, err := http.NewRequest(method, url, strings.NewReader(body))
 	must(t, err)
 	request.Close = true // the example is restarted
+	maps.Copy(request.Header, header)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(request)
 	must(t, err)
@@ -77,8 +97,8 @@ func TestAProgramEndsCompleteOrUndone(t *testing.T) {
 	const rome, waiting = `{"cities": ["Rome"]}`, `{"cities": ["Bern"], "cool_off": 3000}`
 	e := newTrips(t)
 	kill := e.start(e.command())
-	awaitParticipant(t, "rooms")
-	awaitParticipant(t, "flights")
+	awaitOK(t, e.node+"/v1/participants/rooms")
+	awaitOK(t, e.node+"/v1/participants/flights")
 	must(t, errorOf(e.db.Exec(`INSERT INTO sold_out VALUES ('day'), ('Oslo');
 		CREATE FUNCTION put_off() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER closed BEFORE INSERT ON booking
@@ -90,7 +110,7 @@ func TestAProgramEndsCompleteOrUndone(t *testing.T) {
 	killClient()
 	kill()
 	must(t, errorOf(e.db.Exec("DROP TRIGGER closed ON booking")))
-	kill = e.start(e.command())
+	e.start(e.command())
 	e.awaitBookings(2)
 	printed, err := e.command("trip-1", rome).Output()
 	must(t, err)
@@ -109,10 +129,15 @@ func TestAProgramEndsCompleteOrUndone(t *testing.T) {
 	e.awaitBookings(2)
 	equal(t, column(t, e.db, bookings), []string{"Rome", "night"})
 
-	kill()
-	guarded, secret := e.command(), filepath.Join(t.TempDir(), "secret")
-	must(t, os.WriteFile(secret, []byte("0123456789abcdef\n"), 0o600))
-	guarded.Env = append(guarded.Env, "CONCORDAT_SECRET_FILE="+secret)
-	e.start(guarded)
+	e.secret = "0123456789abcdef"
 	equal(t, e.call("trip-3", "commit-one-phase", rome)["status"], 401.0)
+}
+
+func TestTripsDoesNotServeWithoutASecretFile(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	command := exec.CommandContext(ctx, exampleProgram(t, "trips"))
+	command.Env = []string{"DATABASE_URL=" + databaseURL(t) + "_absent", "PORT=0"}
+	printed, _ := command.CombinedOutput()
+	contains(t, errors.New(string(printed)), "set CONCORDAT_SECRET_FILE")
 }

@@ -5,6 +5,7 @@
 //	trips XID ORDER    books a trip, such as {"cities": ["Rome", "Oslo"]}, and prints it
 //
 // Register the program once: concordat participant set trips --url http://127.0.0.1:$PORT/trips
+// CONCORDAT_SECRET_FILE names a file with the output of `concordat participant secret` for trips, rooms and flights.
 package main
 
 import (
@@ -70,6 +71,9 @@ func cancel(ctx context.Context, tx *sql.Tx, _ string, id int) error {
 }
 
 func serve(program Program[Order, Trip], address string) error {
+	if program.SecretFile == "" {
+		return errors.New("set CONCORDAT_SECRET_FILE: see `concordat participant secret --help`")
+	}
 	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ type Program[Input, Result any] struct {
 	Function func(context.Context, *concordat.Saga, Input) (Result, error)
 	// Client runs both sagas.
 	Client *concordat.Client
-	// SecretFile is as in concordat.Options.
+	// SecretFile is as in concordat.Options. A program does not register itself, so without it every call is rejected.
 	SecretFile string
 }
 
@@ -123,9 +123,6 @@ func (p Program[_, _]) serve(request *http.Request) answer {
 }
 
 func (p Program[_, _]) isFromCoordinator(request *http.Request) bool {
-	if p.SecretFile == "" {
-		return true
-	}
 	secrets, err := os.ReadFile(p.SecretFile)
 	return err == nil && slices.ContainsFunc(strings.Fields(string(secrets)), func(secret string) bool {
 		return subtle.ConstantTimeCompare([]byte("Bearer "+secret), []byte(request.Header.Get("Authorization"))) == 1

@@ -20,6 +20,7 @@ type Call struct {
 	Operation string
 	Body      map[string]json.RawMessage
 	Header    http.Header
+	IsOfPeer  bool // the route needs no secret
 
 	Claim    Claim // has the use that is stored with the work, or the refusal of an undo
 	IsOfPart bool  // this process has prepared the branch for a joined request

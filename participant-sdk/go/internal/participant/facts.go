@@ -60,12 +60,6 @@ type factsAnswer struct {
 	CleanUp             CleanUpStatus         `json:"clean_up"`
 }
 
-// AsksForFacts also accepts a path whose prefix the application has removed.
-func AsksForFacts(request *http.Request) bool {
-	path := request.URL.Path
-	return request.Method == http.MethodGet && (path == "/facts" || strings.HasSuffix(path, "/branches/facts"))
-}
-
 // Answer returns the body within factsTimeout.
 func (f *Facts) Answer(request *http.Request, registrations []*Registration) string {
 	answer, read := factsAnswer{Problem: factsAreLate}, f.share()
@@ -90,9 +84,6 @@ func (f *Facts) Answer(request *http.Request, registrations []*Registration) str
 // probe requests the URLs of nodes and peers at once, and returns the errors by URL.
 func (f *Facts) probe(ctx context.Context, urls []string) map[string]string {
 	failures := map[string]string{}
-	if !f.Service.HasSecret { // any caller could use the service to explore its network
-		return failures
-	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	responses := make([]shared.HTTPResponse, len(urls))

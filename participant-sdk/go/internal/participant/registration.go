@@ -12,7 +12,11 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-const maxRoundsBetweenAttempts = 5
+const (
+	maxRoundsBetweenAttempts = 5
+
+	noSecretYet = " has no secret from its cluster yet: start and upgrade all nodes, or set Options.SecretFile"
+)
 
 // Registration registers a participant, and checks from then on that the group still knows it. The first registration
 // replaces what the group has. Renewals never undo what an operator has done.
@@ -21,6 +25,8 @@ type Registration struct {
 	group, coordinators string
 	url                 string
 	token               *shared.Token
+	wantsSecret         bool
+	secrets             drawnSecrets
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	Problem                 atomic.Value
 	failure                 atomic.Pointer[failedRegistration] // of the last attempt
@@ -35,8 +41,9 @@ type failedRegistration struct {
 
 type requestFunc func(ctx context.Context, method, address string, header http.Header, body []byte) shared.HTTPResponse
 
-func NewRegistration(name, group, coordinators, url string, token *shared.Token) *Registration {
+func NewRegistration(name, group, coordinators, url string, token *shared.Token, wantsSecret bool) *Registration {
 	r := &Registration{name: name, group: group, coordinators: coordinators, url: url, token: token, pause: 1}
+	r.wantsSecret = wantsSecret
 	r.Problem.Store(name + " is not registered yet")
 	return r
 }
@@ -60,7 +67,10 @@ func (r *Registration) IsDue() bool {
 }
 
 func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids string) error {
-	body, err := json.Marshal(map[string]string{"base_url": r.url})
+	body, err := json.Marshal(struct {
+		URL         string `json:"base_url"`
+		WantsSecret bool   `json:"wants_secret,omitempty"`
+	}{r.url, r.wantsSecret})
 	if err != nil {
 		return err
 	}
@@ -72,37 +82,57 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 	for _, coordinator := range shared.URLsOf(r.coordinators) {
 		address := coordinator + "/v1/participants/" + r.name
 		response := request(ctx, "PUT", address+query, NameDatabase(r.token.Header(), ids), body)
+		var answer struct {
+			Code, Title, Detail string
+			Secrets             []string
+		}
+		response.Decode(&answer)
+		r.secrets.take(answer.Secrets, response.Accepted())
 		if response.Accepted() {
 			r.isRegistered = true
-			r.Problem.Store("")
 			r.failure.Store(nil)
+			if r.lacksSecret() {
+				r.Problem.Store(r.name + noSecretYet)
+				return errors.New(r.name + noSecretYet)
+			}
+			r.Problem.Store("")
 			return nil
 		}
-		var problem struct{ Code, Title, Detail string }
-		response.Decode(&problem)
-		if r.isRegistered && problem.Code == "participant-not-found" {
+		if r.isRegistered && answer.Code == "participant-not-found" {
 			r.isRemoved = true
 			r.Problem.Store("")
 			r.failure.Store(nil)
 			return errors.New("an operator has removed " + r.name + ": restart the service to register it")
 		}
-		why = cmp.Or(problem.Detail, problem.Title, response.Description)
+		why = cmp.Or(answer.Detail, answer.Title, response.Description)
 		if shared.IsRefusal(response.Status) {
 			status, refusal = response.Status, fmt.Sprintf("%s answers %d: %s", coordinator, response.Status, why)
 		}
 		status = cmp.Or(status, response.Status)
-		if problem.Code == "database-mismatch" { // another database has the name
+		if answer.Code == "database-mismatch" { // another database has the name
 			isKnown = false
 		}
-		if response.Status == http.StatusForbidden && !isKnown { // an operator may have registered the participant
+		// An operator may have registered the participant, but that gives the service no secret.
+		if response.Status == http.StatusForbidden && !isKnown && !r.wantsSecret {
 			isKnown = request(ctx, "GET", address, r.token.Header(), nil).Accepted()
 		}
 	}
 	r.failure.Store(&failedRegistration{Status: status, Error: cmp.Or(refusal, why)})
-	if refusal == "" || isKnown {
-		r.Problem.Store("")
-	} else {
-		r.Problem.Store(r.name + " is not registered: " + refusal)
-	}
+	r.Problem.Store(r.problemAfter(status, refusal, isKnown))
 	return errors.New("no coordinator " + verb + " this participant: " + cmp.Or(refusal, why))
+}
+
+func (r *Registration) lacksSecret() bool { return r.wantsSecret && len(r.secrets.all()) == 0 }
+
+// problemAfter judges a failed attempt. The refusal is empty if the cluster is down.
+func (r *Registration) problemAfter(status int, refusal string, isKnown bool) string {
+	switch {
+	case refusal == "", isKnown && !r.lacksSecret():
+		return ""
+	case r.lacksSecret() && (isKnown || status == http.StatusBadRequest): // older nodes reject wants_secret
+		return r.name + noSecretYet + " (" + refusal + ")"
+	case r.wantsSecret && status == http.StatusForbidden:
+		return r.name + " is not registered: " + refusal + " (if an operator registers it, set Options.SecretFile)"
+	}
+	return r.name + " is not registered: " + refusal
 }
