@@ -122,7 +122,7 @@ class ReplicasTest {
         await().atMost(Duration.ofSeconds(60)).until(condition);
     }
 
-    private void serveStock(DevNode node, Replica replica) {
+    private void serveStock(Replica replica) {
         replica.service.on(
                 "stock",
                 Object.class,
@@ -130,7 +130,8 @@ class ReplicasTest {
                     Databases.execute(connection, "INSERT INTO note VALUES ('taken')");
                     return null;
                 });
-        until(() -> urlOf(node, "stock").equals(replica.url));
+        replica.service.start();
+        until(() -> replica.service.problem().isEmpty());
     }
 
     @Test
@@ -150,8 +151,9 @@ class ReplicasTest {
             assertThat(victim.beans.getBean(HikariDataSource.class).getTransactionIsolation())
                     .isEqualTo("TRANSACTION_READ_COMMITTED");
             gate.service.on("gate", Object.class, (connection, none) -> isKilled.get());
-            serveStock(node, survivor);
-            serveStock(node, victim);
+            serveStock(victim); // the address stays with the first replica while that answers
+            serveStock(survivor);
+            assertThat(urlOf(node, "stock")).isEqualTo(victim.url);
             until(() -> urlOf(node, "gate").equals(gate.url));
             String patient = "{\"base_url\": \"%s\", \"call_timeout\": \"42s\"}";
             send(node, "PUT", "participants/stock", patient.formatted(victim.url));
