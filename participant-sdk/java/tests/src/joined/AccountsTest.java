@@ -52,6 +52,7 @@ class AccountsTest {
         properties.add("spring.datasource.url", database::getUrl);
         properties.add("spring.datasource.username", database::getUser);
         properties.add("concordat.coordinators", () -> Peer.URL);
+        properties.add("concordat.secret-file", Databases.SECRET_FILE::toString);
     }
 
     @BeforeEach

@@ -63,6 +63,7 @@ class ShutdownTest {
                     .withBean(Handler.class)
                     .withPropertyValues(
                             "concordat.coordinators=" + Peer.URL,
+                            "concordat.secret-file=" + Databases.SECRET_FILE,
                             "concordat.joining.name=draining");
     private final List<Integer> statuses = new ArrayList<>();
     private Participants service;

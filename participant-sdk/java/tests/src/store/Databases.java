@@ -7,15 +7,46 @@ import org.postgresql.ds.PGSimpleDataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 
 import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.UUID;
 
+import javax.sql.DataSource;
+
 /** Creates databases on the tests' server, and has what several tests need to use them. */
 public final class Databases {
+    public static final String SECRET = "7b1d3f52a8c96e04".repeat(2);
+    public static final Path SECRET_FILE = secretFile();
+
     private Databases() {}
+
+    private static Path secretFile() {
+        try {
+            Path file = Files.writeString(Files.createTempFile("secret-", ""), SECRET);
+            file.toFile().deleteOnExit();
+            return file;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    /**
+     * Returns the options of a service that does not register itself, and accepts {@link #send}.
+     */
+    public static Participants.Builder withSecret(DataSource database) {
+        return Participants.builder(database).secretFile(SECRET_FILE);
+    }
+
+    /** Returns a header of a coordinator's call, or null. */
+    public static String header(String name) {
+        return name.equals("Authorization") ? "Bearer " + SECRET : null;
+    }
 
     /** Returns the database that has Concordat's tables. */
     public static PGSimpleDataSource shared() {
@@ -47,7 +78,7 @@ public final class Databases {
         return service.serve(
                 "POST",
                 "/v1/branches/" + xid + "/0/" + operation,
-                header -> null,
+                Databases::header,
                 new ByteArrayInputStream(body.getBytes(StandardCharsets.UTF_8)));
     }
 }

@@ -68,12 +68,12 @@ class HooksTest {
                     new SpringTransactions(
                             new JpaTransactionManager(factory.getObject()), database);
             doesNoWork(
-                    Participants.builder(database).transactions(jpa), org.hibernate.Session.class);
+                    Databases.withSecret(database).transactions(jpa), org.hibernate.Session.class);
         } finally {
             factory.destroy();
         }
         var jdbc = new SpringTransactions(new JdbcTransactionManager(database), database);
-        try (Participants service = Participants.builder(database).transactions(jdbc).build()) {
+        try (Participants service = Databases.withSecret(database).transactions(jdbc).build()) {
             service.on("hooks", Object.class, (connection, payload) -> null);
             assertThat(service.problem()).isEmpty();
             assertThat(send(service, "commit-one-phase").body()).contains("committed");
@@ -87,7 +87,7 @@ class HooksTest {
     }
 
     static void withDriver() {
-        doesNoWork(Participants.builder(Databases.shared()), org.postgresql.Driver.class);
+        doesNoWork(Databases.withSecret(Databases.shared()), org.postgresql.Driver.class);
     }
 
     private static void doesNoWork(Participants.Builder builder, Class<?> library) {

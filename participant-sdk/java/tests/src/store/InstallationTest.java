@@ -104,7 +104,7 @@ class InstallationTest {
     @Test
     void anEmptyUrlRegistersNothing() {
         try (Participants service =
-                Participants.builder(Databases.shared())
+                Databases.withSecret(Databases.shared())
                         .coordinators("http://127.0.0.1:1")
                         .url("")
                         .build()) {
@@ -226,7 +226,7 @@ class InstallationTest {
     @Timeout(300)
     void aPoolOfOneServesAndIsNotAwaitedForLong() throws SQLException {
         try (HikariDataSource pool = pool(1);
-                Participants service = Participants.builder(pool).build()) {
+                Participants service = Databases.withSecret(pool).build()) {
             pool.setConnectionTimeout(Duration.ofHours(1).toMillis());
             service.on("small", Object.class, (connection, payload) -> null).start();
             Rehearsal.Branch branch = new Rehearsal(service).prepare("small", 1);

@@ -43,7 +43,7 @@ class JdbcTest {
 
     private static final Goods LAMP = new Goods("lamp", 2);
     private final PGSimpleDataSource database = new PGSimpleDataSource();
-    private final Participants service = Participants.builder(database).build();
+    private final Participants service = Databases.withSecret(database).build();
 
     @BeforeEach
     void makeTable() throws SQLException {
@@ -198,14 +198,14 @@ class JdbcTest {
         assertThat(service.replyHeaders()).isEmpty();
 
         InheritableThreadLocal<String> tenant = new InheritableThreadLocal<>();
-        try (Participants batched = Participants.builder(database).batches(true).build()) {
+        try (Participants batched = Databases.withSecret(database).batches(true).build()) {
             batched.on("tenants", JsonNode.class, (connection, payload) -> "of " + tenant.get());
             tenant.set("acme");
             Reply reply =
                     batched.serve(
                             "POST",
                             "/v1/branches/batch",
-                            header -> null,
+                            Databases::header,
                             new ByteArrayInputStream(batch.getBytes(StandardCharsets.UTF_8)));
             assertThat(reply.body()).contains("\"of null\"");
         }
@@ -266,7 +266,7 @@ class JdbcTest {
         return service.serve(
                 "POST",
                 path,
-                header -> null,
+                Databases::header,
                 new ByteArrayInputStream(body.getBytes(StandardCharsets.UTF_8)));
     }
 
@@ -296,7 +296,7 @@ class JdbcTest {
                 FOR EACH ROW EXECUTE FUNCTION die()""");
         AtomicBoolean hasRun = new AtomicBoolean();
         try (Participants mortal =
-                Participants.builder(database).stopTimeout(Duration.ofMinutes(1)).build()) {
+                Databases.withSecret(database).stopTimeout(Duration.ofMinutes(1)).build()) {
             mortal.on(
                             "mortal",
                             Object.class,

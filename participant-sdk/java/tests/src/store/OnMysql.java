@@ -79,7 +79,9 @@ class OnMysql implements EventCases, WallCases {
     }
 
     private static Participants noting(Participants.Builder options) {
-        return options.build().on("notes", Object.class, OnMysql::note);
+        return options.secretFile(Databases.SECRET_FILE)
+                .build()
+                .on("notes", Object.class, OnMysql::note);
     }
 
     private static Void note(Connection connection, Object text) throws SQLException {

@@ -78,7 +78,7 @@ class OutdatedTest {
         Events.Effect count = connection -> runs.incrementAndGet();
         try (HikariDataSource pool = pool(url, 2);
                 HikariDataSource single = pool(url, 1);
-                Participants service = Participants.builder(pool).build()) {
+                Participants service = Databases.withSecret(pool).build()) {
             service.on("seats", Object.class, (connection, payload) -> runs.incrementAndGet())
                     .start();
             assertThat(service.problem().orElse(null)).isEqualTo(refusesBranches ? refusal : null);

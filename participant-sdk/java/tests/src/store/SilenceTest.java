@@ -27,7 +27,7 @@ class SilenceTest {
     void aDecisionWithoutAnAnswerEndsAtBothEnds() throws Exception {
         PGSimpleDataSource database = Databases.empty();
         ConcordatSchema.apply(database);
-        try (Participants service = Participants.builder(database).build();
+        try (Participants service = Databases.withSecret(database).build();
                 Connection holder = database.getConnection()) {
             holder.setAutoCommit(false);
             Databases.execute(holder, "LOCK TABLE concordat_branch");

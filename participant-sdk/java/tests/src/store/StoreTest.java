@@ -100,6 +100,7 @@ class StoreTest {
         properties.add(
                 "concordat.coordinators",
                 () -> "http://127.0.0.1:" + coordinator.getAddress().getPort());
+        properties.add("concordat.secret-file", Databases.SECRET_FILE::toString);
         String url = Databases.empty().getUrl();
         properties.add("spring.datasource.url", () -> url);
         properties.add("spring.datasource.username", () -> Databases.shared().getUser());
@@ -393,6 +394,7 @@ class StoreTest {
         HttpClient http = HttpClient.newHttpClient();
         HttpRequest step =
                 HttpRequest.newBuilder(URI.create(url + "/v1/branches/store-1/0/commit-one-phase"))
+                        .header("Authorization", Databases.header("Authorization"))
                         .POST(
                                 HttpRequest.BodyPublishers.ofString(
                                         "{\"operation\": \"commit-one-phase\", \"epoch\": "

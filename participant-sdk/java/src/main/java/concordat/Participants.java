@@ -193,6 +193,7 @@ public final class Participants implements AutoCloseable {
         Recovery.Settings settings =
                 new Recovery.Settings(
                         group.requests(),
+                        secrets,
                         options.coordinators,
                         groups == null ? List.of() : groups.all(),
                         options.url == null ? null : options.url + path,
@@ -211,7 +212,6 @@ public final class Participants implements AutoCloseable {
                         new Facts(
                                 database,
                                 options.isStrict,
-                                secrets,
                                 groups == null ? 1 : groups.all().size(),
                                 group.requests(),
                                 recovery.registers(),
@@ -435,7 +435,9 @@ public final class Participants implements AutoCloseable {
      * the participants.
      */
     public void start() {
-        problem().ifPresent(problem -> Log.LOG.log(Level.ERROR, problem));
+        problem()
+                .or(recovery::missingSecretFile)
+                .ifPresent(problem -> Log.LOG.log(Level.ERROR, problem));
         readiness.warn(pool, decisions, maxPrepares);
         seconds.values().forEach(Participants::start);
         recovery.register();
@@ -624,7 +626,8 @@ public final class Participants implements AutoCloseable {
 
         /**
          * Sets where coordinators and other participants reach this service. Without it, or if it
-         * is empty, register the participants with `concordat participant set`.
+         * is empty, register the participants with `concordat participant set`, and set {@link
+         * #secretFile}.
          *
          * @throws IllegalArgumentException it is no http:// or https:// URL
          */
@@ -646,7 +649,8 @@ public final class Participants implements AutoCloseable {
 
         /**
          * Sets the file with the output of `concordat participant secret`, one secret on a line.
-         * Without it the service obeys every caller.
+         * Without it the service gets a secret from its cluster when it registers, so a service
+         * without {@link #url} needs the file.
          */
         public Builder secretFile(Path file) {
             secretFile = file;

@@ -71,11 +71,6 @@ final class Readiness {
 
     /** Logs the settings with which the service works, but not well. */
     void warn(DataSource pool, DecisionConnections decisions, int maxPrepares) {
-        if (secrets.file() == null) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "no secret file is set, so any client that reaches the service can commit and abort");
-        }
         if (functions.joins()) {
             dialects.installed()
                     .map(Dialect::newTransaction)

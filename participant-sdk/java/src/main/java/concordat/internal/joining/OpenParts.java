@@ -106,7 +106,7 @@ public final class OpenParts {
 
     private List<String> secrets() {
         try {
-            return secrets.all();
+            return secrets.ofFile();
         } catch (IOException e) {
             throw new PartFailure(
                     Code.UNAVAILABLE, "the secret file cannot be read: " + Failure.of(e).reason());

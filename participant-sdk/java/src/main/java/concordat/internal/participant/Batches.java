@@ -63,10 +63,6 @@ public final class Batches {
         this.blockers = blockers;
     }
 
-    static boolean isBatch(String method, String path) {
-        return method.equals("POST") && (path.equals("/batch") || path.endsWith("/branches/batch"));
-    }
-
     private Executor newThreads() {
         return new ThreadPoolExecutor(
                 0,

@@ -36,7 +36,6 @@ public final class Facts {
                     + "run `concordat schema apply --database URL --grant service=ROLE`";
 
     private final Dialects database;
-    private final boolean hasSecret;
     private final Requests requests;
     private final boolean registers;
     private final Supplier<List<FailedRegistration>> failedRegistrations;
@@ -48,7 +47,6 @@ public final class Facts {
     public Facts(
             Dialects database,
             boolean isStrict,
-            Secrets secrets,
             int groups,
             Requests requests,
             boolean registers,
@@ -56,18 +54,12 @@ public final class Facts {
             BooleanSupplier sharesPooler,
             CleanUp cleanUp) {
         this.database = database;
-        this.hasSecret = secrets.file() != null;
         this.requests = requests;
         this.registers = registers;
         this.failedRegistrations = failedRegistrations;
         this.sharesPooler = sharesPooler;
         this.cleanUp = cleanUp;
-        service.put("strict", isStrict).put("has_secret", hasSecret).put("groups", groups);
-    }
-
-    /** The application may have removed the prefix of the path. */
-    static boolean areAskedFor(String method, String path) {
-        return method.equals("GET") && (path.equals("/facts") || path.endsWith("/branches/facts"));
+        service.put("strict", isStrict).put("has_secret", true).put("groups", groups);
     }
 
     /** `probes` is the header Concordat-Probe, or null: URLs that spaces separate. */
@@ -93,8 +85,7 @@ public final class Facts {
     /** Requests the URLs of nodes and peers at once, and returns the errors by URL. */
     private ObjectNode probe(String urls) {
         ObjectNode errors = Json.object();
-        // Without a secret, any caller could use the service to explore its network.
-        if (!hasSecret || urls == null || urls.isBlank()) {
+        if (urls == null || urls.isBlank()) {
             return errors;
         }
         Map<String, CompletableFuture<Requests.Response>> probes = new HashMap<>();

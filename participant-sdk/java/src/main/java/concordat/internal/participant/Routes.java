@@ -16,6 +16,7 @@ import java.io.InputStream;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * Checks the path, the secret and the body of an HTTP request, and passes it on as a call.
@@ -33,40 +34,45 @@ public record Routes(
                     "the body is no JSON object, lacks operation or epoch, or "
                             + "names another operation than the path");
 
-    private record Route(String xid, int branch, String operation) {
-        /** Returns null for an unknown path. */
-        static Route of(String path) {
-            Matcher parts = Call.ROUTE.matcher(path);
-            if (!parts.matches() || Integer.parseInt(parts.group(2)) > 65535) {
-                return null;
+    private static final Pattern BRANCH =
+            Pattern.compile(".*/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})");
+
+    /** `xid` is null unless the route is for one branch. */
+    private record Target(Route route, String xid, int branch) {
+        /** Returns null for an unknown path. The application may have removed its prefix. */
+        static Target of(String method, String path, boolean takesBatches) {
+            for (Route route : Route.values()) {
+                if (!path.endsWith(route.path()) || (route == Route.BATCH && !takesBatches)) {
+                    continue;
+                }
+                String rest = path.substring(0, path.length() - route.path().length());
+                if (route.isOfBranch()) {
+                    Matcher parts = BRANCH.matcher(rest);
+                    if (parts.matches() && Integer.parseInt(parts.group(2)) <= 65535) {
+                        return new Target(route, parts.group(1), Integer.parseInt(parts.group(2)));
+                    }
+                } else if (method.equals(route.method())
+                        && (rest.isEmpty() || rest.endsWith("/branches"))) {
+                    return new Target(route, null, 0);
+                }
             }
-            String operation =
-                    parts.group(3) == null ? "status" : parts.group(3).replace("ballots/", "");
-            return new Route(parts.group(1), Integer.parseInt(parts.group(2)), operation);
-        }
-
-        String method() {
-            return operation.equals("status") ? "GET" : "POST";
-        }
-
-        boolean isOrder() {
-            return Call.ORDERS.contains(operation);
+            return null;
         }
     }
 
     public Reply serve(String method, String path, UnaryOperator<String> header, InputStream body) {
-        boolean isBatch = batches != null && Batches.isBatch(method, path);
-        boolean isFacts = Facts.areAskedFor(method, path);
-        Route route = Route.of(path);
-        if (!isBatch && !isFacts && (route == null || !method.equals(route.method()))) {
-            return route == null ? NO_PATH : WRONG_METHOD;
+        Target target = Target.of(method, path, batches != null);
+        if (target == null || !method.equals(target.route().method())) {
+            return target == null ? NO_PATH : WRONG_METHOD;
         }
+        Route route = target.route();
         try {
-            if ((isBatch || isFacts || route.isOrder())
-                    && !secrets.accept(header.apply("Authorization"))) {
-                return Replies.refusal(401, "the secret is missing or wrong");
+            Optional<Reply> refusal =
+                    route.needsSecret() ? secrets.rejection(header) : Optional.empty();
+            if (refusal.isPresent()) {
+                return refusal.get();
             }
-            if (isFacts) {
+            if (route == Route.FACTS) {
                 return facts.answer(header.apply("Concordat-Probe"));
             }
             byte[] text = body.readNBytes(MOST_BYTES + 1);
@@ -77,10 +83,10 @@ public record Routes(
             if (rejection.isPresent()) {
                 return rejection.get();
             }
-            if (isBatch) {
+            if (route == Route.BATCH) {
                 return batches.serve(parse(text), Routes::parseBatched);
             }
-            Parsed parsed = callOf(route, header, parse(text));
+            Parsed parsed = callOf(target, header, parse(text));
             return parsed.call() == null ? parsed.rejection() : dispatcher.answer(parsed.call());
         } catch (JsonProcessingException e) {
             return NO_JSON;
@@ -90,12 +96,12 @@ public record Routes(
     }
 
     private static Parsed parseBatched(String path, UnaryOperator<String> header, byte[] text) {
-        Route route = Route.of(path);
-        if (route == null || !route.method().equals("POST")) {
-            return new Parsed(null, route == null ? NO_PATH : WRONG_METHOD);
+        Target target = Target.of("POST", path, false);
+        if (target == null || !target.route().method().equals("POST")) {
+            return new Parsed(null, target == null ? NO_PATH : WRONG_METHOD);
         }
         try {
-            return callOf(route, header, parse(text));
+            return callOf(target, header, parse(text));
         } catch (IOException e) {
             return new Parsed(null, NO_JSON);
         }
@@ -105,16 +111,17 @@ public record Routes(
         return text.length == 0 ? Json.object() : Json.MAPPER.readTree(text);
     }
 
-    private static Parsed callOf(Route route, UnaryOperator<String> header, JsonNode members) {
-        if (!(members instanceof ObjectNode body) || !fits(route, body)) {
+    private static Parsed callOf(Target target, UnaryOperator<String> header, JsonNode members) {
+        if (!(members instanceof ObjectNode body) || !fits(target.route(), body)) {
             return new Parsed(null, NO_CALL);
         }
         return new Parsed(
-                Call.of(route.operation(), route.xid(), route.branch(), body, header), null);
+                Call.of(target.route().operation(), target.xid(), target.branch(), body, header),
+                null);
     }
 
     private static boolean fits(Route route, ObjectNode body) {
-        return !route.isOrder()
+        return !route.needsSecret()
                 || (body.path("operation").asText().equals(route.operation())
                         && body.path("epoch").canConvertToExactIntegral());
     }

@@ -14,6 +14,7 @@ import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.OwnParts;
 import concordat.internal.participant.Protocol;
+import concordat.internal.participant.Secrets;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
@@ -47,6 +48,10 @@ public final class Recovery {
     private static final String TOO_LONG =
             "in_doubt_too_long: no coordinator or participant knows the outcome after a minute";
 
+    private static final String NEEDS_SECRET_FILE =
+            "the service does not register itself, so it needs secret-file: "
+                    + "see `concordat participant secret --help`, or set url and coordinators";
+
     /** Such a list may leave out branches that are still in doubt. */
     private static final int FULL_LIST = 100;
 
@@ -56,6 +61,7 @@ public final class Recovery {
      */
     public record Settings(
             Requests requests,
+            Secrets secrets,
             List<String> coordinators,
             List<Group> groups,
             String url,
@@ -151,8 +157,21 @@ public final class Recovery {
         }
     }
 
+    /** Says so if the service has participants, and no way to authenticate their coordinators. */
+    public Optional<String> missingSecretFile() {
+        boolean hasNodes = !settings.coordinators.isEmpty() || !settings.groups.isEmpty();
+        return settings.secrets.hasFile()
+                        || (registers() && hasNodes)
+                        || functions.names().isEmpty()
+                ? Optional.empty()
+                : Optional.of(NEEDS_SECRET_FILE);
+    }
+
     /** A service with branches in doubt stays ready, because their outcomes must reach it. */
     public Optional<String> problem() {
+        if (isRegistering && missingSecretFile().isPresent()) {
+            return missingSecretFile();
+        }
         return metrics.hasBranchesInDoubt()
                 ? Optional.empty()
                 : registrations.values().stream()

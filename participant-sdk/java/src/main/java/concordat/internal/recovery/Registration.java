@@ -1,6 +1,9 @@
 package concordat.internal.recovery;
 
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
 import concordat.internal.participant.Facts;
+import concordat.internal.participant.Secrets;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests;
@@ -21,10 +24,15 @@ final class Registration {
     private static final String UNSPECIFIED = "0\\.0\\.0\\.0|\\[[0:]+]";
     private static final String THIS_MACHINE = "localhost|127\\.[0-9.]+|\\[[0:]+:1]|" + UNSPECIFIED;
 
+    private static final String NO_SECRET =
+            " has no secret from its cluster yet: start and upgrade all nodes, or set secret-file";
+
     private final String name;
     private final String body;
     private final List<String> coordinators;
     private final Requests requests;
+    private final boolean wantsSecret;
+    private final Secrets.Drawn secrets;
     private volatile String problem;
     private volatile Facts.FailedRegistration failure;
     private boolean isRegistered;
@@ -33,9 +41,11 @@ final class Registration {
     private int pollsLeft;
 
     Registration(String name, List<String> coordinators, Recovery.Settings settings) {
-        String url = settings.url();
         this.name = name;
-        this.body = Json.object().put("base_url", url).toString();
+        this.wantsSecret = !settings.secrets().hasFile();
+        this.secrets = settings.secrets().addRegistration();
+        ObjectNode fields = Json.object().put("base_url", settings.url());
+        this.body = (wantsSecret ? fields.put("wants_secret", true) : fields).toString();
         this.coordinators = coordinators;
         this.requests = settings.requests();
         this.problem = name + " is not registered yet";
@@ -94,10 +104,14 @@ final class Registration {
             Requests.Response response =
                     send.apply(coordinator, () -> requests.register(url, headers, body));
             int status = response.status();
+            secrets.take(response);
             if (status / 100 == 2) {
                 isRegistered = true;
-                problem = null;
+                problem = lacksSecret() ? name + NO_SECRET : null;
                 failure = null;
+                if (problem != null) {
+                    throw new Failure.Explained(problem);
+                }
                 return;
             }
             if (isRegistered && response.code().equals("participant-not-found")) {
@@ -117,16 +131,36 @@ final class Registration {
             if (response.code().equals("database-mismatch")) { // another database has the name
                 isKnown = false;
             }
-            if (status == 403 && !isKnown) { // an operator may have registered the participant
+            // An operator may have registered the participant, but that gives the service no
+            // secret.
+            if (status == 403 && !isKnown && !wantsSecret) {
                 isKnown = requests.coordinator("GET", url, Map.of(), null).status() == 200;
             }
         }
         failure = new Facts.FailedRegistration(reported, refusal == null ? why : refusal);
-        problem = refusal == null || isKnown ? null : name + " is not registered: " + refusal;
+        problem = problemAfter(reported, refusal, isKnown);
         throw new Failure.Explained(
                 "no coordinator "
                         + (isRegistered ? "renews" : "registers")
                         + " this participant: "
                         + (refusal == null ? why : refusal));
+    }
+
+    private boolean lacksSecret() {
+        return wantsSecret && secrets.isEmpty();
+    }
+
+    /** Judges a failed attempt. `refusal` is null if the cluster is down. */
+    private String problemAfter(int status, String refusal, boolean isKnown) {
+        if (refusal == null || (isKnown && !lacksSecret())) {
+            return null;
+        } else if (lacksSecret() && (isKnown || status == 400)) { // older nodes reject wants_secret
+            return name + NO_SECRET + " (" + refusal + ")";
+        }
+        String remedy =
+                wantsSecret && status == 403
+                        ? " (if an operator registers it, set secret-file)"
+                        : "";
+        return name + " is not registered: " + refusal + remedy;
     }
 }

@@ -3,9 +3,7 @@ package concordat.internal.shared;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
-import java.util.List;
 import java.util.function.UnaryOperator;
-import java.util.regex.Pattern;
 
 /** A request of a coordinator or another participant for a branch. `body` lacks the payload. */
 public record Call(
@@ -17,30 +15,13 @@ public record Call(
         UnaryOperator<String> headers) {
     public static final int FIRST_UNDO_BRANCH = 32768;
 
+    /** The header with the secret that the cluster has drawn for a participant. */
+    public static final String SECRET = "Concordat-Secret";
+
     private static final String WORK = "Concordat-Work";
 
     /** The branch of joined work before its step is added. */
     public static final int UNNUMBERED = -1;
-
-    /**
-     * Operations that only coordinators may ask for. The others show the capability, which the
-     * database compares.
-     */
-    public static final List<String> ORDERS =
-            List.of(
-                    "prepare",
-                    "commit",
-                    "abort",
-                    "commit-one-phase",
-                    "learn",
-                    "seal",
-                    "pre-commit");
-
-    public static final Pattern ROUTE =
-            Pattern.compile(
-                    ".*/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/("
-                            + String.join("|", ORDERS)
-                            + "|ballots/promise|ballots/accept))?");
 
     /** Moves the payload out of the body. An undo that must find its step names that there. */
     public static Call of(
@@ -84,8 +65,9 @@ public record Call(
                 operation, xid, branch, body, payload, name -> name.equals(WORK) ? work : null);
     }
 
+    /** Returns null for the secret, so that no handler passes it on. */
     public String header(String name) {
-        return headers.apply(name);
+        return SECRET.equalsIgnoreCase(name) ? null : headers.apply(name);
     }
 
     /** Returns the coordinator's digest of the work, or null. */

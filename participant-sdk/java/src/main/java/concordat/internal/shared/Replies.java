@@ -3,6 +3,8 @@ package concordat.internal.shared;
 import concordat.Reply;
 import concordat.TryLater;
 
+import java.time.Duration;
+
 /** Builds and reads the answers to calls of a coordinator. */
 public final class Replies {
     /** The prepare goes on, and its repetition gets the vote. */
@@ -30,12 +32,16 @@ public final class Replies {
 
     /** Nothing was done, and the call may come again after the delay. */
     public static Reply later(TryLater request) {
+        return later(request.delay(), Failure.of(request).reason());
+    }
+
+    public static Reply later(Duration delay, String reason) {
         return new Reply(
                 503,
                 Json.object()
                         .put("status", 503)
-                        .put("retry_after_ms", Math.max(1, request.delay().toMillis()))
-                        .put("reason", Failure.of(request).reason())
+                        .put("retry_after_ms", Math.max(1, delay.toMillis()))
+                        .put("reason", reason)
                         .toString());
     }
 
