@@ -21,10 +21,11 @@ ORDERS = (*WORK, "commit", "abort", "seal", "pre-commit", "learn")
 
 class SceneStore(stage.Store):
     def payload(self, xid):
-        return {"do": [["insert", xid]]}
+        """A prepared branch on `item` would block the migration, after which a restarted service begins to listen."""
+        return {"do": [["sql", f"INSERT INTO note VALUES ('{xid}')"]]}
 
     def has_committed(self, xid):
-        return self.items(xid) == [xid]
+        return self.notes(xid) == [""]
 
 
 class Inventory(stage.Store):
