@@ -593,7 +593,7 @@ paths:
       summary: Read a transaction
       description: Linearizable unless consistency=stale. With wait_index the answer waits until the transaction
         has changed after that log index. Without the role viewer or operator, a caller reads only the state and the outcome
-        of another caller's transaction, and `branches` is empty. The same holds for the answer to a repeated submission.
+        of another caller's transaction, and the phases of its branches. The same holds for the answer to a repeated submission.
       tags:
       - transactions
       x-roles:

@@ -50,10 +50,11 @@ bool is_plain_url(const std::string& base_url) {
 
 std::string refusal_of_listener(std::string_view key, std::string_view host,
                                 std::string_view danger) {
-    return fmt::format("{}: {} is not a loopback address and {}. Run `concordat init` to make "
-                       "certificates and tokens, or set api.insecure (--insecure) inside a trusted "
-                       "network",
-                       key, host, danger);
+    return fmt::format(
+        "{}: {} is not a loopback address and {}. Run `concordat init DIR --node HOST` to make "
+        "certificates and tokens, or set api.insecure (--insecure) inside a trusted "
+        "network",
+        key, host, danger);
 }
 
 void check_listeners(const Configuration& c, std::vector<std::string>& errors) {

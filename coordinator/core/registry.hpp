@@ -84,7 +84,7 @@ private:
     [[nodiscard]] bool has_room_for(const ParticipantName& name,
                                     const ParticipantDefinition& definition) const;
     /// False: the request has its refusal.
-    [[nodiscard]] bool is_address_allowed(RequestToken token, const ParticipantDefinition& wanted,
+    [[nodiscard]] bool is_address_allowed(RequestToken token, const std::string& url,
                                           const ParticipantDefinition* before);
     void renew(const PutParticipantRequest& request, const ParticipantDefinition& before);
     void answer_renewal(RequestToken token, const ParticipantName& name, bool wants_secret);

@@ -67,11 +67,13 @@ std::optional<Problem> objection_to_host(const transport::Request& request,
         })) {
         return std::nullopt;
     }
-    return Problem{.code = ProblemCode::forbidden,
-                   .detail = "without an access file, this node serves only addresses and local "
-                             "names, not " +
-                             std::string{host} +
-                             ". Set api.access_file, or api.insecure inside a trusted network"};
+    return Problem{
+        .code = ProblemCode::forbidden,
+        .detail =
+            "without an access file, this node serves only addresses and local "
+            "names, not " +
+            std::string{host} +
+            ". Set api.access_file. Inside a trusted network, api.insecure without --dev does too"};
 }
 
 Problem unknown_caller(const transport::Request& request) {

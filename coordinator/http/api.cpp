@@ -86,6 +86,24 @@ void name_transaction(Exchange& exchange, const transport::Response& begun) {
     exchange.parameter = std::move(match.parameter);
 }
 
+/// Hides what belongs to other callers. Every reply of the core passes here, whatever its route.
+void withhold_from(const Identity& reader, core::Reply& reply) {
+    if (have_common(reader.roles, observers)) {
+        return;
+    }
+    const auto is_another = [&reader](const std::string& caller) {
+        return !caller.empty() && caller != reader.name;
+    };
+    if (auto* transaction = std::get_if<core::TransactionReply>(&reply)) {
+        transaction->view.is_withheld = is_another(transaction->view.caller);
+    } else if (auto* participants = std::get_if<core::ParticipantsReply>(&reply)) {
+        for (auto& [name, health] : participants->health) {
+            health.last_error.clear(); // it may quote the answer to another caller's branch
+            std::erase_if(health.flows, [&](const auto& flow) { return is_another(flow.caller); });
+        }
+    }
+}
+
 } // namespace
 
 Problem completed(const Exchange& exchange, Problem problem) {
@@ -274,11 +292,7 @@ void Api::drain_inbox(std::size_t index) {
 void Api::respond(Arrived& arrived) {
     Exchange& exchange = *arrived.exchange;
     const auto* rejected = std::get_if<core::Rejected>(&arrived.reply);
-    if (auto* reply = std::get_if<core::TransactionReply>(&arrived.reply)) {
-        const std::string& owner = reply->view.caller;
-        reply->view.is_withheld = !owner.empty() && owner != exchange.caller.name &&
-                                  !have_common(exchange.caller.roles, observers);
-    }
+    withhold_from(exchange.caller, arrived.reply);
     if (rejected == nullptr) {
         leader_wait_->answered();
         settle(arrived.exchange, arrived.renderer(exchange, arrived.reply));

@@ -20,6 +20,10 @@ Rejected overloaded(Limit limit, std::string detail) {
     return refusal;
 }
 
+bool belongs_to(const Begin& begin, const std::string& owner) noexcept {
+    return owner.empty() || begin.caller.empty() || owner == begin.caller;
+}
+
 std::string already(const Decide& decision) {
     if (decision.outcome == Outcome::committed) {
         return "already committed";

@@ -40,7 +40,7 @@ const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std:
 
 bool Transactions::is_of_other_caller(RequestToken token, const Begin& begin,
                                       const std::string& owner) {
-    if (owner.empty() || begin.caller.empty() || owner == begin.caller) {
+    if (belongs_to(begin, owner)) {
         return false;
     }
     turn_.reject(token, RejectCode::forbidden,

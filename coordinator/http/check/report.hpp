@@ -102,8 +102,8 @@ enum class Condition : std::uint8_t {
     // Advice.
     not_pinned,
     paused,
-    owners_not_enforced,
-    names_not_protected,
+    owners_not_enforced, ///< never reported, but settings may accept it
+    names_not_protected, ///< the same
     prepares_not_ordered,
     not_renewed,
     unreachable_node,

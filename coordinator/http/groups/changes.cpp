@@ -28,19 +28,27 @@ transport::Response as_half_done(transport::Response problem) {
 }
 
 /// Each group draws its own secret for a service. Whichever answer is passed on gets them all.
+/// If a group confirms without one, a new replica would refuse its calls. It then gets none, so
+/// that it stays unready.
 void pool_secrets(std::vector<transport::Response>& answers) {
     std::vector<nlohmann::ordered_json> documents;
     auto secrets = nlohmann::ordered_json::array();
+    bool is_complete = true;
     for (const transport::Response& answer : answers) {
         const auto& document =
             documents.emplace_back(nlohmann::ordered_json::parse(answer.body, nullptr, false));
         if (const auto own = document.find("secrets"); own != document.end() && own->is_array()) {
             secrets.insert(secrets.end(), own->begin(), own->end());
+        } else if (is_confirmed(answer)) {
+            is_complete = false;
         }
     }
     for (std::size_t i = 0; i < answers.size() && !secrets.empty(); ++i) {
         if (documents[i].is_object()) {
             documents[i]["secrets"] = secrets;
+            if (!is_complete) {
+                documents[i].erase("secrets");
+            }
             answers[i].body = documents[i].dump();
         }
     }

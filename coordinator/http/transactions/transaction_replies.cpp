@@ -128,6 +128,16 @@ bool is_conflict(const core::TransactionView& view) {
 constexpr std::string_view withheld_detail =
     "it belongs to another caller: only the role viewer reads more than its state and outcome";
 
+/// The list stays, because clients of shards take an abort without branches for a claim.
+std::vector<core::BranchView> phases_of(const std::vector<core::BranchView>& branches) {
+    std::vector<core::BranchView> phases;
+    phases.reserve(branches.size());
+    for (const core::BranchView& branch : branches) {
+        phases.push_back({branch.participant, branch.phase, branch.attempts, {}});
+    }
+    return phases;
+}
+
 /// What only the transaction's caller, viewers and operators may read.
 void append_content(std::string& out, wire::ObjectWriter& writer, const core::TransactionView& view,
                     bool with_timeline) {
@@ -177,7 +187,7 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     }
     if (view.is_withheld) {
         writer.text("detail", withheld_detail);
-        append_branches(out, writer, {});
+        append_branches(out, writer, phases_of(view.branches));
     } else {
         append_content(out, writer, view, with_timeline);
     }

@@ -82,10 +82,10 @@ void judge_near_miss(const Catalogue& catalogue, std::string_view variable,
                      const SourcedValues& values, Complaints& errors, Complaints& warnings) {
     const std::string_view name = variable.substr(0, variable.find('='));
     const std::string letters = wire::letters_of_name(name);
-    // The command line and the libraries read these two. Kubernetes sets NAME_PORT=tcp://...
+    // The command line and the libraries read these three. Kubernetes sets NAME_PORT=tcp://...
     if (!letters.starts_with(wire::letters_of_name(catalogue.environment_prefix)) ||
         name == "CONCORDAT_CA_FILE" || name == "CONCORDAT_SECRET_FILE" ||
-        variable.contains("_PORT=tcp://")) {
+        name == "CONCORDAT_RELAY_TOKEN_FILE" || variable.contains("_PORT=tcp://")) {
         return;
     }
     const auto report = [name](Complaints& list, std::string_view meant) {

@@ -112,6 +112,25 @@ def test_another_caller_reads_and_changes_nothing(guarded):
             assert ask("GET", path).json == before.json
 
 
+def test_another_caller_reads_no_reason_of_a_participant(guarded):
+    """Not in the transaction, not as a callee of a joined one, and not in the participant's health."""
+    def ask(method, path, body=None, token="client"):
+        return call(method, f"{guarded.url}/v1/{path}", body, headers={"Authorization": f"Bearer {token}"})
+
+    with FakeParticipant() as bank:
+        bank.script("prepare", answer(503, reason="canary"), answer(409, vote="no", reason="canary"))
+        ask("PUT", "participants/bank", {"base_url": bank.url}, "operator")
+        branches = [{"participant": "bank", "payload": 1}] * 2
+        assert "canary" in ask("PUT", "transactions/refused", {"branches": branches, "wait_for": "completion"}).text
+    ask("PUT", "transactions/joined", {"protocol": "saga", "mode": "interactive", "joined": True})
+    assert ask("POST", "transactions/joined/abort", {"reason": "canary", "wait_for": "completion"}).status == 200
+    step = {"name": "late", "participant": "bank", "joined": {"callers": [], "endpoint": "POST /pay"}}
+    for request in (("GET", "transactions/refused"), ("POST", "transactions/joined/steps", step), ("GET", "participants/bank?health=true")):
+        assert "canary" in ask(*request, token="operator").text
+        assert "canary" not in ask(*request, token="mail").text
+    assert len(ask("GET", "transactions/refused", token="mail").json["branches"]) == 2
+
+
 @pytest.mark.parametrize(("method", "path", "roles"), operations())
 def test_every_route_for_every_role(guarded, method, path, roles):
     """A role outside the list gets 403, nobody and a wrong token get 401, the others get past the door."""

@@ -299,6 +299,8 @@ def test_a_pause_and_a_missing_pin_are_advice_with_a_command(start, service):
     group = start()
     url, headers = f"{group.urls[0]}/v1/participants/order", {"Concordat-Database": DATABASE}
     assert call("PUT", url, {"base_url": service.url}, headers=headers).status in (200, 201)
+    assert call("PUT", f"{url}?renew=true", {"base_url": service.url}, headers=headers).status == 204
+    assert call("PUT", url, {"base_url": service.url, "database": "any"}).status == 200
     done = concordat(group.urls, "check")
     assert done.returncode == 0
     assert manual.block(PAGE, "(advice)").strip() in done.stdout

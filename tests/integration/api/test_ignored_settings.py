@@ -42,6 +42,7 @@ def test_a_variable_that_a_script_passes_on_is_no_slip(tmp_path):
 @pytest.mark.parametrize("name", REQUIRED)
 def test_variables_of_other_programs_get_no_warning(tmp_path, name):
     others = {"CONCORDAT_CA_FILE": "a", "CONCORDAT_RELAY_PORT": "1", "CONCORDAT_RELAY_HTTP_PORT": "tcp://10.0.0.1:80"}
+    others["CONCORDAT_RELAY_TOKEN_FILE"] = "a"
     assert "did you mean" not in check(tmp_path, name, **others)
 
 

@@ -21,6 +21,11 @@ def secrets_shown_to(participant, xid):
     }
 
 
+def misses_a_node(cluster):
+    members = call("GET", f"{cluster.wait_for_leader().url}/v1/cluster").json["nodes"]
+    return any(one.get("connected") is False for one in members)
+
+
 def test_calls_carry_the_secret_and_nothing_else_reveals_it(api, cluster, make_participant, xid):
     one, other = make_participant(), make_participant()
     [secret] = register(api, one).json["secrets"]
@@ -46,11 +51,7 @@ def test_the_secret_waits_for_the_last_node_and_outlasts_the_leader(tmp_path, sp
         def leader():
             return Api(cluster.wait_for_leader().url, specification)
 
-        def is_missed():
-            members = leader()("GET", "/v1/cluster").json["nodes"]
-            return any(one.get("connected") is False for one in members)
-
-        wait_until(is_missed, "the leader misses the node")
+        wait_until(lambda: misses_a_node(cluster), "the leader misses the node")
         early = wait_until(lambda: (got := register(leader(), stock)).status == 200 and got, "it is registered")
         assert "secrets" not in early.json
         assert leader()("GET", "/v1/cluster").member("level") == 6
@@ -72,6 +73,26 @@ def test_the_answer_has_the_secret_of_each_shard_that_runs(tmp_path, specificati
         failed = register(api, stock, "?renew=true")
         assert failed.status >= 500
         assert failed.json["secrets"] == [first]
+
+
+def test_a_shard_that_cannot_draw_its_secret_yet_holds_back_the_others(tmp_path, specification):
+    """With the other secrets a new replica would be ready, and refuse the calls of that shard."""
+    with Installation(tmp_path, names="ab", nodes=3) as shards, FakeParticipant() as stock:
+        stock.name = "stock"
+        shards.add("b")
+        absent = shards["b"].follower()
+        absent.kill()
+        wait_until(lambda: misses_a_node(shards["b"]), "the leader misses the node")
+        api = Api(shards.url("a"), specification)
+        assert (
+            "secrets"
+            not in wait_until(lambda: (got := register(api, stock)).status == 200 and got, "it is registered").json
+        )
+        absent.start()
+        assert (
+            len(wait_until(lambda: (got := register(api, stock)).status == 200 and got.member("secrets"), "secrets"))
+            == 2
+        )
 
 
 def test_a_restored_cluster_draws_another_secret(tmp_path, specification):

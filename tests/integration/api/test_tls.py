@@ -285,3 +285,6 @@ def test_a_new_participant_on_the_network_needs_https(made, tmp_path):
             assert register("new", url).status == 200
             refused = register("new", "http://new.invalid")
             assert refused.status == 400 and "api.insecure" in refused.member("detail")
+        # An operator has put a proxy with TLS before the service, whose renewals change no address.
+        renewed = call("PUT", f"{node.url}/v1/participants/new?renew=true", {"base_url": "http://new.invalid", "wants_secret": True})
+        assert (renewed.member("base_url"), len(renewed.json["secrets"])) == ("https://new.invalid", 1)

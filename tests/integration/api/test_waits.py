@@ -225,7 +225,8 @@ def test_pin_takes_the_current_database_and_another_id_gets_a_warning(group, own
     concordat(own, "participant", "pin", "stock", code=4)
     own("PUT", path, settings)
     assert "no database id" in concordat(own, "participant", "pin", "stock", code=1).stderr
-    own("PUT", path, settings, headers={"Concordat-Database": "a" * 16})
+    own("PUT", f"{path}?renew=true", settings, headers={"Concordat-Database": "a" * 16})
+    own("PUT", path, settings | {"database": "any"})
     concordat(own, "participant", "pause", "stock")
     before = own("GET", path).json
     assert concordat(own, "participant", "pin", "stock").stderr == ""

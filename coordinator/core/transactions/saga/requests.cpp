@@ -222,7 +222,8 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
     clients_.settle(*transaction); // it may have ended long ago
 }
 
-/// A program that runs again after its commit hears what it has heard before.
+/// A program that runs again after its commit hears what it has heard before. The reason of an
+/// abort is only for the transaction's caller.
 void Transactions::answer_ended_step(RequestToken token, const StepRequest& request,
                                      const TransactionRecord& record) {
     const Step& wanted = *request.branch.step;
@@ -231,7 +232,9 @@ void Transactions::answer_ended_step(RequestToken token, const StepRequest& requ
         return branch.step && branch.step->name == wanted.name;
     });
     const Decide& decision = decision_of(record);
-    if (decision.outcome == Outcome::aborted || known == steps.end()) {
+    if (decision.outcome == Outcome::aborted && !belongs_to(record.begin, request.owner)) {
+        turn_.reject(token, RejectCode::registration_closed, "already aborted", request.xid);
+    } else if (decision.outcome == Outcome::aborted || known == steps.end()) {
         turn_.reject(token, RejectCode::registration_closed,
                      already(decision) + (decision.outcome == Outcome::aborted ? ""
                                           : steps.empty() ? "; its steps are forgotten"
