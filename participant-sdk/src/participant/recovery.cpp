@@ -422,17 +422,13 @@ void Recovery::run_ballots(std::vector<Case>& cases) {
         accept_itself(attempt);
     }
     ask_acceptors(attempts, Terminator::Phase::accepting);
-    std::vector<OutboundCall> news;
+    // Peers take a commit or abort only from coordinators, so each runs a ballot of its own.
     for (Attempt& attempt : attempts) {
         const Terminator& terminator = attempt.terminator;
-        if (terminator.phase() == Terminator::Phase::decided &&
-            finish(*attempt.one, terminator.value(), counters_.recovered_by_ballot)) {
-            tell_peers(*attempt.one, terminator.value(), news);
-            CONCORDAT_FAILPOINT("proposer.tell.before");
+        if (terminator.phase() == Terminator::Phase::decided) {
+            finish(*attempt.one, terminator.value(), counters_.recovered_by_ballot);
         }
     }
-    (void)outbound_.exchange(news, options_.call_timeout);
-    CONCORDAT_FAILPOINT("proposer.*.after", failpoint::Kinds(news.empty() ? 0 : 1, "tell"));
 }
 
 // Participants that lost their coordinators together would outbid each other's ballots. So one of
@@ -573,24 +569,6 @@ void Recovery::hear_acceptors(const Questions& questions) {
             ? attempt->terminator.on_promise(acceptor, *answer)
             : attempt->terminator.on_accept(acceptor, *answer);
         CONCORDAT_FAILPOINT("proposer.*.heard", ballot_step(questions.phase).substr(9));
-    }
-}
-
-// Saves the peers a ballot of their own; one that does not hear it runs its own and finds the same.
-void Recovery::tell_peers(const Case& one, Outcome outcome, std::vector<OutboundCall>& calls) {
-    wire::BranchRequest request;
-    request.xid = one.branch.key.xid.value();
-    request.operation =
-        outcome == Outcome::committed ? wire::Operation::commit : wire::Operation::abort;
-    request.protocol = Protocol::three_phase;
-    request.capability = one.branch.context->capability;
-    for (const Peer& peer : others(one)) {
-        request.branch = peer.branch;
-        calls.push_back({.base_url = peer.base_url,
-                         .method = "POST",
-                         .target = wire::target_of(request),
-                         .headers = headers_for(peer),
-                         .body = wire::encode(request)});
     }
 }
 

@@ -7,8 +7,8 @@
 // acceptors (quorum three-phase): the peers and, where the PREPARE says so, the coordinator group,
 // which may answer a ballot although it answers no inquiry. When no peer knows either, the
 // coordinators are asked again and told so: a group that was restored decides only then. An outcome
-// that is learnt is applied here; after a ballot it is also told to the peers. Without an outcome
-// the branch stays as it is: age decides nothing, it only raises an alarm.
+// that is learnt is applied only here. Without an outcome the branch stays as it is: age decides
+// nothing, it only raises an alarm.
 //
 // Threading: look() from one thread at a time. Errors: a branch that cannot be finished now is
 // taken up again by the next look.
@@ -90,7 +90,6 @@ private:
     void ask_peers_of(Attempt& attempt, Questions& questions) const;
     void ask_group_of(Attempt& attempt, std::size_t node, Questions& questions) const;
     void hear_acceptors(const Questions& questions);
-    static void tell_peers(const Case& one, Outcome outcome, std::vector<OutboundCall>& calls);
     bool finish(Case& one, Outcome outcome, std::atomic<std::uint64_t>& counter);
     [[nodiscard]] static bool is_orphan(const Case& one, Protocol protocol);
     [[nodiscard]] static std::vector<Peer> others(const Case& one);

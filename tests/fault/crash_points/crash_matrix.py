@@ -186,8 +186,6 @@ def of_termination(matrix: Matrix, story: str, outcomes: frozenset[str]) -> None
         matrix.add("acceptor", "acceptor.*", ballot, outcomes=outcomes)
         matrix.add("acceptor", "participant.*.answer", ballot, outcomes=outcomes)
     matrix.add("proposer", "recovery.finish", outcomes=outcomes)
-    matrix.add("proposer", "proposer.tell", outcomes=outcomes, moments=(".before",))
-    matrix.add("proposer", "proposer.*", "tell", outcomes=outcomes, moments=(".after",))
 
 
 def of_group_as_acceptor() -> list[Case]:

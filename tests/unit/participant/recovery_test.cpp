@@ -120,8 +120,10 @@ protected:
         return even;
     }
 
-    std::size_t look(RecoveryOptions options = {}) {
-        Recovery recovery(*stores[0], delivery, network, counters, std::move(options),
+    std::size_t look(RecoveryOptions options = {}, std::uint16_t branch = 0) {
+        Delivery of_branch(*stores[branch], counters,
+                           [this](const Alarm& alarm) { alarms.push_back(alarm); });
+        Recovery recovery(*stores[branch], of_branch, network, counters, std::move(options),
                           [this](const Alarm& alarm) { alarms.push_back(alarm); });
         return recovery.look();
     }
@@ -294,8 +296,8 @@ TEST_F(RecoveryTest, commits_by_ballot_when_an_acceptor_has_the_value) {
     prepare(Protocol::three_phase);
     (void)stores[2]->change_acceptor(
         key_of("x", 2), [](const AcceptorState& state) { return pre_commit(state).state; });
-    EXPECT_EQ(look(), 1U);
     for (std::uint16_t branch = 0; branch < 3; ++branch) {
+        EXPECT_EQ(look({}, branch), 1U);
         EXPECT_EQ(stores[branch]->state_of(key_of("x", branch)), BranchState::committed);
     }
 }
@@ -303,8 +305,8 @@ TEST_F(RecoveryTest, commits_by_ballot_when_an_acceptor_has_the_value) {
 // Purpose: Q7: with no accepted value the ballot aborts, everywhere.
 TEST_F(RecoveryTest, aborts_by_ballot_when_nobody_accepted) {
     prepare(Protocol::three_phase);
-    EXPECT_EQ(look(), 1U);
     for (std::uint16_t branch = 0; branch < 3; ++branch) {
+        EXPECT_EQ(look({}, branch), 1U);
         EXPECT_EQ(stores[branch]->state_of(key_of("x", branch)), BranchState::aborted);
     }
 }
