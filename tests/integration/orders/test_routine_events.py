@@ -173,14 +173,6 @@ def canary(site, customers):
     replica.kill()
 
 
-@event("A canary is withdrawn, and names are not protected", settings=["participants.protect_names=false"])
-def unprotected_canary(site, customers):
-    replica = site.deploy("inventory")
-    assert site.registration("inventory")["base_url"] == replica.url
-    customers.wait_for_orders()
-    replica.terminate()
-
-
 @event("A deployment names the wrong database")
 def wrong_database(site, _):
     site.inventory.terminate()

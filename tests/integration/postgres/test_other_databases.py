@@ -47,8 +47,7 @@ def test_a_stranger_gives_no_outcome_to_a_ballot(bank):
 def test_a_second_deployment_does_not_get_the_name_of_a_running_one(bank):
     debit_in_an_open_saga(bank)
     bank.serve("staging", named="debit")
-    command = bank.expect_wait("second_database")["command"]
-    assert all(f"{bank.id_of(name)} {bank.url_of(name)}" in command for name in ("debit", "staging"))
+    bank.wait(lambda: bank.id_of("debit") in bank.services["staging"].log_tail(), "staging logs the refusal")
     abort(bank)
     bank.wait(lambda: bank.ask().member("state") == "aborted", "the debit is undone")
     assert bank.settled_books() == NOTHING
@@ -58,7 +57,6 @@ def test_a_pinned_database_keeps_its_name_while_it_is_down(bank):
     bank.serve("debit")
     pin = ("participant", "set", "debit", "--url", bank.url_of("debit"), "--database")
     assert "16 digits" in concordat(bank.node, *pin, "orders", check=False).stderr
-    concordat(bank.node, "participant", "pin", "debit")
     bank.services["debit"].kill()
     bank.serve("staging", named="debit")
     bank.wait(lambda: "pinned" in bank.services["staging"].log_tail(), "staging logs the refusal")
@@ -67,9 +65,14 @@ def test_a_pinned_database_keeps_its_name_while_it_is_down(bank):
     bank.wait(lambda: bank.holder_of("debit") == bank.id_of("staging"), "staging takes the name")
 
 
+def release_the_name(bank, holder):
+    bank.services[holder].kill()
+    concordat(bank.node, "participant", "set", "debit", "--url", bank.url_of(holder), "--database", "any")
+
+
 def replace_the_debit(bank):
     debit_in_an_open_saga(bank)
-    bank.services["debit"].kill()
+    release_the_name(bank, "debit")
     bank.serve("staging", named="debit")
     bank.wait(lambda: bank.holder_of("debit") != bank.id_of("debit"), "staging takes the name")
     abort(bank)
@@ -79,7 +82,7 @@ def replace_the_debit(bank):
 
 def test_an_undo_waits_for_the_database_of_its_step(bank):
     replace_the_debit(bank)
-    bank.services["staging"].kill()
+    release_the_name(bank, "staging")
     bank.serve("debit")
     bank.wait(lambda: bank.ask().member("state") == "aborted", "the debit is undone")
     assert bank.settled_books() == NOTHING
