@@ -21,6 +21,7 @@ from branch_process import Database
 from clients import FAST
 from postgres import PostgresCluster
 from process_watch import block
+from secret_files import node_settings
 from stack import Cluster, call, register_participant, wait_until
 
 GATE = 7  # key of the advisory lock that votes of the last participant wait for
@@ -35,10 +36,10 @@ class Stage:
         self.postgres = postgres
         self.styles = styles
         self.databases = [Database(postgres) for _ in styles]
-        self.services = [database.service(style=style, lock_timeout_ms=120_000, **recovery)
-                         for database, style in zip(self.databases, styles)]
         self.names = [f"p{number}" for number in range(len(styles))]
-        self.group = Cluster(3, folder, {**FAST, **(group or {})})
+        self.services = [database.service(style=style, lock_timeout_ms=120_000, participant=name, **recovery)
+                         for database, style, name in zip(self.databases, styles, self.names)]
+        self.group = Cluster(3, folder, {**FAST, **node_settings(), **(group or {})})
         self.group.start()
         for name, service in zip(self.names, self.services):
             register_participant(self.group, name, service.base_url)

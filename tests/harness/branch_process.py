@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from openapi import Specification
 from ports import free_ports
 from process_watch import Watch
+from secret_files import TESTER, file_for, header_for
 from stack import DEADLINE_SECONDS, program, wait_until
 from stub import Stub
 
@@ -61,7 +62,7 @@ def exchange(port, method, target, body=None, headers=None, timeout=30):
     try:
         payload = json.dumps(body) if body is not None else None
         sent = {"Content-Type": "application/json"} if payload else {}
-        connection.request(method, target, payload, sent | (headers or {}))
+        connection.request(method, target, payload, sent | header_for(TESTER) | (headers or {}))
         response = connection.getresponse()
         text = response.read().decode()
         if target.startswith("/v1/branches"):
@@ -72,12 +73,15 @@ def exchange(port, method, target, body=None, headers=None, timeout=30):
 
 
 class BranchService:
-    """One process: a replica of a participant, or another participant with a database of its own."""
+    """One process: a replica of a participant, or another participant with a database of its own.
 
-    def __init__(self, url, executable=None, **options):
+    It admits exchange(), and nodes with `secret_files.node_settings()` that know it as `participant`.
+    """
+
+    def __init__(self, url, executable=None, participant=TESTER, **options):
         self.url = url
         self.executable = executable or program("branch_service")
-        self.options = options
+        self.options = {"secret_file": file_for(TESTER, participant)} | options
         self.port, = free_ports(1)  # where it listens again after a restart
         self.lines = []
         self.watch = Watch(f"branch_service on port {self.port}", self._last_output)

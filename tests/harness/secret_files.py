@@ -9,6 +9,7 @@ import tempfile
 from stack import call, wait_until
 
 CLUSTER_SECRET = "0d91347dbb9845f5" * 2
+TESTER = "tester"  # the name whose secret a test sends when it calls a service of the C++ tests itself
 _FOLDER = tempfile.TemporaryDirectory(prefix="concordat-secrets-")  # it is removed when the process ends
 
 

@@ -134,8 +134,8 @@ private:
         if (done.status == 0) {
             return options_.url + ": " + done.text;
         }
-        if (done.status == 401) {
-            return options_.url + " wants a secret, or another one: --secret-file names it";
+        if (lacks_secret(done)) {
+            return advice_on_secret(done);
         }
         if (cell(done.body, "outcome") == "aborted" || done.status == 409) {
             return refusal_of_yes(done);
@@ -146,6 +146,20 @@ private:
                                options_.url, done.status, done.text);
         }
         return {};
+    }
+
+    /// A service answers 503 while it has no secret, and says so.
+    static bool lacks_secret(const ContractAnswer& answer) {
+        return answer.status == 401 || (answer.status == 503 && answer.text.contains("secret"));
+    }
+
+    [[nodiscard]] std::string advice_on_secret(const ContractAnswer& answer) const {
+        return fmt::format(
+            "{} {} (HTTP {}). The check needs the same secret file at both ends: run "
+            "`openssl rand -hex 32 > secret`, start the service with that file as its "
+            "secret file, and add `--secret-file secret` to this command",
+            options_.url, answer.status == 401 ? "wants a secret, or another one" : "has no secret",
+            answer.status);
     }
 
     static std::string refusal_of_yes(const ContractAnswer& answer) {
@@ -172,8 +186,8 @@ private:
         if (vote.status == 0) {
             return options_.url + " does not answer a PREPARE: " + vote.text;
         }
-        if (vote.status == 401) {
-            return options_.url + " wants a secret, or another one: --secret-file names it";
+        if (lacks_secret(vote)) {
+            return advice_on_secret(vote);
         }
         send(one, {{"send", "abort"}});
         if (vote.status == 200 && cell(vote.body, "vote") == "no") {

@@ -107,8 +107,9 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
                        "Command that prints how many effects the name in $1 has had");
     command.add_option("--restart", options.restart,
                        "Command that kills the service (kill -9) and starts it again");
-    command.add_option("--secret-file", arguments->secret_file,
-                       "File with the secret that it expects of coordinators");
+    command.add_option(
+        "--secret-file", arguments->secret_file,
+        "The service's secret file. A service of the SDK needs one for this command");
     command.add_option("--listen", options.listen,
                        "Address at which the service can reach this command");
     command.add_option("--only", options.only, "Run only the checks whose names contain this text");

@@ -1,4 +1,5 @@
-// A participant without Service. Define take_goods().
+// A participant without Service. Define take_goods(). It needs a secret file, which
+// `concordat participant secret inventory --group-secret-file FILE` prints.
 //
 // To shut down cleanly, block SIGTERM and SIGINT before the first thread starts, and wait for them
 // with sigwait(). Then call participant.drain() before the server stops.
@@ -22,7 +23,7 @@ int main() {
         return 1;
     }
     concordat::set_strict(true);
-    concordat::Participant participant(*resource, {});
+    concordat::Participant participant(*resource, {.secret_file = "inventory.secret"});
     concordat::ParticipantServer server(participant, {.port = 8082});
     const auto ids = participant.database_ids();
     if (!ids || !server.start()) {

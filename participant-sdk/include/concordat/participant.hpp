@@ -32,6 +32,10 @@
 
 namespace concordat {
 
+namespace participant {
+class Callers;
+} // namespace participant
+
 /// Something that must not happen, or lasts too long. Effect: none, it only tells.
 struct Alarm {
     enum class Kind : std::uint8_t {
@@ -82,8 +86,10 @@ struct ParticipantOptions {
     /// alarms are lines of <concordat/log.hpp>.
     std::function<void(const Alarm&)> on_alarm{};
     /// The secret that coordinators show (`concordat participant secret`), so that nobody else ends
-    /// branches; several in a line each while it is replaced. Empty: whoever reaches the
-    /// participant is obeyed.
+    /// branches; several in a line each while it is replaced. A Service that registers
+    /// itself needs none, because its cluster draws one. Any other participant needs this file or
+    /// ParticipantServerOptions::coordinator_names. Until then it answers coordinators with 503,
+    /// and problem() says why.
     std::string secret_file{};
     /// How many groups the participant takes part in, for `concordat check`. Service sets it.
     std::size_t groups = 1;
@@ -169,6 +175,15 @@ public:
     [[nodiscard]] std::expected<std::vector<std::string>, std::string> database_ids();
 
 private:
+    friend class ParticipantServer;
+    friend class Service;
+    /// `has_certificate`: the server has checked that the caller's certificate is a coordinator's.
+    void handle_async(HttpRequest request, std::function<void(HttpResponse)> answer,
+                      bool has_certificate);
+    [[nodiscard]] std::optional<HttpResponse> refusal_of(const HttpRequest& head,
+                                                         bool has_certificate);
+    [[nodiscard]] participant::Callers& callers() noexcept;
+
     class Impl;
     std::unique_ptr<Impl> impl_;
 };
@@ -188,7 +203,8 @@ struct ParticipantServerOptions {
     HttpHandler service{};
     TlsFiles tls{}; ///< with a certificate: https. Clients that show one are checked with ca_file
     /// Names in the certificates of the coordinators, which alone may then end branches; needs
-    /// tls.ca_file. Empty: no certificate is asked for.
+    /// tls.ca_file. A secret is then required only with ParticipantOptions::secret_file. Empty: no
+    /// certificate is asked for.
     std::vector<std::string> coordinator_names{};
     /// Called once by stop(), when requests of `service` still run after three quarters of the
     /// grace, and before stop() waits for them to the end: here the service ends what they wait

@@ -42,7 +42,7 @@ struct ServiceOptions {
     ParticipantServerOptions server{};
     ClientOptions client{};
     bool make_tables = true; ///< those of the SDK
-    bool registers = true;
+    bool registers = true;   ///< false needs `participant.secret_file`
     /// How long run() goes on serving after SIGTERM while /readyz answers 503, so that load
     /// balancers notice. The default is 5 s, and none for a service that listens on loopback.
     std::optional<std::chrono::milliseconds> drain_notice{};

@@ -262,7 +262,7 @@ std::string write_wait_for(WaitFor wait_for) {
     return wait_for == WaitFor::completion ? R"({"wait_for":"completion"})" : "{}";
 }
 
-std::string write_registration(const ParticipantRegistration& where) {
+std::string write_registration(const ParticipantRegistration& where, bool wants_secret) {
     std::string out;
     ObjectWriter object(out);
     object.text("base_url", where.base_url);
@@ -271,6 +271,9 @@ std::string write_registration(const ParticipantRegistration& where) {
     }
     if (where.max_concurrent_calls) {
         object.number("max_concurrent_calls", *where.max_concurrent_calls);
+    }
+    if (wants_secret) {
+        object.boolean("wants_secret", true);
     }
     object.end();
     return out;

@@ -21,7 +21,8 @@ using vocabulary::Mode;
 [[nodiscard]] std::string write_step(const StepOrder& step);
 [[nodiscard]] std::string write_commit(const std::vector<std::string>& steps, WaitFor wait_for);
 [[nodiscard]] std::string write_wait_for(WaitFor wait_for);
-[[nodiscard]] std::string write_registration(const ParticipantRegistration& where);
+[[nodiscard]] std::string write_registration(const ParticipantRegistration& where,
+                                             bool wants_secret = false);
 [[nodiscard]] std::string write_duration(std::chrono::milliseconds duration); ///< "250ms"
 
 [[nodiscard]] ClientResult<TransactionStatus> read_transaction(std::string_view body);

@@ -1,7 +1,8 @@
 #include "participant-sdk/src/participant/branch_routes.hpp"
 
+#include <algorithm>
 #include <charconv>
-#include <vector>
+#include <utility>
 
 namespace concordat::participant {
 
@@ -18,56 +19,52 @@ std::optional<std::uint16_t> branch_number(std::string_view text) {
     return number;
 }
 
+/// Removes the first segment of a path that begins with a slash, and returns it without that.
+std::string_view take_segment(std::string_view& path) {
+    const std::size_t end = std::min(path.find('/', 1), path.size());
+    return std::exchange(path, path.substr(end)).substr(1, end - 1);
+}
+
+std::optional<BranchRoute> match(const RoutePattern& pattern, std::string_view path) {
+    BranchRoute route{.kind = pattern.kind,
+                      .key = {},
+                      .method = pattern.method,
+                      .is_for_peers = pattern.is_for_peers};
+    std::string_view rest = pattern.path;
+    std::optional<Xid> xid;
+    while (!rest.empty() && path.starts_with('/')) {
+        const std::string_view wanted = take_segment(rest);
+        const std::string_view given = take_segment(path);
+        if (wanted == "{xid}") {
+            xid = Xid::parse(given);
+        } else if (wanted == "{branch}") {
+            const auto number = branch_number(given);
+            if (!xid || !number) {
+                return std::nullopt;
+            }
+            route.key = BranchKey{*xid, *number};
+        } else if (wanted == "{operation}") {
+            const auto operation = vocabulary::word_from<wire::Operation>(given);
+            if (!operation) {
+                return std::nullopt;
+            }
+            route.operation = *operation;
+        } else if (wanted != given) {
+            return std::nullopt;
+        }
+    }
+    return rest.empty() && path.empty() ? std::optional(std::move(route)) : std::nullopt;
+}
+
 } // namespace
 
 std::optional<BranchRoute> branch_route(std::string_view path) {
-    static constexpr std::string_view root = "/v1/branches";
-    if (path == "/v1/branches:batch") {
-        return BranchRoute{};
-    }
-    if (path == "/v1/branches/facts") {
-        return BranchRoute{.kind = BranchRoute::Kind::facts, .key = {}, .method = "GET"};
-    }
-    if (!path.starts_with(root) || path.size() == root.size() || path[root.size()] != '/') {
-        return std::nullopt;
-    }
-    path.remove_prefix(root.size() + 1);
-    std::vector<std::string_view> segments;
-    for (std::size_t slash = path.find('/'); slash != std::string_view::npos && segments.size() < 5;
-         slash = path.find('/')) {
-        segments.push_back(path.substr(0, slash));
-        path.remove_prefix(slash + 1);
-    }
-    segments.push_back(path);
-    if (segments.size() < 2 || segments.size() > 4) {
-        return std::nullopt;
-    }
-    const auto xid = Xid::parse(segments[0]);
-    const auto number = branch_number(segments[1]);
-    if (!xid || !number) {
-        return std::nullopt;
-    }
-    BranchRoute route;
-    route.key = BranchKey{*xid, *number};
-    if (segments.size() == 2) {
-        route.kind = BranchRoute::Kind::status;
-        route.method = "GET";
-        return route;
-    }
-    if (segments.size() == 3) {
-        const auto operation = vocabulary::word_from<wire::Operation>(segments[2]);
-        if (!operation) {
-            return std::nullopt;
+    for (const RoutePattern& pattern : route_patterns) {
+        if (auto route = match(pattern, path)) {
+            return route;
         }
-        route.kind = BranchRoute::Kind::operation;
-        route.operation = *operation;
-        return route;
     }
-    if (segments[2] != "ballots" || (segments[3] != "promise" && segments[3] != "accept")) {
-        return std::nullopt;
-    }
-    route.kind = segments[3] == "promise" ? BranchRoute::Kind::promise : BranchRoute::Kind::accept;
-    return route;
+    return std::nullopt;
 }
 
 } // namespace concordat::participant

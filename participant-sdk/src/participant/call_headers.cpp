@@ -1,6 +1,7 @@
 #include "participant-sdk/src/participant/call_headers.hpp"
 
 #include "participant-sdk/base/transport/message.hpp"
+#include "participant-sdk/base/wire/database_ids.hpp"
 
 #include <concordat/call_headers.hpp>
 
@@ -15,9 +16,9 @@ thread_local const participant::CallHeaders* headers_of_this_thread = nullptr;
 } // namespace
 
 participant::CallHeaders participant::own_headers_of(const HttpRequest& request) {
-    constexpr std::array<std::string_view, 7> usual{
-        "Host",           "Content-Length",    "Content-Type",      "Authorization",
-        "Concordat-Work", "Concordat-Results", "Concordat-Database"};
+    constexpr std::array<std::string_view, 8> usual{
+        "Host",           "Content-Length",    "Content-Type",       "Authorization",
+        "Concordat-Work", "Concordat-Results", "Concordat-Database", wire::secret_header};
     CallHeaders own;
     std::ranges::copy_if(request.headers, std::back_inserter(own), [&usual](const auto& header) {
         return std::ranges::none_of(usual, [&header](std::string_view name) {

@@ -129,13 +129,14 @@ public:
 
     using Answer = std::function<void(HttpResponse)>;
 
-    [[nodiscard]] std::optional<HttpResponse> refusal_of(const HttpRequest& head) {
-        return refusal_of(participant::branch_route(path_of(head.target)), head);
+    [[nodiscard]] std::optional<HttpResponse> refusal_of(const HttpRequest& head,
+                                                         bool has_certificate) {
+        return refusal_of(participant::branch_route(path_of(head.target)), head, has_certificate);
     }
 
-    void handle_async(HttpRequest request, Answer answer) {
+    void handle_async(HttpRequest request, Answer answer, bool has_certificate) {
         const auto route = participant::branch_route(path_of(request.target));
-        if (auto refusal = refusal_of(route, request)) {
+        if (auto refusal = refusal_of(route, request, has_certificate)) {
             answer(std::move(*refusal));
             return;
         }
@@ -161,6 +162,7 @@ public:
     }
 
     std::expected<std::vector<std::string>, std::string> database_ids() { return database_.read(); }
+    participant::Callers& callers() noexcept { return callers_; }
 
     void dispatch(const BranchRoute& route, const HttpRequest& request, Answer answer) {
         switch (route.kind) {
@@ -197,6 +199,11 @@ public:
         const std::lock_guard lock(mutex_);
         if (recovery_thread_.joinable() || stopped_) {
             return;
+        }
+        // A program with its own server may never ask for problem().
+        if (const std::string missing = callers_.has_file() ? "" : callers_.problem();
+            !missing.empty()) {
+            wire::log({LogLevel::error, "secret_missing", missing});
         }
         recovery_thread_ = std::jthread([this](const std::stop_token& stop) { recover(stop); });
         clean_up_thread_ = std::jthread([this](const std::stop_token& stop) { clean_up(stop); });
@@ -285,7 +292,8 @@ public:
 
 private:
     [[nodiscard]] std::optional<HttpResponse> refusal_of(const std::optional<BranchRoute>& route,
-                                                         const HttpRequest& request) {
+                                                         const HttpRequest& request,
+                                                         bool has_certificate) {
         if (!route) {
             return problem_response(404, "route-not-found", "no such resource");
         }
@@ -296,21 +304,18 @@ private:
             response.headers.emplace_back("Allow", reads ? "GET, HEAD" : route->method);
             return response;
         }
-        if (route->is_order() && callers_.have_secrets()) {
-            if (callers_.may_call(header_of(request, "authorization"))) {
+        if (!route->is_for_peers) {
+            using Verdict = participant::Callers::Verdict;
+            const Verdict verdict =
+                callers_.judge({.authorization = header_of(request, "authorization"),
+                                .drawn_secret = header_of(request, wire::secret_header),
+                                .has_certificate = has_certificate});
+            if (verdict != Verdict::admitted) {
+                return verdict == Verdict::no_secret ? without_secret() : unauthenticated(request);
+            }
+            if (!has_certificate) { // a browser sends a certificate by itself, but no secret
                 return std::nullopt;
             }
-            if (!header_of(request, "authorization").empty() &&
-                !has_rejected_secret_.exchange(true)) {
-                wire::log({LogLevel::warning, "secret_rejected",
-                           "a caller sent a wrong secret. If it was a node, this service's secret "
-                           "file needs the output of `concordat participant secret NAME "
-                           "--group-secret-file FILE`"});
-            }
-            HttpResponse response = problem_response(
-                401, "unauthenticated", "the secret that this participant expects is missing");
-            response.headers.emplace_back("WWW-Authenticate", "Bearer");
-            return response;
         }
         if (!reads &&
             transport::comes_from_another_site({.method = request.method,
@@ -321,6 +326,32 @@ private:
             return problem_response(403, "forbidden", transport::another_site_may_not);
         }
         return std::nullopt;
+    }
+
+    [[nodiscard]] HttpResponse unauthenticated(const HttpRequest& request) {
+        if (callers_.has_file() && !header_of(request, "authorization").empty() &&
+            !has_rejected_secret_.exchange(true)) {
+            wire::log({LogLevel::warning, "secret_rejected",
+                       "a caller sent a wrong secret. If it was a node, this service's secret "
+                       "file needs the output of `concordat participant secret NAME "
+                       "--group-secret-file FILE`"});
+        }
+        HttpResponse response = problem_response(
+            401, "unauthenticated", "the secret that this participant expects is missing");
+        response.headers.emplace_back("WWW-Authenticate", "Bearer");
+        return response;
+    }
+
+    [[nodiscard]] HttpResponse without_secret() {
+        wire::BranchAnswer answer;
+        answer.status = 503;
+        answer.reason = callers_.problem();
+        if (answer.reason.empty()) {
+            answer.reason = "the service has no secret from its cluster yet: see its log and its "
+                            "list of coordinators, or set secret_file";
+        }
+        answer.retry_after = options_.retry_after;
+        return response_of(answer);
     }
 
     template <class Task>
@@ -485,7 +516,7 @@ bool Participant::serves(std::string_view target) noexcept {
 HttpResponse Participant::handle(const HttpRequest& request) {
     HttpResponse result;
     std::latch answered(1);
-    impl_->handle_async(request, [&](HttpResponse response) {
+    handle_async(request, [&](HttpResponse response) {
         result = std::move(response);
         answered.count_down();
     });
@@ -494,11 +525,24 @@ HttpResponse Participant::handle(const HttpRequest& request) {
 }
 
 std::optional<HttpResponse> Participant::refusal_of(const HttpRequest& head) {
-    return impl_->refusal_of(head);
+    return impl_->refusal_of(head, false);
+}
+
+std::optional<HttpResponse> Participant::refusal_of(const HttpRequest& head, bool has_certificate) {
+    return impl_->refusal_of(head, has_certificate);
 }
 
 void Participant::handle_async(HttpRequest request, std::function<void(HttpResponse)> answer) {
-    impl_->handle_async(std::move(request), std::move(answer));
+    impl_->handle_async(std::move(request), std::move(answer), false);
+}
+
+void Participant::handle_async(HttpRequest request, std::function<void(HttpResponse)> answer,
+                               bool has_certificate) {
+    impl_->handle_async(std::move(request), std::move(answer), has_certificate);
+}
+
+participant::Callers& Participant::callers() noexcept {
+    return impl_->callers();
 }
 
 void Participant::start_recovery() {

@@ -5,6 +5,7 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
+#include "participant-sdk/src/participant/callers.hpp"
 #include "participant-sdk/src/participant/open_requests.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
@@ -166,6 +167,9 @@ public:
         if (options_.service && options_.async_service) {
             return std::unexpected("set either server.service or server.async_service");
         }
+        if (checks_certificates()) {
+            participant_.callers().do_without_file();
+        }
         threads_.start();
         if (auto started = server_.start(); !started) {
             return started;
@@ -215,6 +219,8 @@ private:
     using SharedResponder = std::shared_ptr<transport::Responder>;
 
     [[nodiscard]] bool has_routes() const { return options_.service || options_.async_service; }
+    /// If so, a request that has passed may_call() needs no drawn secret.
+    [[nodiscard]] bool checks_certificates() const { return !options_.coordinator_names.empty(); }
 
     [[nodiscard]] static HttpResponse no_coordinator(const std::string& name) {
         return problem(401, "unauthenticated",
@@ -231,7 +237,8 @@ private:
         if (!Participant::serves(path)) {
             return std::nullopt; // the service knows
         }
-        auto refusal = participant_.refusal_of(from_transport(transport::Request(head)));
+        auto refusal = participant_.refusal_of(from_transport(transport::Request(head)),
+                                               checks_certificates());
         return refusal ? std::optional(to_transport(std::move(*refusal))) : std::nullopt;
     }
 
@@ -245,7 +252,8 @@ private:
         if (Participant::serves(path)) {
             participant_.handle_async(
                 from_transport(std::move(request)),
-                [answer](HttpResponse response) { (*answer)(to_transport(std::move(response))); });
+                [answer](HttpResponse response) { (*answer)(to_transport(std::move(response))); },
+                checks_certificates());
             return;
         }
         if (path == "/livez") {
@@ -281,7 +289,7 @@ private:
     [[nodiscard]] bool may_call(const std::string& name, std::string_view path) const {
         const std::vector<std::string>& names = options_.coordinator_names;
         const auto route = names.empty() ? std::nullopt : participant::branch_route(path);
-        return !route || !route->is_order() || std::ranges::find(names, name) != names.end();
+        return !route || route->is_for_peers || std::ranges::find(names, name) != names.end();
     }
 
     HttpResponse readiness() {

@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::chrono::seconds later_timeout =
     wire::longest_registration_hold + std::chrono::seconds(2);
+constexpr std::size_t most_secrets = 256; // four times the most shards of a cluster
 
 /// The other statuses of failure say that the group is down or busy.
 bool is_refusal(int status) {
@@ -49,6 +50,24 @@ std::string registered_url(const std::string& answer, const std::string& own) {
     return stored == own ? own : stored + "; this replica at " + own + " is a standby";
 }
 
+std::vector<std::string> secrets_in(const std::string& answer) {
+    std::vector<std::string> secrets;
+    wire::JsonReader reader(answer);
+    reader.lenient_object([&](std::string_view key) {
+        if (key != "secrets") {
+            reader.raw();
+            return;
+        }
+        reader.array([&](std::size_t) {
+            // An empty secret would match a request without the header.
+            if (std::string secret = reader.string().value_or(""); !secret.empty()) {
+                secrets.push_back(std::move(secret));
+            }
+        });
+    });
+    return secrets;
+}
+
 } // namespace
 
 bool is_uncallable(const std::string& url, const std::vector<std::string>& coordinators) {
@@ -60,13 +79,15 @@ bool is_uncallable(const std::string& url, const std::vector<std::string>& coord
 }
 
 Registration::Registration(std::string name, std::string url, const ClientOptions& client,
-                           std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids)
+                           std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids,
+                           TakeSecrets take_secrets)
     : name_(std::move(name)),
       url_(std::move(url)),
       coordinators_(client.coordinators),
       token_(client.bearer_token, client.token_file),
       outbound_(std::move(outbound)),
-      read_ids_(std::move(read_ids)) {}
+      read_ids_(std::move(read_ids)),
+      take_secrets_(std::move(take_secrets)) {}
 
 // A registration without ids would free the name for any other database.
 bool Registration::read_ids() {
@@ -90,11 +111,65 @@ participant::OutboundResult Registration::ask(const std::string& coordinator,
         .method = method,
         .target = "/v1/participants/" + name_ + (is_registered_ ? "?renew=true" : ""),
         .headers = participant::headers_with(token_),
-        .body = method == "PUT" ? client::write_registration({.base_url = url_}) : ""};
+        .body = method == "PUT"
+                    ? client::write_registration({.base_url = url_}, take_secrets_ != nullptr)
+                    : ""};
     if (method == "PUT" && !ids_.empty()) {
         call.headers.emplace_back(wire::database_header, ids_);
     }
     return std::move(outbound_->exchange({call}, timeout_).front());
+}
+
+// A success has the secrets of all shards. A failure lacks those of the shards that are down.
+bool Registration::learn_secrets(const participant::OutboundReply& answer) {
+    const std::vector<std::string> told = secrets_in(answer.body);
+    if (!take_secrets_ || told.empty()) {
+        return false;
+    }
+    std::vector<std::string> secrets = answer.status / 100 == 2 ? decltype(secrets_)() : secrets_;
+    for (const std::string& secret : told) {
+        std::erase(secrets, secret);
+        secrets.push_back(secret);
+        if (secrets.size() > most_secrets) {
+            secrets.erase(secrets.begin());
+        }
+    }
+    const bool is_new = !std::ranges::is_permutation(secrets, secrets_);
+    secrets_ = std::move(secrets);
+    take_secrets_(secrets_);
+    return is_new;
+}
+
+std::string Registration::why_no_secret() const {
+    return name_ + " has no secret from its cluster yet: start and upgrade all nodes, or set "
+                   "secret_file (--secret-file)";
+}
+
+std::string Registration::why_refused(int status, const std::string& refusal) const {
+    if (lacks_secret() && refusal.contains("wants_secret")) { // a node before 0.10.0
+        return why_no_secret() + ". " + refusal;
+    }
+    return "the service is not registered: " + refusal +
+           (lacks_secret() && status == 403
+                ? ". If an operator registers it, it needs secret_file (--secret-file)"
+                : "");
+}
+
+void Registration::note_success(const participant::OutboundReply& answer, bool has_new_secrets) {
+    // A renewal that asks for secrets always gets 200.
+    if (!is_registered_ || (take_secrets_ ? has_new_secrets : answer.status != 204)) {
+        wire::log({LogLevel::info, "service_registered",
+                   name_ + " at " + registered_url(answer.body, url_)});
+    }
+    is_registered_ = true;
+    timeout_ = later_timeout;
+    if (lacks_secret()) {
+        set_problem(why_no_secret());
+        log_failure(why_no_secret(), false);
+    } else {
+        logged_.clear();
+        set_problem({});
+    }
 }
 
 bool Registration::attempt(const std::stop_token& stop) {
@@ -114,15 +189,9 @@ bool Registration::attempt(const std::stop_token& stop) {
             failure = coordinator + ": " + reply.error();
             continue;
         }
+        const bool has_new_secrets = learn_secrets(*reply);
         if (reply->status / 100 == 2) {
-            if (reply->status != 204 || !is_registered_) {
-                wire::log({LogLevel::info, "service_registered",
-                           name_ + " at " + registered_url(reply->body, url_)});
-            }
-            is_registered_ = true;
-            timeout_ = later_timeout;
-            logged_.clear();
-            set_problem({});
+            note_success(*reply, has_new_secrets);
             return true;
         }
         const ClientError error = client::read_problem(reply->status, reply->body);
@@ -140,16 +209,19 @@ bool Registration::attempt(const std::stop_token& stop) {
             is_known = false;
             break; // the leader has answered, and would ask the other database again for each node
         }
-        if (reply->status == 403 && !is_known) { // an operator may have registered the service
+        // An operator may have registered the service, but that gives it no secret.
+        if (reply->status == 403 && !is_known && !lacks_secret()) {
             const auto found = ask(coordinator, "GET");
             is_known = found && found->status == 200;
         }
     }
     timeout_ = later_timeout;
-    const bool is_ready = is_known || refusal.empty();
+    const bool is_ready = (is_known && !lacks_secret()) || refusal.empty();
     const std::string& why = refusal.empty() ? failure : refusal;
-    set_problem(is_ready ? "" : "the service is not registered: " + why, {{status, why}});
-    log_failure(with_setting(status, why), is_ready);
+    const std::string problem = is_ready ? "" : why_refused(status, why);
+    set_problem(problem, {{status, why}});
+    const bool needs_file = lacks_secret() && (status == 400 || status == 403);
+    log_failure(needs_file ? problem : with_setting(status, why), is_ready);
     return true;
 }
 

@@ -5,9 +5,12 @@
 // The first registration replaces what the group has. Later checks are renewals: they register the
 // service only with a group that does not know it, and never undo what an operator has done.
 //
-// Readiness: a service is not ready while the group refuses its first registration, or another
-// database has its name. It is ready if the group is down, because a load balancer must then pass
-// on the ballots of its peers.
+// A service without a secret file asks for the secrets of the cluster's shards in each attempt, so
+// it follows a cluster that was restored or replaced.
+//
+// Readiness: a service is not ready while the group refuses its first registration, withholds the
+// secret that it needs, or another database has its name. It is ready if the group is down, because
+// a load balancer must then pass on the ballots of its peers.
 //
 // Threading: attempt() from one thread, the other members from any. Errors are logged, each one
 // once.
@@ -38,9 +41,12 @@ class Registration {
 public:
     /// See Participant::database_ids().
     using ReadIds = std::function<std::expected<std::vector<std::string>, std::string>()>;
+    /// Gets all secrets that count from now on. Empty for a service that needs no drawn secret.
+    using TakeSecrets = std::function<void(const std::vector<std::string>&)>;
 
     Registration(std::string name, std::string url, const ClientOptions& client,
-                 std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids);
+                 std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids,
+                 TakeSecrets take_secrets = {});
 
     /// Asks one node after the other. False: an operator has removed the participant, so no further
     /// attempt may follow.
@@ -54,6 +60,12 @@ public:
 private:
     participant::OutboundResult ask(const std::string& coordinator, const std::string& method);
     [[nodiscard]] bool read_ids();
+    /// True if the answer has changed the secrets.
+    bool learn_secrets(const participant::OutboundReply& answer);
+    [[nodiscard]] bool lacks_secret() const { return take_secrets_ && secrets_.empty(); }
+    [[nodiscard]] std::string why_no_secret() const;
+    [[nodiscard]] std::string why_refused(int status, const std::string& refusal) const;
+    void note_success(const participant::OutboundReply& answer, bool has_new_secrets);
     void set_problem(std::string problem, Failure failure = {});
     void log_failure(const std::string& why, bool is_ready);
 
@@ -63,6 +75,8 @@ private:
     const wire::TokenSource token_;
     const std::unique_ptr<participant::Outbound> outbound_;
     const ReadIds read_ids_;
+    const TakeSecrets take_secrets_;
+    std::vector<std::string> secrets_;        ///< the oldest first
     std::string ids_;                         ///< as the header has them
     std::chrono::milliseconds timeout_{1000}; ///< short at first, because readiness waits for it
     bool is_registered_ = false;

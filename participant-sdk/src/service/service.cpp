@@ -2,6 +2,7 @@
 #include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
+#include "participant-sdk/src/participant/callers.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
@@ -201,7 +202,11 @@ std::expected<void, PostgresError> Service::Impl::start_recovery() {
     if (!options.registers) {
         options.participant.failed_registrations = nullptr;
     }
-    participant_.emplace(resource_, options.participant).start_recovery();
+    Participant& participant = participant_.emplace(resource_, options.participant);
+    if (options.registers || !options.server.coordinator_names.empty()) {
+        participant.callers().do_without_file();
+    }
+    participant.start_recovery();
     return {};
 }
 
@@ -225,10 +230,6 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
     }
     options.advertise = url_for_coordinators(server.port());
     log(LogLevel::info, "service_started", options.name + " listens for " + options.advertise);
-    if (options.participant.secret_file.empty() && options.server.coordinator_names.empty()) {
-        log(LogLevel::info, "service_open",
-            "every caller can end branches, for no --secret-file is set");
-    }
     if (options.registers) {
         start_registrations();
     }
@@ -251,10 +252,15 @@ void Service::Impl::log_when_ready(Participant& participant) {
 void Service::Impl::start_registrations() {
     const std::lock_guard lock(mutex_);
     for (const ClientOptions& group : options_by_group()) {
+        service::Registration::TakeSecrets take_secrets;
+        if (options.participant.secret_file.empty() && options.server.coordinator_names.empty()) {
+            take_secrets = std::bind_front(&participant::Callers::set_drawn,
+                                           &participant_->callers(), registrations_.size());
+        }
         service::Registration& registration =
             *registrations_.emplace_back(std::make_unique<service::Registration>(
                 options.name, options.advertise, group, participant::make_http_outbound(group.tls),
-                [this] { return participant_->database_ids(); }));
+                [this] { return participant_->database_ids(); }, std::move(take_secrets)));
         threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
             while (registration.attempt(stop) && !wait(next)) {

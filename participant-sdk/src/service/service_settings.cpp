@@ -89,7 +89,7 @@ void Service::Impl::declare() {
                  "base URL of this replica, for retries of joined requests");
     settings.add_switch(
         "no-register", [this] { options.registers = false; },
-        "do not register with the coordinators");
+        "do not register with the coordinators; needs --secret-file");
     declare_for_connections();
 }
 
@@ -123,9 +123,10 @@ void Service::Impl::declare_for_connections() {
     settings.add(
         "token-file", [this](const std::string& file) { return take_token(file); },
         "token for the coordinators");
-    settings.add("secret-file", options.participant.secret_file,
-                 "secret that authenticates coordinators: concordat participant secret NAME "
-                 "--group-secret-file FILE");
+    settings.add(
+        "secret-file", options.participant.secret_file,
+        "secret that authenticates coordinators, in place of the one that the cluster draws: "
+        "concordat participant secret NAME --group-secret-file FILE");
     settings.add("password-file", options.postgres.password_file, "password for the database");
     settings.add("certificate", tls.certificate_file, "PEM file with a certificate; enables https");
     settings.add("key", tls.key_file, "PEM file with the certificate's key");

@@ -23,6 +23,7 @@ from pathlib import Path
 import psycopg
 from postgres import UNSYNCED, PostgresCluster
 from process_watch import block, check
+from secret_files import file_for, node_settings
 from stack import Answer, Cluster, Program, StackFailure, call, free_ports, metric, program, wait_until
 
 # Quick elections and repetitions make short cases; they decide nothing.
@@ -130,7 +131,7 @@ class Stage:
         self.plans = folder / "plans"
         self.plans.mkdir()
         self.postgres = PostgresCluster(settings={**UNSYNCED, "max_wal_senders": 0, "autovacuum": "off"})
-        self.cluster = Cluster(3, folder, SETTINGS)
+        self.cluster = Cluster(3, folder, SETTINGS | node_settings())
         self.programs: dict[str, Program] = {}
         for node in self.cluster.nodes:
             node.command[0] = str(program("concordatd-failpoints"))
@@ -141,7 +142,7 @@ class Stage:
             self.postgres.create_database(name)
             binary = program("order-service-failpoints" if name == "order" else "inventory-service-failpoints")
             command = [binary, "--name", name, "--listen", f"127.0.0.1:{ports[name]}", "--workers", 4,
-                       "--database", self.postgres.url(name), *RECOVERY]
+                       "--database", self.postgres.url(name), "--secret-file", file_for(name), *RECOVERY]
             for url in self.cluster.urls:
                 command += ["--coordinator", url]
             self._own(name, Program(name, command, folder / f"{name}.log"))

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from crash_matrix import Case
 from crash_stage import PARTICIPANTS, Client, InteractiveClient, Line, Stage
+from secret_files import header_for
 from stack import call, wait_until
 
 ATTEMPTS = 25  # where processors are busy, others often get there first
@@ -349,7 +350,7 @@ def lose_begin(stage: Stage, xid: str, body: dict) -> bool:
 
     def vote(peer: dict, branch: dict) -> str | None:
         url = f"{peer['base_url']}/v1/branches/{xid}/{peer['branch']}/prepare"
-        return call("POST", url, prepare | branch).member("vote")
+        return call("POST", url, prepare | branch, headers=header_for(peer["participant"])).member("vote")
 
     with ThreadPoolExecutor(len(peers)) as threads:
         return set(threads.map(vote, peers, body["branches"])) == {"yes"}

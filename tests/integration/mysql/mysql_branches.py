@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from branch_process import Answer, exchange
 from mysql_server import MysqlServer
+from secret_files import TESTER, file_for
 from stack import Program, StackFailure, call, free_ports, program, wait_until
 
 NUMBERS = itertools.count(1)
@@ -34,7 +35,8 @@ def work(name: str, *more: object, **members: object) -> dict:
 
 
 class Service(Program):
-    def __init__(self, folder: Path, **settings: object) -> None:
+    def __init__(self, folder: Path, participant: str = TESTER, **settings: object) -> None:
+        settings = {"secret_file": file_for(TESTER, participant), **settings}
         self.port, = free_ports(1)
         self.url = f"http://127.0.0.1:{self.port}"
         super().__init__("mysql_service", [program("mysql_service"), json.dumps({"port": self.port, **settings})],

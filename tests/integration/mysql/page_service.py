@@ -10,6 +10,7 @@ import threading
 from collections.abc import Iterator
 
 from page_participant import Participant
+from secret_files import TESTER, header_for
 from stack import call
 from stub import Stub
 
@@ -23,7 +24,7 @@ def serve(participant: Participant, replicas: Iterator[str | None], method, path
         return 400, {"status": 400}
     if replica := next(replicas):
         ours = {name: value for name, value in headers.items() if name.lower().startswith("concordat")}
-        passed = call(method, replica + path, body or None, 60, ours)
+        passed = call(method, replica + path, body or None, 60, ours | header_for(TESTER))
         return passed.status, passed.json
     xid, branch, *rest = path.split("/")[3:]
     body |= {"operation": rest[-1]} if rest else {"operation": "status"}

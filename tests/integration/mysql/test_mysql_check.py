@@ -7,6 +7,7 @@ import pytest
 from checks import Check, check_until, concordat
 from mysql_branches import Database, new_name
 from mysql_server import PASSWORD, UNSYNCED, USER, MysqlServer
+from secret_files import node_settings
 from stack import Cluster, register_participant, wait_until
 
 SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,not-strict,no-backup"}
@@ -24,8 +25,8 @@ def test_each_fault_is_named_and_its_remedy_works(kind, tmp_path):
         server = stack.enter_context(MysqlServer(kind, *UNSYNCED[kind], *plugins))
         database = Database(server, "reservation", tmp_path)
         stack.callback(database.stop_services)
-        service = database.service()
-        group = stack.enter_context(Cluster(1, tmp_path, SETTINGS))
+        service = database.service(participant="stock")
+        group = stack.enter_context(Cluster(1, tmp_path, SETTINGS | node_settings()))
         group.start()
         [(identity,)] = database.execute("SELECT id FROM concordat_identity")
         register_participant(group, "stock", service.url, database=identity)
@@ -87,8 +88,8 @@ def urls(database, tmp_path):
     database.server.apply_schema(database.name)
     database.server.create_user(user, "XA_RECOVER_ADMIN" if database.style == "xa" else "USAGE")
     database.execute(f"GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON {database.name}.* TO {user}")
-    service = database.service(url=database.server.url(database.name, login=f"{user}:{PASSWORD}"))
-    with Cluster(1, tmp_path, SETTINGS | {"check.accept": SETTINGS["check.accept"] + ",no-standby"}) as group:
+    service = database.service(url=database.server.url(database.name, login=f"{user}:{PASSWORD}"), participant="stock")
+    with Cluster(1, tmp_path, SETTINGS | node_settings() | {"check.accept": SETTINGS["check.accept"] + ",no-standby"}) as group:
         group.start()
         [(identity,)] = database.execute("SELECT id FROM concordat_identity")
         register_participant(group, "stock", service.url, database=identity)

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from mysql_branches import EVERY_STYLE, work
+from secret_files import TESTER, file_for
 from stack import program, wait_until
 
 pytestmark = pytest.mark.parametrize("style", EVERY_STYLE)
@@ -13,7 +14,7 @@ pytestmark = pytest.mark.parametrize("style", EVERY_STYLE)
 def findings(database, service, pool, yes, *options):
     count = database.count_command()
     command = [program("concordat"), "-o", "json", "participant", "check", service.url, "--yes", json.dumps(yes), "--no", '{"vote": "no"}',
-               "--count", count, "--restart", f"kill -9 {service.pid}", *options]
+               "--count", count, "--secret-file", file_for(TESTER), "--restart", f"kill -9 {service.pid}", *options]
     service.watch.expect_exit()  # The check kills it.
     check = pool.submit(subprocess.run, list(map(str, command)), capture_output=True, text=True, timeout=400, check=False)
     wait_until(lambda: check.done() or not service.is_running(), "the check kills the service", 400)
@@ -24,16 +25,14 @@ def findings(database, service, pool, yes, *options):
     return json.loads(done.stdout)
 
 
-def test_two_and_three_phases(database, pool, tmp_path):
-    secret = tmp_path / "secret"
-    secret.write_text("0123456789abcdef\n", encoding="utf-8")
-    service = database.service(secret_file=str(secret), interval_ms=100, grace_ms=300)
+def test_two_and_three_phases(database, pool):
+    service = database.service(interval_ms=100, grace_ms=300)
     yes = work("$id") if database.style == "xa" else {"confirm": work("$id")["steps"]}
-    found = findings(database, service, pool, yes, "--secret-file", secret)
+    found = findings(database, service, pool, yes)
     assert len(found) > 50 and {finding["verdict"] for finding in found} == {"right"}
 
 
 def test_steps_of_sagas(database, pool):
     undo = {"steps": work("$id")["release"]}
     found = findings(database, database.service(), pool, work("$id", result="7"), "--steps", "--undo", json.dumps(undo))
-    assert {finding["check"] for finding in found if finding["verdict"] != "right"} == {"step_secret"}
+    assert {finding["verdict"] for finding in found} == {"right"}

@@ -23,6 +23,7 @@ from mysql_branches import Database, insert
 from mysql_server import MysqlServer, mysqld
 from postgres import PostgresCluster
 from run_seed import generator
+from secret_files import file_for, node_settings
 from stack import Cluster, Program, call, free_ports, program, register_participant, wait_until
 
 TRANSACTIONS = int(os.environ.get("CONCORDAT_TRANSACTIONS", "80"))
@@ -69,7 +70,7 @@ def crash_during_commits(database: Database) -> None:
 
 class Stage:
     def __init__(self, stack: contextlib.ExitStack, folder, kinds: list[str]) -> None:
-        self.cluster = stack.enter_context(Cluster(3, folder))
+        self.cluster = stack.enter_context(Cluster(3, folder, node_settings()))
         self.cluster.start()
         self.postgres = stack.enter_context(PostgresCluster())
         self.postgres.execute("postgres", "CREATE TABLE item (name text); CREATE INDEX ON item (name); "
@@ -79,6 +80,7 @@ class Stage:
         port, = free_ports(1)
         self.services = {"postgres": Program("branch_service", [
             program("branch_service"), "--database", self.postgres.url(), "--port", port, "--interval-ms", 200, "--grace-ms", 1000,
+            "--secret-file", file_for("postgres"),
         ], folder / "postgres.log")}
         stack.callback(self.services["postgres"].kill)
         self.services["postgres"].start()
@@ -92,7 +94,7 @@ class Stage:
             database = self.databases[kind] = Database(server, "xa" if kind == "mysql" else "reservation", folder)
             stack.callback(database.stop_services)
             database.execute("DELETE FROM stock", stock, "CREATE TABLE visit (id serial PRIMARY KEY)")
-            self.services[kind] = database.service(interval_ms=200, grace_ms=1000, lock_timeout=5)
+            self.services[kind] = database.service(interval_ms=200, grace_ms=1000, lock_timeout=5, participant=kind)
             self.urls[kind] = self.services[kind].url
         self.wait_until_ready()
         for name, url in self.urls.items():

@@ -4,6 +4,7 @@ import contextlib
 
 from checks import concordat
 from postgres import UNSYNCED, PostgresCluster
+from secret_files import TESTER, file_for
 from stack import Program, call, free_ports, program
 from stub import Stub
 
@@ -21,7 +22,8 @@ def test_a_refusal_of_the_repetition_leaves_the_outcome_unknown(tmp_path):
         node = stack.enter_context(scripted(REFUSAL, (0, {})))
         postgres = stack.enter_context(PostgresCluster(settings=UNSYNCED))
         options = ["--listen", address, "--database", postgres.url("postgres"), "--coordinator", node.url]
-        service = Program("order", [program("order-service"), *options, "--no-register"], tmp_path / "order.log")
+        options += ["--no-register", "--secret-file", file_for(TESTER)]
+        service = Program("order", [program("order-service"), *options], tmp_path / "order.log")
         service.start()
         stack.callback(service.kill)
         service.wait_for_url(f"http://{address}/readyz")

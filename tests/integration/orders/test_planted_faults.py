@@ -15,6 +15,7 @@ from branch_process import exchange
 from checks import Check, check_until, concordat
 from kafka import KafkaBroker
 from relay_process import Relay
+from secret_files import file_for, header_for, node_settings
 from shop import Order, Shop
 from stack import Cluster, call, program, register_participant, wait_until
 from standby import Standby
@@ -28,10 +29,12 @@ class Installation:
         self.standby = stack.enter_context(Standby(self.postgres))
         self.postgres.reload(fsync="on", synchronous_standby_names=Standby.NAME)
         settings = {"participants.recheck_after": "1s", "log.election_timeout": "2s"}
-        self.group = stack.enter_context(Cluster(3, folder, settings))
+        self.group = stack.enter_context(Cluster(3, folder, settings | node_settings()))
         self.group.start()
         self.shop = Shop(self.group, self.postgres, folder)
         stack.callback(self.shop.close)
+        self.shop.orders.command += ["--secret-file", file_for("order")]
+        self.shop.inventory.command += ["--secret-file", file_for("inventory", "by-hand")]
         self.shop.start()
         self.shop.fill({"lamp": 100}, {"ada": 10_000})
         check_until(self.group.urls, ["no-restore-point"])
@@ -176,7 +179,7 @@ def branch_of_a_lost_group(on):
     body = {"operation": "prepare", "epoch": 1, "attempt": 1, "participant": "inventory", "capability": "4f2a"}
     body |= {"coordinators": [on.shop.orders_url], "payload": {"sku": "lamp", "quantity": 1}}
     port = int(on.shop.inventory_url.rpartition(":")[2])
-    assert exchange(port, "POST", "/v1/branches/left/0/prepare", body).vote == "yes"
+    assert exchange(port, "POST", "/v1/branches/left/0/prepare", body, header_for("inventory")).vote == "yes"
     # The time of a prepared transaction cannot be set back, so the function counts every branch as old.
     [(usual,)] = on.postgres.execute("inventory", "SELECT pg_get_functiondef('concordat_old_branches'::regproc)")
     on.postgres.execute("inventory", usual.replace("interval '60 s'", "interval '0 s'"))

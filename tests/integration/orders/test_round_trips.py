@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 from postgres import UNSYNCED, PostgresCluster
 from round_trips import RoundTrips
+from secret_files import file_for, header_for, node_settings
 from shop import Order, Shop
 from stack import Cluster, call, wait_until
 
@@ -30,9 +31,10 @@ def heard() -> Iterator[RoundTrips]:
 @pytest.fixture(scope="module")
 def shop(heard: RoundTrips, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     folder = tmp_path_factory.mktemp("counted")
-    with Cluster(1, folder) as cluster:
+    with Cluster(1, folder, node_settings()) as cluster:
         cluster.start()
         shop = Shop(cluster, heard, folder)  # type: ignore[arg-type]
+        shop.inventory.command += ["--secret-file", file_for("inventory")]
         try:
             shop.start()
             shop.fill({"lamp": 100}, {"ada": 100})
@@ -77,7 +79,7 @@ def test_branches_of_a_batch_share_round_trips(heard: RoundTrips, shop: Shop) ->
     def ask(operation: str) -> bool:
         orders = [{"xid": f"of-{sku}", "branch": 1, "operation": operation, "epoch": 1, "attempt": 1,
                    "payload": {"sku": sku, "quantity": 1}, "use": USE} for sku in goods]
-        answer = call("POST", f"{shop.inventory_url}/v1/branches:batch", {"operations": orders})
+        answer = call("POST", f"{shop.inventory_url}/v1/branches:batch", {"operations": orders}, headers=header_for("inventory"))
         return all(one["status"] == 200 for one in answer.json["answers"])
 
     def trips_with(start: str) -> list[list[str]]:

@@ -12,6 +12,7 @@ import pytest
 from certificates import Certificates
 from ports import free_ports
 from postgres import UNSYNCED, PostgresCluster
+from secret_files import TESTER, file_for, header_for
 from stack import Cluster, Program, call, program, wait_until
 from stub import Stub
 
@@ -202,7 +203,7 @@ def test_a_stopping_service_closes_the_connections_of_its_clients(postgres, tmp_
     postgres.create_database("closes")
     (port,) = free_ports(1)
     url = f"http://127.0.0.1:{port}"
-    command = [*alone(postgres.url("closes")), "--listen", f"127.0.0.1:{port}", "--drain-notice-ms", 600_000]
+    command = [*alone(postgres.url("closes")), "--listen", f"127.0.0.1:{port}", "--drain-notice-ms", 600_000, "--secret-file", file_for(TESTER)]
     service = Program(INVENTORY, command, tmp_path / "closes.log")
     try:
         service.start()
@@ -212,7 +213,7 @@ def test_a_stopping_service_closes_the_connections_of_its_clients(postgres, tmp_
         wait_until(lambda: call("GET", f"{url}/readyz").status == 503, "it is not ready", explain=service.log_tail)
         assert not stays_open(port, "PUT", "/stock/lamp", '{"quantity": 1}')
         assert stays_open(port, "GET", "/metrics", None, {"Concordat-Transaction": "open"})
-        assert stays_open(port, "POST", "/v1/branches/last/0/abort", '{"operation": "abort", "epoch": 1, "attempt": 1}')
+        assert stays_open(port, "POST", "/v1/branches/last/0/abort", '{"operation": "abort", "epoch": 1, "attempt": 1}', header_for(TESTER))
     finally:
         service.kill()
 
@@ -222,12 +223,12 @@ def test_prepared_branches_end_before_a_stop_and_before_the_tables(postgres, sho
     postgres.create_database("leaves")
     (port,) = free_ports(1)
     url = f"http://127.0.0.1:{port}"
-    command = [*alone(postgres.url("leaves")), "--listen", f"127.0.0.1:{port}", "--recovery-interval-ms", 50]
+    command = [*alone(postgres.url("leaves")), "--listen", f"127.0.0.1:{port}", "--recovery-interval-ms", 50, "--secret-file", file_for(TESTER)]
     first, second = (Program(INVENTORY, [*command, "--recovery-grace-ms", grace], tmp_path / f"{grace}.log") for grace in (600_000, 0))
 
     def send(operation, xid, sku="none"):
         body = {"operation": operation, "epoch": 1, "attempt": 1, "payload": {"sku": sku, "quantity": 1}, "coordinators": shop.cluster.urls}
-        return call("POST", f"{url}/v1/branches/{xid}/0/{operation}", body)
+        return call("POST", f"{url}/v1/branches/{xid}/0/{operation}", body, headers=header_for(TESTER))
 
     try:
         first.start()

@@ -5,6 +5,7 @@ import socket
 import subprocess
 
 import pytest
+from secret_files import TESTER, file_for
 from stack import Program, free_ports, program
 
 WORK = "INSERT INTO item VALUES ('$id', 1)"
@@ -57,12 +58,11 @@ def test_the_sdk_keeps_to_the_contract_of_steps(database, pool, style):
     result = {"result": "7"} if style == "prepared" else {}
     taken_back = {"steps": ["DELETE FROM item WHERE name = '$id'"], "vote": "yes"}
     done = check(f"http://127.0.0.1:{service.port}", json.dumps({"steps": [WORK], "vote": "yes", **result}), json.dumps({"steps": [], "vote": "no"}),
-                 "--steps", "--undo", json.dumps(taken_back), "--restart", f"kill -9 {service.process.pid}",
+                 "--steps", "--undo", json.dumps(taken_back), "--secret-file", file_for(TESTER), "--restart", f"kill -9 {service.process.pid}",
                  "--count", f"""psql -At '{service.url}' -c "SELECT count(*) FROM item WHERE name = '$1'" """)
     killed.result(100)
     assert done.returncode == 0, done.stdout + done.stderr
-    skipped = {finding["check"] for finding in json.loads(done.stdout) if finding["verdict"] == "skipped"}
-    assert skipped == {"step_secret"}
+    assert {finding["verdict"] for finding in json.loads(done.stdout)} == {"right"}
 
 
 def test_two_replicas_are_one_participant(database, tmp_path):
@@ -85,7 +85,8 @@ listen shop
     balancer.start()
     try:
         balancer.wait_for_url(f"http://127.0.0.1:{port}/readyz")
-        done = check(f"http://127.0.0.1:{port}", json.dumps(PAYLOADS["prepared"]), json.dumps({"steps": [], "vote": "no"}))
+        done = check(f"http://127.0.0.1:{port}", json.dumps(PAYLOADS["prepared"]), json.dumps({"steps": [], "vote": "no"}),
+                     "--secret-file", file_for(TESTER))
     finally:
         balancer.kill()
     wrong = [finding for finding in json.loads(done.stdout) if finding["verdict"] == "wrong"]
@@ -97,7 +98,7 @@ def test_work_on_one_fixed_row_is_checked_in_turns(database):
     service = database.service(style="prepared", interval_ms=100, grace_ms=300, lock_timeout_ms=100)
     database.execute("INSERT INTO item VALUES ('account', 0)")
     yes = json.dumps({"steps": ["UPDATE item SET value = value + 1"]})
-    done = check(f"http://127.0.0.1:{service.port}", yes, '{"vote": "no"}', "--only", "propose")
+    done = check(f"http://127.0.0.1:{service.port}", yes, '{"vote": "no"}', "--only", "propose", "--secret-file", file_for(TESTER))
     assert [finding["verdict"] for finding in json.loads(done.stdout)] == ["right"] * 4, done.stdout
     assert "one after the other" in done.stderr
 
@@ -117,14 +118,13 @@ def sentence(url, yes="{}", *options):
     return done.stderr
 
 
-def test_says_in_a_sentence_what_cannot_be_checked(database, silent, tmp_path):
-    secret = tmp_path / "secret"
-    secret.write_text("0123456789abcdef\n", encoding="utf-8")
-    service, careful = database.service(style="prepared"), database.service(style="prepared", secret_file=secret)
-    url = f"http://127.0.0.1:{service.port}"
+def test_says_in_a_sentence_what_cannot_be_checked(database, silent):
+    url, without_file = database.service().base_url, database.service(secret_file=[]).base_url
     assert "is no participant" in sentence(f"{url}/nowhere")
     assert "no answer" in sentence(silent)
     assert "Connection refused" in sentence(f"http://127.0.0.1:{free_ports(1)[0]}")
-    assert "the payload of --yes is refused: " in sentence(url, '{"steps": [], "vote": "no"}')
+    assert "the payload of --yes is refused: " in sentence(url, '{"steps": [], "vote": "no"}', "--secret-file", file_for(TESTER))
     assert "is no JSON" in sentence(url, "{sku: 1}")
-    assert "--secret-file" in sentence(f"http://127.0.0.1:{careful.port}")
+    for options in ([], ["--steps"]):
+        assert "(HTTP 401). The check needs the same secret file at both ends" in sentence(url, "{}", *options)
+        assert "(HTTP 503). The check needs the same secret file at both ends" in sentence(without_file, "{}", *options)

@@ -10,6 +10,7 @@ import threading
 import pytest
 
 from fake_participant import FakeParticipant, answer
+from secret_files import node_settings
 from stack import QUICK, Cluster, call, register_participant, wait_until
 
 NOT_YET = answer(503, retry_after_ms=50)
@@ -18,7 +19,7 @@ DEAD = answer(500)
 
 @pytest.fixture
 def group(tmp_path):
-    with Cluster(3, tmp_path, QUICK) as cluster:
+    with Cluster(3, tmp_path, QUICK | node_settings()) as cluster:
         cluster.start()
         yield cluster
 
@@ -38,7 +39,7 @@ class Pair:
 
     def __init__(self, group, database, dying):
         self.group, self.database, self.dying = group, database, dying
-        self.service = database.service()
+        self.service = database.service(participant="alive")
         register_participant(group, "alive", self.service.base_url)
         register_participant(group, "dying", dying.url)
         self.told = None

@@ -14,6 +14,7 @@ from branch_process import Database
 from pgbouncer import PgBouncer
 from postgres import PostgresCluster
 from rights import printed_grants
+from secret_files import TESTER, header_for
 from sql_service import Calls, SqlService
 from stack import SOURCE, Program, free_ports, program
 from test_contract_check import PAYLOADS, check
@@ -51,6 +52,7 @@ defaults
 listen shop
     bind 127.0.0.1:{port}
     balance roundrobin
+    http-request set-header Authorization "{header_for(TESTER)['Authorization']}"
     server first 127.0.0.1:{first.port}
     server second 127.0.0.1:{second.port}
 """, encoding="utf-8")

@@ -9,6 +9,7 @@ import threading
 import pytest
 from branch_process import Database
 from run_seed import generator
+from secret_files import node_settings
 from stack import Cluster, call, register_participant, wait_until
 
 IDS = itertools.count(1)
@@ -17,7 +18,7 @@ LOCK = {"name": "customer:7"}
 
 @pytest.fixture
 def coordinators(tmp_path):
-    with Cluster(1, tmp_path) as cluster:
+    with Cluster(1, tmp_path, node_settings()) as cluster:
         cluster.start()
         yield cluster
 
@@ -46,7 +47,7 @@ def test_a_reader_that_shares_the_lock_sees_whole_transactions(coordinators, dat
     url = coordinators.nodes[0].url
     for name, database in zip(("one", "two"), databases, strict=False):
         database.execute("INSERT INTO item VALUES ('a', 1000)")
-        register_participant(coordinators, name, database.service().base_url)
+        register_participant(coordinators, name, database.service(participant=name).base_url)
     stop = threading.Event()
     outcomes = []
 

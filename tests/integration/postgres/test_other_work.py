@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from branch_process import BranchService, Database, FakeCoordinator
+from secret_files import node_settings
 from stack import Cluster, call, register_participant, wait_until
 
 STYLES = ("prepared", "reservation")
@@ -95,8 +96,8 @@ def test_single_branch_under_the_xid_of_a_prepared_one(
 @pytest.mark.parametrize("branches", [1, 2])
 def test_client_is_told_at_once(databases: list[Database], tmp_path: Path, branches: int) -> None:
     """Through a real coordinator whose predecessor died before its BEGIN was durable."""
-    services: list[BranchService] = [database.service() for database in databases[:2]]
-    with Cluster(1, tmp_path) as cluster:
+    services: list[BranchService] = [databases[number].service(participant=f"p{number}") for number in range(2)]
+    with Cluster(1, tmp_path, node_settings()) as cluster:
         cluster.start()
         for number, service in enumerate(services):
             register_participant(cluster, f"p{number}", service.base_url)
@@ -115,8 +116,8 @@ def test_client_is_told_at_once(databases: list[Database], tmp_path: Path, branc
 
 def test_branch_of_a_lost_request_is_rolled_back(databases: list[Database], tmp_path: Path) -> None:
     """What was committed under the same xid afterwards does not have this branch: its outcome is not the branch's."""
-    kept, left_out = (database.service() for database in databases[:2])
-    with Cluster(1, tmp_path) as cluster:
+    kept, left_out = databases[0].service(participant="kept"), databases[1].service(participant="left-out")
+    with Cluster(1, tmp_path, node_settings()) as cluster:
         cluster.start()
         for name, service in (("kept", kept), ("left-out", left_out)):
             register_participant(cluster, name, service.base_url)

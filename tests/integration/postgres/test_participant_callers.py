@@ -36,7 +36,7 @@ def test_only_coordinators_end_branches(tmp_path: Path, databases: list[Database
         assert call("PUT", f"{url}/one", {"branches": branches[:1]}).member("outcome") == "committed"
 
         orders = services["orders"]
-        for stranger in ({}, {"Authorization": "Bearer " + secret_of("stock", group_secret)}):
+        for stranger in ({"Authorization": ""}, {"Authorization": "Bearer " + secret_of("stock", group_secret)}):
             answer = orders.operation("prepare", "stolen", headers=stranger)
             assert (answer.status, answer.body["code"]) == (401, "unauthenticated")
         known = {"Authorization": "Bearer " + secret_of("orders", group_secret)}

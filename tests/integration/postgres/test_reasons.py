@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from branch_process import Database
+from secret_files import node_settings
 from stack import Cluster, call, register_participant
 
 SOLD_OUT = [{"throw": "sold out"}]
@@ -14,11 +15,11 @@ SOLD_OUT = [{"throw": "sold out"}]
 @pytest.mark.parametrize("count", [1, 2])
 def test_client_reads_why_a_branch_refused(tmp_path: Path, databases: list[Database], count: int) -> None:
     """However many branches there are, the reason of the one that refused must reach whoever submits or asks again."""
-    with Cluster(1, tmp_path) as cluster:
+    with Cluster(1, tmp_path, node_settings()) as cluster:
         cluster.start()
         branches = []
         for number, database in enumerate(databases[:count]):
-            register_participant(cluster, f"p{number}", database.service().base_url)
+            register_participant(cluster, f"p{number}", database.service(participant=f"p{number}").base_url)
             branches.append({"participant": f"p{number}", "payload": {"steps": SOLD_OUT if number == 0 else []}})
         url = f"{cluster.nodes[0].url}/v1/transactions/x"
         for answer in (call("PUT", url, {"branches": branches}), call("PUT", url, {"branches": branches}),

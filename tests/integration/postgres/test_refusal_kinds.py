@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from branch_process import Answer, Database, exchange
+from secret_files import node_settings
 from sql_service import SqlService
 from stack import Cluster, call, register_participant, wait_until
 
@@ -24,7 +25,7 @@ def serving(database: Database, style: str) -> Iterator[int]:
         with SqlService(database.url) as service:
             yield service.port
     else:
-        yield database.service(style=style).port
+        yield database.service(style=style, participant=style).port
 
 
 def refusal(style: str, reason: str) -> dict:
@@ -49,7 +50,7 @@ def reason_and_kind(answer: Answer) -> tuple[str, str | None]:
 
 def test_a_refused_undo_needs_attention_whatever_its_reason(tmp_path: Path, databases: list[Database]) -> None:
     with (
-        Cluster(1, tmp_path) as cluster,
+        Cluster(1, tmp_path, node_settings()) as cluster,
         serving(databases[0], STYLES[0]) as first,
         serving(databases[1], STYLES[1]) as second,
         serving(databases[2], STYLES[2]) as third,

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from run_seed import generator, generator_for
+from secret_files import node_settings
 from stack import Cluster, Program, call, free_ports, register_participant, wait_until
 
 STYLES = {"bank": "prepared", "stock": "prepared", "seats": "reservation"}
@@ -38,7 +39,7 @@ listen {name}
 
 @pytest.fixture
 def url(databases, tmp_path):
-    with Cluster(1, tmp_path) as group:
+    with Cluster(1, tmp_path, node_settings()) as group:
         group.start()
         full, *ports = free_ports(4)
         settings = DEFAULTS.format(full=full)
@@ -49,6 +50,7 @@ def url(databases, tmp_path):
                 "grace_ms": 2000,
                 "coordinator": group.urls,
                 "connections": 10,
+                "participant": name,
             }
             first, second = (database.service(**options).port for _ in range(2))
             settings += BALANCER.format(name=name, port=port, first=first, second=second, full=full)

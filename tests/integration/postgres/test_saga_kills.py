@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from run_seed import generator, generator_for
+from secret_files import node_settings
 from stack import QUICK, Cluster, call, register_participant, wait_until
 
 NAMES = ("hotels", "flights", "payments")
@@ -32,7 +33,7 @@ def trip(xid):
 
 @pytest.fixture
 def group(tmp_path):
-    with Cluster(3, tmp_path, QUICK) as group:
+    with Cluster(3, tmp_path, QUICK | node_settings()) as group:
         group.start()
         yield group
 
@@ -47,7 +48,7 @@ def ended(group, xid):
 @pytest.mark.timeout(300)
 def test_sagas_survive_the_death_of_everything(group, databases, request):
     rng = generator(request.node.name)
-    services = dict(zip(NAMES, [database.service(undo="true") for database in databases], strict=True))
+    services = {name: database.service(undo="true", participant=name) for name, database in zip(NAMES, databases, strict=True)}
     for name, service in services.items():
         register_participant(group, name, service.base_url)
     told, stop = {}, threading.Event()

@@ -4,12 +4,13 @@ import threading
 
 import pytest
 
+from secret_files import node_settings
 from stack import Cluster, call, register_participant, wait_until
 
 
 @pytest.fixture
 def coordinators(tmp_path):
-    with Cluster(1, tmp_path) as cluster:
+    with Cluster(1, tmp_path, node_settings()) as cluster:
         cluster.start()
         yield cluster
 
@@ -27,8 +28,8 @@ def submit(cluster, xid, names, protocol="3pc", timeout="5s"):
 def start_participants(cluster, databases, **recovery):
     names = []
     for number, database in enumerate(databases):
-        service = database.service(**recovery)
         names.append(f"p{number}")
+        service = database.service(participant=names[-1], **recovery)
         register_participant(cluster, names[-1], service.base_url)
     return names
 

@@ -9,6 +9,7 @@ import pytest
 from branch_process import Database
 from conftest import Outbox, write_events
 from postgres import UNSYNCED, PostgresCluster, oldest_binaries
+from secret_files import TESTER, file_for
 from sql_service import SqlService
 from stack import SOURCE, program, wait_until
 
@@ -39,12 +40,12 @@ def concordat(*arguments):
     return done.stdout
 
 
-def check_contract(database, url, work):
+def check_contract(database, url, work, options):
     """Checks branches, and then steps of sagas."""
     count = (
         f"""'{database.cluster.binaries}/psql' -XAt {database.url} -c "SELECT count(*) FROM item WHERE name = '$1'" """
     )
-    check = ("participant", "check", url, "--count", count, "--no", json.dumps({"steps": [], "vote": "no"}))
+    check = ("participant", "check", url, "--count", count, "--no", json.dumps({"steps": [], "vote": "no"}), *options)
     concordat(*check, "--yes", json.dumps(work))
     concordat(*check, "--yes", json.dumps(PREPARED), "--steps", "--undo", json.dumps(UNDO))
 
@@ -56,7 +57,8 @@ def test_cpp_and_the_sql_functions_keep_to_the_contract(databases):
     scripted.service(schema="there", **EAGER)  # SqlService has no recovery
     urls = [prepared.service(**EAGER).base_url, reserved.service(style="reservation", **EAGER).base_url]
     with SqlService(scripted.url) as functions, ThreadPoolExecutor(3) as pool:
-        list(pool.map(check_contract, databases, [*urls, functions.url], [PREPARED, RESERVED, PREPARED]))
+        options = [("--secret-file", file_for(TESTER))] * 2 + [()]
+        list(pool.map(check_contract, databases, [*urls, functions.url], [PREPARED, RESERVED, PREPARED], options))
 
 
 def test_events_pass_outbox_relay_and_inbox(oldest, kafka, tmp_path):

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "tests/unit/client/scripted_node.hpp"
+#include "tests/unit/participant/called_participant.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/joining.hpp>
@@ -259,7 +260,7 @@ TEST(JoiningTest, a_redirect_without_a_step_has_no_receipt) {
 // put the vote off.
 TEST(JoiningTest, a_joined_prepare_runs_no_work) {
     const auto store = std::make_shared<testing::MemoryResource>();
-    Participant participant(store, {.batch_patience = std::chrono::minutes(1)});
+    testing::CalledParticipant participant(store, {.batch_patience = std::chrono::minutes(1)});
     participant.finish_prepares({});
     nlohmann::json call{{"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}, {"joined", true}};
     EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/prepare", {}, call.dump()}).status,

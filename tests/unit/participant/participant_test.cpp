@@ -1,4 +1,5 @@
 #include "participant-sdk/src/participant/outbound.hpp"
+#include "tests/unit/participant/called_participant.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 #include "tests/unit/transport/tls_fixture.hpp"
 
@@ -21,6 +22,7 @@ namespace concordat {
 namespace {
 
 using nlohmann::json;
+using testing::CalledParticipant;
 using testing::MemoryResource;
 
 class ParticipantTest : public ::testing::Test {
@@ -35,7 +37,7 @@ protected:
 
     std::vector<Alarm> alarms;
     std::shared_ptr<MemoryResource> store = std::make_shared<MemoryResource>();
-    Participant participant{
+    CalledParticipant participant{
         store, {.workers = 2, .max_queued = 64, .recovery = {}, .on_alarm = [this](const Alarm& a) {
                     alarms.push_back(a);
                 }}};
@@ -59,12 +61,13 @@ TEST_F(ParticipantTest, gives_the_work_the_headers_of_its_call) {
     std::vector<std::string> read;
     store->before_prepare = [&read](const BranchKey&) {
         read.push_back(call_header("X-Tenant").value_or("none") +
-                       call_header("Authorization").value_or(""));
+                       call_header("Authorization").value_or("") +
+                       call_header("Concordat-Secret").value_or(""));
     };
     const json body{{"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}};
     const HttpRequest request{"POST",
                               "/v1/branches/y/0/prepare",
-                              {{"x-tenant", "acme"}, {"Authorization", "Bearer a"}},
+                              {{"x-tenant", "acme"}, {"concordat-secret", "a"}},
                               body.dump()};
     EXPECT_EQ(participant.handle(request).status, 200);
     EXPECT_EQ(post("prepare").status, 200);
@@ -168,11 +171,11 @@ TEST(ParticipantBatch, never_runs_what_it_said_it_would_not) {
     store->before_prepare = [gate = release.get_future().share()](const BranchKey&) {
         gate.wait();
     };
-    Participant busy(store, {.workers = 1,
-                             .max_queued = 64,
-                             .batch_patience = std::chrono::milliseconds(1),
-                             .recovery = {},
-                             .on_alarm = {}});
+    CalledParticipant busy(store, {.workers = 1,
+                                   .max_queued = 64,
+                                   .batch_patience = std::chrono::milliseconds(1),
+                                   .recovery = {},
+                                   .on_alarm = {}});
     json operations = json::array();
     for (const char* xid : {"runs", "dropped"}) {
         operations.push_back(
@@ -200,7 +203,7 @@ TEST(Participant, answers_repetitions_while_all_workers_wait) {
             lock.wait();
         }
     };
-    Participant participant(store, {.workers = 1, .recovery = {}, .on_alarm = {}});
+    CalledParticipant participant(store, {.workers = 1, .recovery = {}, .on_alarm = {}});
     const auto prepare = [&participant](const char* xid) {
         const auto answer = std::make_shared<std::promise<std::string>>();
         const json body{
@@ -326,16 +329,16 @@ TEST(Participant, obeys_only_who_shows_its_secret) {
     EXPECT_FALSE(participant.refusal_of({"POST", "/v1/branches:batch", {known}, ""}));
 }
 
-// Purpose: without a secret a page that somebody looks at beside the service must end no branch.
-TEST(Participant, takes_no_orders_from_pages) {
+// Purpose: ballots need no secret, so a web page in a browser near the service must not send any.
+TEST(Participant, takes_no_ballots_from_pages) {
     Participant participant(std::make_shared<MemoryResource>(), {});
-    const std::string prepare = R"({"operation":"prepare","epoch":1,"attempt":1})";
+    const std::string promise = R"({"ballot":{"round":1,"proposer":1},"capability":"c"})";
     const auto status = [&](const std::string& name, const std::string& value) {
         return participant
             .handle({"POST",
-                     "/v1/branches/x/0/prepare",
+                     "/v1/branches/x/0/ballots/promise",
                      {{"Host", "service:9000"}, {name, value}},
-                     prepare})
+                     promise})
             .status;
     };
     EXPECT_EQ(status("Sec-Fetch-Site", "cross-site"), 403);
@@ -345,8 +348,8 @@ TEST(Participant, takes_no_orders_from_pages) {
 
 // Purpose: an alarm handler that throws must not take the participant down.
 TEST(Participant, survives_an_alarm_handler_that_throws) {
-    Participant participant(std::make_shared<MemoryResource>(),
-                            {.recovery = {}, .on_alarm = [](const Alarm&) { throw 1; }});
+    CalledParticipant participant(std::make_shared<MemoryResource>(),
+                                  {.recovery = {}, .on_alarm = [](const Alarm&) { throw 1; }});
     const std::string commit = R"({"operation":"commit","epoch":1,"attempt":1})";
     EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/commit", {}, commit}).status, 409);
 }
@@ -354,7 +357,8 @@ TEST(Participant, survives_an_alarm_handler_that_throws) {
 // Purpose: beyond its queue a participant must say "later" at once instead of piling up work.
 TEST(Participant, answers_later_when_its_queue_is_full) {
     auto store = std::make_shared<MemoryResource>();
-    Participant participant(store, {.workers = 1, .max_queued = 1, .recovery = {}, .on_alarm = {}});
+    CalledParticipant participant(store,
+                                  {.workers = 1, .max_queued = 1, .recovery = {}, .on_alarm = {}});
     std::unique_lock blocked(store->mutex);
     std::mutex mutex;
     std::vector<int> statuses;
@@ -382,7 +386,7 @@ TEST(Participant, answers_later_when_its_queue_is_full) {
 
 // Purpose: over real sockets, the participant, the service's own routes and probes share a server.
 TEST(ParticipantServer, serves_branches_and_the_services_routes) {
-    Participant participant(std::make_shared<MemoryResource>(), {});
+    CalledParticipant participant(std::make_shared<MemoryResource>(), {});
     ParticipantServerOptions options;
     std::string heard;
     options.on_service_error = [&heard](const HttpRequest& request, const std::string& error) {
@@ -404,7 +408,7 @@ TEST(ParticipantServer, serves_branches_and_the_services_routes) {
          {url, "GET", "/throws", {}, ""},
          {url, "GET", "/livez", {}, ""},
          {url, "GET", "/readyz", {}, ""},
-         {url, "POST", "/v1/branches/x/0/commit", {}, commit}},
+         {url, "POST", "/v1/branches/x/0/commit", {testing::as_coordinator}, commit}},
         std::chrono::seconds(10));
     std::vector<int> statuses;
     for (const auto& reply : replies) {
@@ -427,7 +431,7 @@ int status_of(const ParticipantServer& server, const char* target) {
 }
 
 TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_waited_too_long) {
-    Participant participant(std::make_shared<MemoryResource>(), {});
+    CalledParticipant participant(std::make_shared<MemoryResource>(), {});
     std::latch busy(2);
     std::latch released(1);
     ParticipantServerOptions options{.service_threads = 2, .max_queued_service_requests = 1};
@@ -463,7 +467,7 @@ TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_wa
 
 // Purpose: each caller gets one answer, whatever a route does with its Respond.
 TEST(ParticipantServer, answers_for_routes_that_do_not) {
-    Participant participant(std::make_shared<MemoryResource>(), {});
+    CalledParticipant participant(std::make_shared<MemoryResource>(), {});
     std::promise<Respond> kept;
     ParticipantServerOptions options;
     options.async_service = [&](const HttpRequest& request, const Respond& respond) {
@@ -490,7 +494,7 @@ TEST(ParticipantServer, answers_for_routes_that_do_not) {
 // told to, and its caller must get an answer.
 TEST(ParticipantServer, interrupts_a_route_that_waits_for_coordinators) {
     std::promise<void> arrived;
-    Participant silent(std::make_shared<MemoryResource>(), {});
+    CalledParticipant silent(std::make_shared<MemoryResource>(), {});
     ParticipantServerOptions coordinator;
     std::promise<void> end;
     coordinator.service = [&](const HttpRequest&) -> HttpResponse {
@@ -503,7 +507,7 @@ TEST(ParticipantServer, interrupts_a_route_that_waits_for_coordinators) {
     Client client({.coordinators = {"http://127.0.0.1:" + std::to_string(node.port())},
                    .attempt_timeout = std::chrono::hours(1),
                    .deadline = std::chrono::hours(1)});
-    Participant participant(std::make_shared<MemoryResource>(), {});
+    CalledParticipant participant(std::make_shared<MemoryResource>(), {});
     ParticipantServerOptions options;
     options.service = [&client](const HttpRequest&) -> HttpResponse {
         const auto done = client.get(*Xid::parse("x"));
@@ -537,7 +541,7 @@ TEST(ParticipantServer, speaks_tls) {
     ParticipantServer server(participant, options);
     ASSERT_TRUE(server.start());
     const std::vector<participant::OutboundCall> calls{
-        {"https://127.0.0.1:" + std::to_string(server.port()), "GET", "/readyz", {}, ""}};
+        {"https://127.0.0.1:" + std::to_string(server.port()), "GET", "/livez", {}, ""}};
     const auto replies =
         participant::make_http_outbound(files)->exchange(calls, std::chrono::seconds(10));
     ASSERT_TRUE(replies[0]);
@@ -547,6 +551,7 @@ TEST(ParticipantServer, speaks_tls) {
     options.coordinator_names = {"node1.internal"};
     ParticipantServer strict(participant, options);
     ASSERT_TRUE(strict.start());
+    EXPECT_EQ(participant.problem(), "") << "it needs no secret file";
     const auto node = certificates.issue("node", {"node1.internal"}, "serverAuth");
     const std::vector<participant::OutboundCall> orders{
         {"https://127.0.0.1:" + std::to_string(strict.port()),
@@ -562,6 +567,8 @@ TEST(ParticipantServer, speaks_tls) {
     EXPECT_EQ(status_for({node.certificate_file, node.key_file, node.ca_file}), 409);
     EXPECT_EQ(status_for(files), 401) << "another service";
     EXPECT_EQ(status_for({.ca_file = node.ca_file}), 401) << "nobody";
+    EXPECT_EQ(participant.handle({"POST", orders[0].target, {}, orders[0].body}).status, 503)
+        << "a request that has not passed this server";
     options.tls.ca_file.clear();
     EXPECT_FALSE(ParticipantServer(participant, options).start());
     options.tls.ca_file = made.ca_file;
@@ -570,7 +577,7 @@ TEST(ParticipantServer, speaks_tls) {
     const auto started = ParticipantServer(participant, options).start();
     ASSERT_FALSE(started);
     EXPECT_NE(started.error().find("missing.key cannot be read"), std::string::npos);
-    ParticipantOptions misled;
+    ParticipantOptions misled{.secret_file = testing::secret_file()};
     misled.recovery.tls = options.tls;
     EXPECT_NE(Participant(std::make_shared<MemoryResource>(), misled).problem().find("missing.key"),
               std::string::npos);

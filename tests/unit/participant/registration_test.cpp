@@ -20,6 +20,7 @@ protected:
                  std::chrono::milliseconds /*timeout*/) override {
             test.last_call = calls.front().method + " " + calls.front().target;
             test.last_headers = calls.front().headers;
+            test.last_body = calls.front().body;
             const int status = test.statuses.at(0);
             test.statuses.pop_front();
             if (status == 0) {
@@ -40,6 +41,7 @@ protected:
     std::deque<int> statuses;
     std::string body;
     std::string last_call;
+    std::string last_body;
     decltype(participant::OutboundCall::headers) last_headers;
     std::expected<std::vector<std::string>, std::string> ids;
     Registration registration{"orders",
@@ -100,6 +102,62 @@ TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
     ASSERT_EQ(last_headers.size(), 1U);
     EXPECT_EQ(last_headers[0].first, "Concordat-Database");
     EXPECT_EQ(last_headers[0].second, "000000000000000a,000000000000000b");
+}
+
+TEST_F(ServiceRegistration, asks_for_no_secret_unless_it_needs_one) {
+    EXPECT_TRUE(is_ready_after({200}));
+    EXPECT_EQ(last_body, R"({"base_url":"http://orders"})");
+}
+
+class DrawnSecrets : public ServiceRegistration {
+protected:
+    using Secrets = std::vector<std::string>;
+    std::string problem_after(int status, std::string answer = "{}") {
+        statuses = {status};
+        body = std::move(answer);
+        EXPECT_TRUE(asking.attempt());
+        return asking.problem();
+    }
+
+    Secrets secrets;
+    Registration asking{"orders",
+                        "http://orders",
+                        {.coordinators = {"http://a"}},
+                        std::make_unique<Nodes>(*this),
+                        [this] { return ids; },
+                        [this](const Secrets& all) { secrets = all; }};
+};
+
+TEST_F(DrawnSecrets, a_success_replaces_them_and_a_failure_adds_to_them) {
+    EXPECT_EQ(problem_after(200, R"({"name":"orders","secrets":["a","","b"]})"), "");
+    EXPECT_EQ(problem_after(200), "");
+    EXPECT_EQ(last_body, R"({"base_url":"http://orders","wants_secret":true})");
+    EXPECT_EQ(secrets, (Secrets{"a", "b"}));
+    EXPECT_EQ(problem_after(503, R"({"secrets":["b","c"]})"), "");
+    EXPECT_EQ(secrets, (Secrets{"a", "b", "c"}));
+    for (int number = 0; number < 1000; ++number) {
+        problem_after(503, R"({"secrets":[")" + std::to_string(number) + R"("]})");
+    }
+    EXPECT_EQ(secrets.size(), 256U);
+    EXPECT_EQ(problem_after(200, R"({"secrets":["d"]})"), "");
+    EXPECT_EQ(secrets, Secrets{"d"});
+    EXPECT_EQ(problem_after(400), "") << "a renewal that fails leaves the service ready";
+}
+
+TEST_F(DrawnSecrets, a_service_is_unready_while_nodes_answer_without_one) {
+    const std::string no_secret = "orders has no secret from its cluster yet";
+    for (const int status : {0, 503, 408, 429}) {
+        EXPECT_EQ(problem_after(status), "") << "peers must still reach it";
+    }
+    EXPECT_TRUE(problem_after(403).contains("it needs secret_file"));
+    EXPECT_TRUE(problem_after(200).starts_with(no_secret));
+    const std::string refused = problem_after(
+        400, R"({"code":"invalid-request","effect":"none","detail":"/wants_secret"})");
+    EXPECT_TRUE(refused.starts_with(no_secret) && refused.contains("answers 400: /wants_secret"))
+        << refused;
+    EXPECT_TRUE(problem_after(400).starts_with("the service is not registered"))
+        << "an upgrade would not help";
+    EXPECT_EQ(problem_after(200, R"({"secrets":["a"]})"), "");
 }
 
 TEST(StrictSetting, switches_strict_mode_on_unless_the_program_has_such_a_setting) {

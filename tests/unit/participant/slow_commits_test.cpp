@@ -1,6 +1,7 @@
 // A participant whose commits wait for a disk and a standby.
 
 #include "participant-sdk/src/participant/batch.hpp"
+#include "tests/unit/participant/called_participant.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/forwarding_resource.hpp>
@@ -52,7 +53,7 @@ struct HeldCommits final : ForwardingResource {
 TEST(SlowCommits, run_on_as_many_threads_as_prepares) {
     const auto store = std::make_shared<HeldCommits>();
     const auto all_run = store->all_run.get_future();
-    Participant participant(store, {});
+    testing::CalledParticipant participant(store, {});
     for (std::size_t branch = 0; branch < ParticipantOptions().workers; ++branch) {
         participant.handle_async({"POST",
                                   "/v1/branches/x/" + std::to_string(branch) + "/commit",
