@@ -44,7 +44,7 @@ void add_global_options(CommandLine& line) {
         ->envname("CONCORDAT_TOKEN_FILE");
     parser
         .add_option("--relay-token-file", line.settings.relay_token_file,
-                    "File with the token for a relay's admin routes")
+                    "File with the token for a relay's lists and repairs")
         ->envname("CONCORDAT_RELAY_TOKEN_FILE");
     parser
         .add_option("--ca", line.settings.tls.ca_file,

@@ -158,12 +158,6 @@ int serve(const Options& options, const std::function<void()>& reload_settings) 
     daemon::log_event(
         daemon::Severity::info, "started",
         {{"version", CONCORDAT_VERSION}, {"instance", instance}, {"http_port", http.port()}});
-    if (options.http.admin && options.http.token_file.empty() &&
-        !options.http.address.starts_with("127.") && options.http.address != "::1") {
-        daemon::log_event(daemon::Severity::warning, "open_to_all",
-                          {{"message", "whoever reaches " + options.http.address +
-                                           " may change the outbox: set http.token_file"}});
-    }
     bool complete = false;
     {
         const daemon::SignalWatch watch([&engine](int) { engine.request_stop(); }, reload_settings);

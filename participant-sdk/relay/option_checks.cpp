@@ -1,5 +1,6 @@
 #include "participant-sdk/relay/option_checks.hpp"
 
+#include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/relay/kafka/login.hpp"
 #include "participant-sdk/src/outbox/record_headers.hpp"
 
@@ -42,12 +43,12 @@ void check_together(const Options& o, std::vector<std::string>& complaints) {
             "kafka.max_message_bytes must be 1000 to 1000000000");
     require(o.kafka.batch_bytes >= 16'384 && o.kafka.batch_bytes <= 1U << 30U,
             "kafka.batch_bytes must be 16KiB to 1GiB");
-    if (o.kafka.security_protocol.starts_with("sasl")) {
+    if (wants_login(o.kafka)) {
         for (const std::string_view name : missing_for_login(o.kafka)) {
-            complaints.push_back(fmt::format("{} is needed with kafka.{}", name,
-                                             o.kafka.sasl_mechanism.empty()
-                                                 ? "security_protocol " + o.kafka.security_protocol
-                                                 : "sasl_mechanism " + o.kafka.sasl_mechanism));
+            complaints.push_back(o.kafka.sasl_mechanism.empty()
+                                     ? fmt::format("{} is needed for a SASL login", name)
+                                     : fmt::format("{} is needed with kafka.sasl_mechanism {}",
+                                                   name, o.kafka.sasl_mechanism));
         }
     }
     require(!o.database.require_replica || names_mysql(o.database.conninfo),
@@ -57,6 +58,9 @@ void check_together(const Options& o, std::vector<std::string>& complaints) {
             "and '-', and ${topic} once, which replaces Debezium's ${routedByValue}");
     require(!outbox::identifies_message(o.envelope.type_header),
             "envelope.type_header must be another header than those that identify a message");
+    require(!o.http.admin || !o.http.token_file.empty() || transport::is_loopback(o.http.address),
+            "http.admin would let anybody who reaches http.address change the outbox: set "
+            "http.token_file, or listen on 127.0.0.1");
 }
 
 } // namespace concordat::relay

@@ -53,10 +53,12 @@ constexpr daemon::Setting<Options> option_table[] = {
      parsed<daemon::parse_bool, &Options::database, &Options::Database::require_replica>},
     {"kafka.bootstrap_servers", "", "host:port of some brokers, separated by commas",
      text<&Options::kafka, &Options::Kafka::bootstrap_servers>},
-    {"kafka.security_protocol", "plaintext", "plaintext, ssl, sasl_plaintext or sasl_ssl",
+    {"kafka.security_protocol", "",
+     "plaintext, ssl, sasl_plaintext or sasl_ssl; empty: sasl_ssl with a SASL login, ssl with only "
+     "certificates, else plaintext",
      [](Options& o, std::string_view text) {
          return daemon::store(
-             daemon::parse_choice(text, {"plaintext", "ssl", "sasl_plaintext", "sasl_ssl"}),
+             daemon::parse_choice(text, {"", "plaintext", "ssl", "sasl_plaintext", "sasl_ssl"}),
              o.kafka.security_protocol);
      }},
     {"kafka.sasl_mechanism", "", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
@@ -160,9 +162,12 @@ constexpr daemon::Setting<Options> option_table[] = {
     {"http.port", "9464",
      "port for metrics, health and outbox routes; 0: chosen by the system and logged",
      daemon::count<0, 65'535, &Options::http, &Options::Http::port>},
-    {"http.admin", "false", "offer the routes that change the outbox or show payloads",
+    {"http.admin", "false",
+     "offer the routes that change the outbox or show payloads; off loopback it needs "
+     "http.token_file",
      parsed<daemon::parse_bool, &Options::http, &Options::Http::admin>},
-    {"http.token_file", "", "file with the tokens for the admin routes, one per line",
+    {"http.token_file", "",
+     "file with the tokens for the lists of keys and the admin routes, one per line",
      text<&Options::http, &Options::Http::token_file>},
     {"http.certificate_file", "",
      "PEM file with the relay's certificate chain; enables TLS for metrics, health and outbox "

@@ -36,7 +36,7 @@ struct Options {
 
     struct Kafka {
         std::string bootstrap_servers;
-        std::string security_protocol = "plaintext";
+        std::string security_protocol; // empty: kafka::make_configuration() derives it
         std::string sasl_mechanism;
         std::string sasl_username;
         std::string sasl_password_file;

@@ -1,5 +1,6 @@
 #include "participant-sdk/relay/status_server.hpp"
 
+#include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/other_site.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
@@ -11,6 +12,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -21,7 +23,6 @@ namespace {
 constexpr std::chrono::milliseconds stop_grace{500};
 constexpr int list_limit = 1000;
 constexpr std::size_t told_limit_bytes = 1000; // of "by" and "reason"
-constexpr std::string_view dead_row_prefix = "/v1/outbox/dead/";
 
 transport::Response problem(int status, std::string_view title, std::string_view detail) {
     transport::Response response;
@@ -30,10 +31,6 @@ transport::Response problem(int status, std::string_view title, std::string_view
     response.body = wire::write_problem(
         {.type = "about:blank", .title = title, .status = status, .detail = detail});
     return response;
-}
-
-transport::Response not_found() {
-    return problem(404, "Not Found", "there is nothing at this address");
 }
 
 // The number after "name=" in a query; the default without it, nothing if it is no number.
@@ -116,42 +113,20 @@ std::optional<AdminRequest> parse_change(AdminRequest::Kind kind, const std::str
     return needed == 0 ? std::optional(std::move(request)) : std::nullopt;
 }
 
-// The route's change; nothing when there is no such route.
-std::optional<AdminRequest::Kind> change_at(std::string_view path) {
-    if (path == "/v1/outbox/parked/replay") {
-        return AdminRequest::Kind::replay_parked;
-    }
-    if (path == "/v1/outbox/parked/skip") {
-        return AdminRequest::Kind::skip_parked;
-    }
-    if (path == "/v1/outbox/dead/replay") {
-        return AdminRequest::Kind::replay_dead;
-    }
-    if (path == "/v1/outbox/dead/drop") {
-        return AdminRequest::Kind::drop_dead;
-    }
-    return std::nullopt;
-}
-
-std::string_view allowed_at(std::string_view path) {
-    if (change_at(path)) {
-        return "POST";
-    }
-    const bool is_shown = path == "/livez" || path == "/readyz" || path == "/metrics" ||
-                          path == "/v1/outbox" || path.starts_with("/v1/outbox/");
-    return is_shown ? "GET, HEAD" : "";
-}
-
-// Why a request may not repair, or see a payload. Nothing: it may.
-std::optional<transport::Response> refusal_of_admin(const Options::Http& options,
-                                                    const transport::Request& request) {
-    if (!options.admin) {
-        return problem(403, "Forbidden",
-                       "http.admin is off: this relay only shows; start it with --http.admin=true");
-    }
-    if (options.token_file.empty()) {
+// The number that follows the route's path; nothing if the path is another one.
+std::optional<std::int64_t> id_in(std::string_view path, const StatusServer::Route& route) {
+    if (!path.starts_with(route.path)) {
         return std::nullopt;
     }
+    path.remove_prefix(route.path.size());
+    std::int64_t id = 0;
+    const auto [end, error] = std::from_chars(path.data(), path.data() + path.size(), id);
+    return error == std::errc{} && end == path.data() + path.size() ? std::optional(id)
+                                                                    : std::nullopt;
+}
+
+std::optional<transport::Response> refusal_of_token(const Options::Http& options,
+                                                    const transport::Request& request) {
     const auto tokens = transport::read_secrets(options.token_file);
     if (!tokens) {
         return problem(503, "Service Unavailable", "http.token_file: " + tokens.error());
@@ -167,7 +142,86 @@ std::optional<transport::Response> refusal_of_admin(const Options::Http& options
     return response;
 }
 
+// Why the request may not use a route with this access. Nothing: it may.
+std::optional<transport::Response> refusal(StatusServer::Access access,
+                                           const Options::Http& options,
+                                           const transport::Request& request) {
+    using enum StatusServer::Access;
+    if (access == probe) {
+        return std::nullopt;
+    }
+    const bool is_on_loopback = transport::is_loopback(options.address);
+    // A web page reaches loopback under its own host name, if that name resolves to 127.0.0.1.
+    if (options.token_file.empty() && is_on_loopback && !transport::names_local_host(request)) {
+        return problem(403, "Forbidden",
+                       "without http.token_file, this relay serves only local host names: call it "
+                       "as localhost or 127.0.0.1, or set http.token_file");
+    }
+    if (access == figures) {
+        return std::nullopt;
+    }
+    if (request.method != "GET" && transport::comes_from_another_site(request)) {
+        return problem(403, "Forbidden", transport::another_site_may_not);
+    }
+    if (access == admin && !options.admin) {
+        return problem(403, "Forbidden",
+                       "http.admin is off: this relay only shows; start it with --http.admin=true");
+    }
+    if (!options.token_file.empty()) {
+        return refusal_of_token(options, request);
+    }
+    if (!is_on_loopback) {
+        return problem(403, "Forbidden",
+                       "other machines reach this relay, so it shows keys only for a token: set "
+                       "http.token_file (relay.tokenSecret in the chart), and pass "
+                       "--relay-token-file");
+    }
+    return std::nullopt;
+}
+
 } // namespace
+
+std::span<const StatusServer::Route> StatusServer::routes() {
+    using enum AdminRequest::Kind;
+    using enum Access;
+    static constexpr Route table[] = {
+        {"GET", "/livez", &StatusServer::show_liveness, {}, probe},
+        {"GET", "/readyz", &StatusServer::show_readiness, {}, probe},
+        {"GET", "/metrics", &StatusServer::show_metrics, {}, probe},
+        {"GET", "/v1/outbox", &StatusServer::show_figures, {}, figures},
+        {"GET", "/v1/outbox/leases", &StatusServer::show_leases, list_leases, figures},
+        {"GET", "/v1/outbox/parked", &StatusServer::list, list_parked, keys},
+        {"GET", "/v1/outbox/dead", &StatusServer::list, list_dead, keys},
+        {"GET", "/v1/outbox/dead/", &StatusServer::show_dead_row, show_dead},
+        {"POST", "/v1/outbox/parked/replay", &StatusServer::repair, replay_parked},
+        {"POST", "/v1/outbox/parked/skip", &StatusServer::repair, skip_parked},
+        {"POST", "/v1/outbox/dead/replay", &StatusServer::repair, replay_dead},
+        {"POST", "/v1/outbox/dead/drop", &StatusServer::repair, drop_dead},
+    };
+    return table;
+}
+
+std::expected<const StatusServer::Route*, transport::Response>
+StatusServer::admit(const Options::Http& options, const transport::Request& request) {
+    const std::span<const Route> all = routes();
+    const auto route = std::ranges::find_if(all, [path = request.path()](const Route& one) {
+        return one.path.ends_with('/') ? id_in(path, one).has_value() : path == one.path;
+    });
+    if (route == all.end()) {
+        return std::unexpected(problem(404, "Not Found", "there is nothing at this address"));
+    }
+    if (request.method != route->method) {
+        const std::string allowed(route->method == "GET" ? "GET, HEAD" : route->method);
+        transport::Response response =
+            problem(405, "Method Not Allowed", "here is only " + allowed);
+        response.headers.add("Allow", allowed);
+        return std::unexpected(std::move(response));
+    }
+    if (auto refused = refusal(route->access, options, request)) {
+        return std::unexpected(std::move(*refused));
+    }
+    return &*route;
+}
 
 std::expected<std::shared_ptr<transport::TlsContext>, std::string>
 load_certificate(const Options::Http& options) {
@@ -241,80 +295,56 @@ void StatusServer::stop() {
 }
 
 void StatusServer::handle(transport::Request&& request, transport::Responder respond) {
-    const std::string_view allowed = allowed_at(request.path());
-    if (allowed.empty()) {
-        respond(not_found());
-    } else if (request.method != allowed.substr(0, allowed.find(','))) {
-        transport::Response response =
-            problem(405, "Method Not Allowed", "here is only " + std::string(allowed));
-        response.headers.add("Allow", allowed);
-        respond(std::move(response));
-    } else if (request.method == "GET") {
-        handle_get(request, std::move(respond));
-    } else {
-        handle_post(request, std::move(respond));
+    auto route = admit(options_.http, request);
+    if (!route) {
+        respond(std::move(route.error()));
+        return;
     }
+    std::invoke((*route)->serve, this, **route, request, std::move(respond));
 }
 
-void StatusServer::handle_get(const transport::Request& request, transport::Responder respond) {
-    const std::string_view path = request.path();
+void StatusServer::show_liveness(const Route&, const transport::Request&,
+                                 transport::Responder respond) {
     transport::Response response;
-    if (path == "/livez") {
-        response.body = R"({"status":"alive"})";
-        respond(std::move(response));
-    } else if (path == "/readyz") {
-        respond(readiness());
-    } else if (path == "/metrics") {
-        response.content_type = "text/plain; version=0.0.4";
-        response.body = render_metrics(telemetry_, leases_.status(), reasons_not_ready().empty()) +
-                        certificate_metrics();
-        respond(std::move(response));
-    } else if (path == "/v1/outbox") {
-        respond(outbox_status());
-    } else if (path == "/v1/outbox/leases") {
-        pass_on({.kind = AdminRequest::Kind::list_leases}, std::move(respond));
-    } else if (path.starts_with(dead_row_prefix)) {
-        show_dead_row(request, std::move(respond));
-    } else if (path == "/v1/outbox/parked" || path == "/v1/outbox/dead") {
-        const auto after = query_number(request.query(), "after", 0);
-        const auto limit = query_number(request.query(), "limit", 100);
-        if (!after || !limit || *limit < 1 || *limit > list_limit) {
-            respond(problem(400, "Bad Request", "after and limit (1 to 1000) must be numbers"));
-            return;
-        }
-        pass_on({.kind = path.ends_with("dead") ? AdminRequest::Kind::list_dead
-                                                : AdminRequest::Kind::list_parked,
-                 .id = *after,
-                 .limit = static_cast<int>(*limit)},
-                std::move(respond));
-    } else {
-        respond(not_found());
-    }
+    response.body = R"({"status":"alive"})";
+    respond(std::move(response));
 }
 
-void StatusServer::show_dead_row(const transport::Request& request, transport::Responder respond) {
-    const std::string_view id = request.path().substr(dead_row_prefix.size());
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), number);
-    if (error != std::errc{} || end != id.data() + id.size()) {
-        respond(not_found());
-    } else if (auto refusal = refusal_of_admin(options_.http, request)) {
-        respond(std::move(*refusal)); // a payload is nobody else's business
-    } else {
-        pass_on({.kind = AdminRequest::Kind::show_dead, .id = number}, std::move(respond));
-    }
+void StatusServer::show_metrics(const Route&, const transport::Request&,
+                                transport::Responder respond) {
+    transport::Response response;
+    response.content_type = "text/plain; version=0.0.4";
+    response.body = render_metrics(telemetry_, leases_.status(), reasons_not_ready().empty()) +
+                    certificate_metrics();
+    respond(std::move(response));
 }
 
-void StatusServer::handle_post(const transport::Request& request, transport::Responder respond) {
-    if (transport::comes_from_another_site(request)) {
-        respond(problem(403, "Forbidden", transport::another_site_may_not));
+void StatusServer::show_leases(const Route& route, const transport::Request&,
+                               transport::Responder respond) {
+    pass_on({.kind = route.kind}, std::move(respond));
+}
+
+void StatusServer::list(const Route& route, const transport::Request& request,
+                        transport::Responder respond) {
+    const auto after = query_number(request.query(), "after", 0);
+    const auto limit = query_number(request.query(), "limit", 100);
+    if (!after || !limit || *limit < 1 || *limit > list_limit) {
+        respond(problem(400, "Bad Request", "after and limit (1 to 1000) must be numbers"));
         return;
     }
-    if (auto refusal = refusal_of_admin(options_.http, request)) {
-        respond(std::move(*refusal));
-        return;
-    }
-    const auto change = parse_change(*change_at(request.path()), request.body);
+    pass_on({.kind = route.kind, .id = *after, .limit = static_cast<int>(*limit)},
+            std::move(respond));
+}
+
+void StatusServer::show_dead_row(const Route& route, const transport::Request& request,
+                                 transport::Responder respond) {
+    pass_on({.kind = route.kind, .id = id_in(request.path(), route).value_or(0)},
+            std::move(respond));
+}
+
+void StatusServer::repair(const Route& route, const transport::Request& request,
+                          transport::Responder respond) {
+    const auto change = parse_change(route.kind, request.body);
     if (!change) {
         respond(problem(400, "Bad Request",
                         R"(expected {"topic":"...","key_hex":"..."} or {"id":N}, and "by" and )"
@@ -378,7 +408,8 @@ std::map<std::string, std::string> StatusServer::reasons_not_ready() const {
     return reasons;
 }
 
-transport::Response StatusServer::readiness() const {
+void StatusServer::show_readiness(const Route&, const transport::Request&,
+                                  transport::Responder respond) {
     const auto reasons = reasons_not_ready();
     transport::Response response;
     response.status = reasons.empty() ? 200 : 503;
@@ -386,10 +417,11 @@ transport::Response StatusServer::readiness() const {
         {"status", reasons.empty() ? "ready" : "not ready"},
         {"reasons",
          reasons}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-    return response;
+    respond(std::move(response));
 }
 
-transport::Response StatusServer::outbox_status() const {
+void StatusServer::show_figures(const Route&, const transport::Request&,
+                                transport::Responder respond) {
     const LeaseKeeper::Status leases = leases_.status();
     transport::Response response;
     response.body =
@@ -411,7 +443,7 @@ transport::Response StatusServer::outbox_status() const {
             {"troubles", troubles()},
         }
             .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-    return response;
+    respond(std::move(response));
 }
 
 } // namespace concordat::relay

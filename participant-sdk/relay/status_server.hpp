@@ -13,9 +13,9 @@
 //   POST /v1/outbox/dead/replay    {"id"}
 //   POST /v1/outbox/dead/drop      {"id"}: for ever
 //
-// The POST routes and the payloads exist only with http.admin. With http.token_file they need a
-// bearer token; the file is read for each such request. A change may carry "by" and
-// "reason"; both go into the log with what was changed. Errors are problem documents (RFC 9457).
+// routes() says who may call each. http.token_file is read for each request that needs a token.
+// A change may carry "by" and "reason"; both go into the log with what was changed. Errors are
+// problem documents (RFC 9457).
 //
 // With a certificate the server speaks TLS; new files are taken while it runs.
 //
@@ -33,6 +33,7 @@
 #include <expected>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -48,6 +49,28 @@ load_certificate(const Options::Http& options);
 
 class StatusServer {
 public:
+    enum class Access : std::uint8_t {
+        admin,   // repairs and payloads: as `keys`, and only with http.admin
+        keys,    // the token. Without http.token_file: only on loopback, under a local name
+        figures, // anybody. On loopback without http.token_file: only under a local name
+        probe,   // anybody, under any name
+    };
+
+    struct Route {
+        using Serve = void (StatusServer::*)(const Route&, const transport::Request&,
+                                             transport::Responder);
+        std::string_view method;
+        std::string_view path; // a final '/' is followed by a row's id
+        Serve serve;
+        AdminRequest::Kind kind{}; // for the routes that ask the database
+        Access access = Access::admin;
+    };
+
+    [[nodiscard]] static std::span<const Route> routes();
+    // The route that serves the request, or the answer that refuses it.
+    [[nodiscard]] static std::expected<const Route*, transport::Response>
+    admit(const Options::Http& options, const transport::Request& request);
+
     StatusServer(const Options& options, std::shared_ptr<transport::TlsContext> tls,
                  const Telemetry& telemetry, const LeaseKeeper& leases, Monitor& monitor);
     ~StatusServer();
@@ -60,15 +83,20 @@ public:
 
 private:
     void handle(transport::Request&& request, transport::Responder respond);
-    void handle_get(const transport::Request& request, transport::Responder respond);
-    void handle_post(const transport::Request& request, transport::Responder respond);
-    void show_dead_row(const transport::Request& request, transport::Responder respond);
+    void show_liveness(const Route&, const transport::Request&, transport::Responder respond);
+    void show_readiness(const Route&, const transport::Request&, transport::Responder respond);
+    void show_metrics(const Route&, const transport::Request&, transport::Responder respond);
+    void show_figures(const Route&, const transport::Request&, transport::Responder respond);
+    void show_leases(const Route& route, const transport::Request&, transport::Responder respond);
+    void list(const Route& route, const transport::Request& request, transport::Responder respond);
+    void show_dead_row(const Route& route, const transport::Request& request,
+                       transport::Responder respond);
+    void repair(const Route& route, const transport::Request& request,
+                transport::Responder respond);
     void pass_on(AdminRequest request, transport::Responder respond);
     // By subject. Those that may stop the relay's work are the reasons why it is not ready.
     [[nodiscard]] std::map<std::string, std::string> troubles() const;
     [[nodiscard]] std::map<std::string, std::string> reasons_not_ready() const;
-    [[nodiscard]] transport::Response readiness() const;
-    [[nodiscard]] transport::Response outbox_status() const;
     [[nodiscard]] std::string certificate_metrics() const;
 
     const Options& options_;

@@ -64,6 +64,18 @@ std::expected<Properties, std::string> kerberos_properties(const Options::Kafka&
 
 } // namespace
 
+bool wants_login(const Options::Kafka& options) {
+    if (!options.security_protocol.empty()) {
+        return options.security_protocol.starts_with("sasl");
+    }
+    const bool is_in_properties =
+        has_any(options, {"security.protocol", "sasl.mechanism", "sasl.mechanisms"});
+    return !is_in_properties &&
+           !(options.sasl_mechanism + options.sasl_username + options.sasl_password_file +
+             options.sasl_token_url + options.sasl_keytab_file)
+                .empty();
+}
+
 std::vector<std::string_view> missing_for_login(const Options::Kafka& options) {
     std::vector<std::string_view> missing;
     const auto need = [&](std::string_view name, bool is_there) {

@@ -14,6 +14,9 @@
 
 namespace concordat::relay {
 
+// Whether the options ask for SASL, by the protocol or, without one, by any option of a login.
+[[nodiscard]] bool wants_login(const Options::Kafka& options);
+
 // The options without which the chosen mechanism cannot work.
 [[nodiscard]] std::vector<std::string_view> missing_for_login(const Options::Kafka& options);
 

@@ -58,7 +58,6 @@ make_kafka_configuration(const Options::Kafka& options,
     std::map<std::string, std::string> values{
         {"bootstrap.servers", options.bootstrap_servers},
         {"client.id", "concordat-relay"},
-        {"security.protocol", options.security_protocol},
         {"log_level", "4"},
         // Brokers that went away are asked again within a second, not after ten.
         {"reconnect.backoff.ms", "50"},
@@ -75,6 +74,7 @@ make_kafka_configuration(const Options::Kafka& options,
             values[name] = value;
         }
     };
+    add("security.protocol", options.security_protocol);
     add("ssl.ca.location", options.ca_file);
     add("ssl.certificate.location", options.certificate_file);
     add("ssl.key.location", options.key_file);

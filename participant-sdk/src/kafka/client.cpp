@@ -11,7 +11,9 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <filesystem>
+#include <initializer_list>
 #include <mutex>
 #include <ranges>
 #include <string_view>
@@ -116,6 +118,42 @@ std::string value_of(const rd_kafka_conf_t* configuration, const char* property)
                : std::string{};
 }
 
+// The first property that has a value and one of these beginnings; empty without one.
+std::string first_of(const Properties& properties,
+                     std::initializer_list<std::string_view> beginnings) {
+    for (const auto& [name, value] : properties) {
+        for (const std::string_view beginning : beginnings) {
+            if (!value.empty() && name.starts_with(beginning)) {
+                return name;
+            }
+        }
+    }
+    return {};
+}
+
+// librdkafka's default is plaintext, with which it ignores certificates and logins. A login gets
+// TLS too, so that no password travels in the clear unless the user asks for that.
+std::expected<void, std::string> settle_protocol(Properties& properties) {
+    const std::string certificate =
+        first_of(properties, {"ssl.ca.", "ssl.certificate.", "ssl.key"});
+    const std::string login = first_of(properties, {"sasl."});
+    const char* const derived = !login.empty()         ? "sasl_ssl"
+                                : !certificate.empty() ? "ssl"
+                                                       : "plaintext";
+    std::string protocol = properties.try_emplace("security.protocol", derived).first->second;
+    std::ranges::transform(protocol, protocol.begin(),
+                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    const bool drops_certificate = !certificate.empty() && protocol.ends_with("plaintext");
+    if (drops_certificate || (!login.empty() && (protocol == "plaintext" || protocol == "ssl"))) {
+        return std::unexpected(fmt::format(
+            "Kafka's security protocol {} would ignore {} ({}): set the protocol to {}, or remove "
+            "those settings",
+            protocol, drops_certificate ? "the certificates" : "the login",
+            drops_certificate ? certificate : login, derived));
+    }
+    return {};
+}
+
 // librdkafka names only the property and a number of OpenSSL's.
 std::string trouble_with_certificates(const rd_kafka_conf_t* configuration) {
     transport::TlsFiles files{.certificate_file =
@@ -141,6 +179,9 @@ std::string trouble_with_certificates(const rd_kafka_conf_t* configuration) {
 } // namespace
 
 std::expected<Configuration, std::string> make_configuration(Properties properties) {
+    if (auto settled = settle_protocol(properties); !settled) {
+        return std::unexpected(std::move(settled.error()));
+    }
     Configuration configuration(rd_kafka_conf_new(), rd_kafka_conf_destroy);
     rd_kafka_conf_set_log_cb(configuration.get(), print_if_read);
     constexpr std::array<std::string_view, 6> known{

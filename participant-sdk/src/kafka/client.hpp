@@ -19,6 +19,8 @@ namespace concordat::kafka {
 
 using Configuration = std::unique_ptr<rd_kafka_conf_t, void (*)(rd_kafka_conf_t*)>;
 
+// Without security.protocol, a login means sasl_ssl, and certificates alone mean ssl. A protocol
+// that would ignore the login or the certificates is an error.
 [[nodiscard]] std::expected<Configuration, std::string>
 make_configuration(std::map<std::string, std::string> properties);
 

@@ -64,7 +64,7 @@ class Pipeline:
 
     def relay(self, number, **options):
         machine = self.site.machines[number]
-        options |= {"http__address": machine.address, "lease__instance": f"relay-{number}"}
+        options |= {"http__address": machine.address, "http__admin": "false", "lease__instance": f"relay-{number}"}
         with machine.inside():
             return Relay(self.site.folder, self.url, self.site.bootstrap, self.commands[number], **options)
 

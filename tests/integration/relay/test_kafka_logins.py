@@ -115,12 +115,12 @@ def relay_and_consumer(outbox, address, topic, options, properties):
 
 
 def with_password(outbox, tls, mechanism, password=PASSWORD):
-    """The topic has the name of the mechanism."""
+    """The topic has the name of the mechanism. Both programs derive the protocol."""
     file, authority = outbox.folder / "password", tls.certificates.authority
     file.write_text(password, encoding="utf-8")
-    options = {"security_protocol": "sasl_ssl", "ca_file": authority, "sasl_mechanism": mechanism,
+    options = {"ca_file": authority, "sasl_mechanism": mechanism,
                "sasl_username": USER, "sasl_password_file": file}
-    properties = {"security.protocol": "sasl_ssl", "ssl.ca.location": authority, "sasl.mechanism": mechanism,
+    properties = {"ssl.ca.location": authority, "sasl.mechanism": mechanism,
                   "sasl.username": USER, "sasl.password": password}
     return relay_and_consumer(outbox, tls.with_password, mechanism, options, properties)
 
@@ -166,8 +166,8 @@ def test_a_client_certificate_is_a_login(world, outbox):
     outbox.make_effect_table()
     tls = world[0].tls
     files = {"ca": tls.certificates.authority, "certificate": tls.certificates.certificate, "key": tls.certificates.key}
-    options = {"security_protocol": "ssl"} | {f"{name}_file": file for name, file in files.items()}
-    properties = {"security.protocol": "ssl"} | {f"ssl.{name}.location": file for name, file in files.items()}
+    options = {f"{name}_file": file for name, file in files.items()}
+    properties = {f"ssl.{name}.location": file for name, file in files.items()}
     with relay_and_consumer(outbox, tls.with_certificate, "certified", options, properties) as programs:
         wait_until_handled(outbox, "certified", *programs)
 

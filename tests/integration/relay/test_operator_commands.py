@@ -344,7 +344,7 @@ def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
     assert_in_order(outbox.records(topic), 1100)
 
 
-def test_repairs_and_payloads_need_the_token_and_other_reads_do_not(outbox, tmp_path):
+def test_repairs_payloads_and_keys_need_the_token_and_figures_do_not(outbox, tmp_path):
     """The relay follows its file, and repairs nothing while it cannot read it."""
     accepted, own, other = (tmp_path / name for name in ("accepted", "own", "other"))
     for file, text in ((accepted, "a" * 32), (own, "a" * 32), (other, "b" * 32)):
@@ -357,7 +357,10 @@ def test_repairs_and_payloads_need_the_token_and_other_reads_do_not(outbox, tmp_
         def drop(row, *options):
             return concordat(*options, "outbox", "dead", "drop", row, "--yes", "--reason", "old", relay=relay)
 
-        assert [relay.get(path)[0] for path in ("/v1/outbox", "/v1/outbox/dead", "/v1/outbox/dead/1")] == [200, 200, 401]
+        assert [relay.get(path)[0] for path in ("/v1/outbox", "/v1/outbox/dead", "/v1/outbox/dead/1")] == [200, 401, 401]
+        for listed in ("dead", "parked"):
+            assert "--relay-token-file" in concordat("outbox", listed, relay=relay).stderr
+            assert concordat("--relay-token-file", own, "outbox", listed, relay=relay).returncode == OK
         routes = ("parked/replay", "parked/skip", "dead/replay", "dead/drop")
         assert [relay.post(f"/v1/outbox/{route}", {"id": 1})[0] for route in routes] == [401] * 4
         for options in ((), ("--token-file", own), ("--relay-token-file", other)):
@@ -379,10 +382,13 @@ def test_a_relay_refuses_a_token_that_can_be_guessed(tmp_path):
     assert done.returncode == USAGE and "http.token_file" in done.stderr and "16 characters" in done.stderr, done.stderr
 
 
-def test_a_relay_warns_if_other_machines_can_repair_without_a_token(outbox, tmp_path):
-    (tmp_path / "token").write_text("a" * 32)
-    for options, warnings in (({}, 1), ({"http__token_file": tmp_path / "token"}, 0)):
-        with outbox.relay(http__address="0.0.0.0", **options) as relay:
-            relay.wait_ready()
-            relay.terminate()
-            assert len(relay.events("open_to_all")) == warnings
+def test_without_a_token_other_machines_see_only_figures(outbox):
+    settings = ("--database.conninfo=dbname=a", "--kafka.bootstrap_servers=127.0.0.1:1", "--http.address=0.0.0.0")
+    done = subprocess.run([program("concordat-relay"), "--http.admin=true", "--http.port=0", *settings],
+                          capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == USAGE and "set http.token_file" in done.stderr, done.stderr
+    with outbox.relay(http__address="0.0.0.0", http__admin="false") as relay:
+        relay.wait_ready()
+        assert concordat("outbox", "status", relay=relay).returncode == OK
+        refused = concordat("outbox", "dead", relay=relay)
+        assert refused.returncode == REFUSED and "set http.token_file" in refused.stderr, refused.stderr

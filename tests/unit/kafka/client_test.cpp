@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
 namespace concordat::kafka {
 namespace {
 
@@ -26,6 +28,40 @@ TEST(KafkaClient, takes_logins_that_librdkafka_may_lack) {
     EXPECT_EQ(complaint(login), "");
     login.erase("sasl.oauthbearer.token.endpoint.url");
     EXPECT_EQ(complaint(login), "kafka property sasl.oauthbearer.token.endpoint.url is needed");
+}
+
+std::string protocol_of(std::map<std::string, std::string> properties) {
+    const auto made = make_configuration(std::move(properties));
+    if (!made) {
+        return made.error();
+    }
+    std::array<char, 32> value{};
+    std::size_t size = value.size();
+    rd_kafka_conf_get(made->get(), "security.protocol", value.data(), &size);
+    return value.data();
+}
+
+TEST(KafkaClient, derives_the_protocol_from_certificates_and_logins) {
+    EXPECT_EQ(protocol_of({}), "plaintext");
+    EXPECT_EQ(protocol_of({{"ssl.ca.location", ""}}), "plaintext");
+    for (const char* name :
+         {"ssl.ca.location", "ssl.certificate.location", "ssl.key.pem", "ssl.keystore.location"}) {
+        EXPECT_EQ(protocol_of({{name, "file"}}), "ssl") << name;
+    }
+    EXPECT_EQ(protocol_of({{"sasl.username", "relay"}}), "sasl_ssl");
+    EXPECT_EQ(protocol_of({{"sasl.username", "relay"}, {"security.protocol", "SASL_PLAINTEXT"}}),
+              "sasl_plaintext");
+}
+
+TEST(KafkaClient, refuses_a_protocol_that_would_ignore_them) {
+    for (const char* protocol : {"plaintext", "SASL_PLAINTEXT"}) {
+        EXPECT_TRUE(complaint({{"security.protocol", protocol}, {"ssl.ca.location", "file"}})
+                        .contains("would ignore the certificates (ssl.ca.location)"));
+    }
+    for (const char* protocol : {"plaintext", "SSL"}) {
+        EXPECT_TRUE(complaint({{"security.protocol", protocol}, {"sasl.username", "relay"}})
+                        .contains("the login (sasl.username): set the protocol to sasl_ssl"));
+    }
 }
 
 TEST(KafkaClient, names_a_property_that_is_wrong) {

@@ -12,6 +12,7 @@ concordat_add_test(
         producer_test.cpp
         read_cursor_test.cpp
         refused_writes_test.cpp
+        routes_test.cpp
         row_table_test.cpp
         settled_ids_test.cpp
         sweep_test.cpp

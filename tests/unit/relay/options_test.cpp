@@ -87,6 +87,26 @@ TEST(RelayOptions, settings_of_mysql_are_checked) {
     EXPECT_THAT(complaint("database.require_replica", "true"), HasSubstr("only for MySQL"));
 }
 
+TEST(RelayOptions, admin_routes_off_loopback_need_a_token) {
+    Flags flags{{"http.admin", "true"}};
+    EXPECT_TRUE(resolved(flags));
+    flags.emplace_back("http.address", "0.0.0.0");
+    ASSERT_FALSE(resolved(flags));
+    EXPECT_THAT(resolved(flags).error(), ElementsAre(HasSubstr("set http.token_file")));
+    flags.emplace_back("http.token_file", "token");
+    EXPECT_TRUE(resolved(flags));
+}
+
+TEST(RelayOptions, half_a_login_is_refused_without_a_protocol_too) {
+    EXPECT_THAT(complaint("kafka.sasl_token_url", "file:///token"),
+                HasSubstr("kafka.sasl_mechanism is needed"));
+    EXPECT_THAT(complaint("kafka.sasl_mechanism", "PLAIN"),
+                HasSubstr("kafka.sasl_username is needed"));
+    EXPECT_TRUE(resolved({{"kafka.properties.sasl.mechanism", "PLAIN"},
+                          {"kafka.properties.sasl.username", "relay"},
+                          {"kafka.sasl_password_file", "password"}}));
+}
+
 TEST(RelayOptions, all_complaints_come_at_once) {
     // One run of --check-config is enough.
     const auto values = collect_options({.flags = {{"http.admin", "y"}, {"http.port", "y"}}});
