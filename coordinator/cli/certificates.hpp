@@ -24,6 +24,8 @@ struct Validity {
 };
 
 inline constexpr std::chrono::days authority_lifetime{3650};
+/// As long as those of the chart. A shorter default would stop installations that nobody renews.
+inline constexpr unsigned usual_certificate_days = 3650;
 
 /// It begins an hour ago, because clocks differ.
 [[nodiscard]] constexpr Validity valid_for(std::chrono::days days) {

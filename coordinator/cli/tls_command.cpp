@@ -27,7 +27,7 @@ namespace fs = std::filesystem;
 struct Wish {
     std::string folder;
     std::vector<std::string> hosts{"localhost,127.0.0.1,::1"};
-    unsigned days = 365;
+    unsigned days = usual_certificate_days;
 };
 
 std::string read(const fs::path& file) {
@@ -107,7 +107,8 @@ void add_tls_command(CommandLine& line) {
             "Host names or addresses of one node or service, separated by commas; repeat for each")
         ->allow_extra_args(false)
         ->default_str(wish->hosts.front());
-    command.add_option("--days", wish->days, "How long the certificates are valid");
+    command.add_option("--days", wish->days, "How long the certificates are valid")
+        ->capture_default_str();
     line.on(command, [wish](Session&) { return init(*wish); });
 }
 

@@ -14,6 +14,11 @@ printf 'host %s all samenet scram-sha-256\\n' all replication >> pg_hba.conf
 printf '%s\\n' "listen_addresses = '*'" "unix_socket_directories = ''" >> postgresql.conf
 printf '%s\\n' wal_retrieve_retry_interval=100 max_connections=300 >> postgresql.conf
 """
+_TLS = """
+concordat tls init /mnt/database --host db-1,db-2
+cp /mnt/database/db-1.pem server.crt; cp -p /mnt/database/db-1.key server.key
+echo ssl=on >> postgresql.conf
+"""
 
 
 class _Servers:
@@ -55,9 +60,11 @@ class Pair(_Servers):
     MACHINES = ("db-1", "db-2")
     urls = "db-1,db-2"
 
-    def __init__(self, hosts):
+    def __init__(self, hosts, has_tls=False):
         super().__init__(hosts)
-        hosts.run("db-1", _PRIMARY + _START)
+        hosts.run("db-1", _PRIMARY + (_TLS if has_tls else "") + _START)
+        if has_tls:
+            hosts.run("admin", "cp /mnt/database/ca.pem ~/database-ca.crt")
         self._copy_primary("db-2")
         hosts.alias("db", "db-1")
 

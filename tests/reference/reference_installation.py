@@ -166,7 +166,7 @@ class ReferenceInstallation(ExitStack):
         for role, database in self.databases.items():
             machines = dict.fromkeys((self.address(role), *self.replicas[role]))
             options.append(f"--service {role}={','.join(machines)}")
-            options.append(f"--database {role}=postgresql://{self.servers.urls}/{database}")
+            options.append(f"--database {role}=postgresql://{self.servers.urls}/{database}?sslmode=disable")
         options.append(f"--relay order={','.join(self.replicas.get('relay', ['relay-1']))} --kafka kafka-1:9092")
         self.hosts.run("admin", f"concordat init /etc/concordat --name shop {' '.join(options)}")
         self.files = self.hosts.folder / "admin/etc/concordat"

@@ -1,6 +1,7 @@
 #include "coordinator/cli/init/folders.hpp"
 
 #include "participant-sdk/base/transport/secrets.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
 
 #include <fmt/format.h>
 
@@ -21,7 +22,6 @@ constexpr const char* node_settings = R"(node:
 {members}api:
   listen: '{listen}'
   access_file: '{folder}/access'
-  enforce_owners: true
 log:
   peer_listen: '{peer_listen}'
 tls:
@@ -32,7 +32,6 @@ transactions:
   prepare_in_order: true
 participants:
   secret_file: '{folder}/secret'
-  protect_names: true
 )";
 
 constexpr const char* relay_settings = R"(database:
@@ -158,6 +157,9 @@ Folder service_folder(const Plan& plan, const Secrets& secrets, const Deployment
         settings += variable("SERVICE_DATABASE", service.database) +
                     variable("SERVICE_PASSWORD_FILE", folder.path / "password");
     }
+    if (service.needs_database_ca) { // not in the URL, where a second parameter would need quotes
+        settings += variable("PGSSLROOTCERT", folder.path / database_ca_file);
+    }
     return folder;
 }
 
@@ -166,8 +168,15 @@ Folder relay_folder(const Plan& plan, const Secrets& secrets, const Deployment& 
     folder.files["token"] = secrets.relay_token;
     folder.files["password"] = transport::new_secret();
     const bool is_mysql = !relay.database.starts_with("postgres");
+    std::string database = relay.database;
+    if (relay.needs_database_ca) {
+        database += "&sslrootcert=";
+        for (const auto& name : (folder.path / database_ca_file).relative_path()) {
+            database += "/" + transport::percent_encode(name.string());
+        }
+    }
     folder.files["relay.yaml"] =
-        fmt::format(fmt::runtime(relay_settings), fmt::arg("database", relay.database),
+        fmt::format(fmt::runtime(relay_settings), fmt::arg("database", database),
                     fmt::arg("folder", folder.path.string()), fmt::arg("kafka", plan.kafka),
                     fmt::arg("for_mysql", is_mysql ? "  require_replica: true\n" : ""),
                     fmt::arg("interface", relay.address.interface(plan.uses_ipv6)),

@@ -2,7 +2,10 @@
 
 // The contents of the folders that `concordat init` writes. Each folder has all that one machine
 // needs, and nothing of the others' secrets. The files are named like the keys of the Helm chart's
-// Secrets. A new opt-in safety setting belongs here, and into `concordat check`.
+// Secrets. The settings leave out what is the default.
+//
+// Services get a secret file although nodes can draw secrets: the chart's access.initSecret mounts
+// the cluster secret, and `instance_url` and `participant check` need the files.
 //
 // Threading: any thread. Errors: exceptions.
 
@@ -15,6 +18,9 @@
 #include <vector>
 
 namespace concordat::cli::init {
+
+/// The file in a service's or relay's folder to which the user copies the CA of PostgreSQL.
+inline constexpr const char* database_ca_file = "database-ca.crt";
 
 struct Folder {
     std::filesystem::path path;

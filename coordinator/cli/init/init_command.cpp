@@ -241,7 +241,8 @@ void write_installation(const Arguments& arguments) {
         fmt::print("left the nodes' settings unchanged\n");
     }
     bool has_new_callers = false;
-    const auto add = [&](const Folder& folder) {
+    std::vector<std::string> wanted_cas;
+    const auto add = [&](const Folder& folder, const Deployment& deployment) {
         if (fs::exists(folder.path)) {
             fmt::print("left {} unchanged, because it exists. Edit its files to change it\n",
                        folder.path.string());
@@ -252,12 +253,22 @@ void write_installation(const Arguments& arguments) {
             has_new_callers = true;
         }
         write_folder(folder);
+        if (deployment.needs_database_ca) {
+            wanted_cas.push_back(folder.path / database_ca_file);
+        }
     };
     for (const Deployment& service : plan.services) {
-        add(service_folder(plan, secrets, service));
+        add(service_folder(plan, secrets, service), service);
     }
     for (const Deployment& relay : plan.relays) {
-        add(relay_folder(plan, secrets, relay));
+        add(relay_folder(plan, secrets, relay), relay);
+    }
+    if (!wanted_cas.empty()) {
+        fmt::print(stderr,
+                   "The database URLs have got sslmode=verify-full. Copy the certificate of "
+                   "PostgreSQL's CA to:\n  {}\nFor a server without TLS, write sslmode=disable in "
+                   "those folders' settings instead.\n",
+                   fmt::join(wanted_cas, "\n  "));
     }
     if (earlier_nodes.empty()) {
         fmt::print(stderr,
@@ -305,16 +316,18 @@ void add_init_command(CommandLine& line) {
     add_list("--service", arguments->services, "SERVICE=HOST[:8080]",
              "A participant, and where the nodes reach it; repeat for each");
     add_list("--database", arguments->databases, "SERVICE=URL",
-             "A service's database, without user and password");
+             "A service's database, without user and password. Off loopback, sslmode defaults to "
+             "verify-full");
     add_list("--relay", arguments->relays, "SERVICE=HOST[:9464]",
              "The relay of a service's outbox");
     command.add_option("--kafka", arguments->kafka, "The relays' brokers, separated by commas");
     command.add_option("--name", arguments->cluster_name, "The name of a new cluster")
         ->capture_default_str();
     command
-        .add_option("--days", arguments->days,
-                    "How long certificates are valid: by default 365, and in later runs as long as "
-                    "the nodes'")
+        .add_option(
+            "--days", arguments->days,
+            "How long certificates are valid: by default 3650, and in later runs as long as "
+            "the nodes'")
         ->check(CLI::Range(1U, static_cast<unsigned>(authority_lifetime.count())));
     command.add_flag("--ipv6", arguments->uses_ipv6,
                      "Listen on IPv6 too, for host names that have no IPv4 address");

@@ -1,7 +1,10 @@
 #include "coordinator/cli/init/plan.hpp"
 
 #include "coordinator/cli/arguments.hpp"
+#include "coordinator/cli/certificates.hpp"
+#include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/src/postgres/libpq/unreadable_string.hpp"
 
 #include <concordat/identifiers.hpp>
 
@@ -23,7 +26,6 @@ namespace {
 constexpr std::uint16_t node_port = 8700;
 constexpr std::uint16_t service_port = 8080;
 constexpr std::uint16_t relay_port = 9464;
-constexpr unsigned usual_days = 365;
 
 using ByService = std::map<std::string, std::string>;
 
@@ -164,6 +166,37 @@ std::string with_role(std::string url, const std::string& service, const std::st
     return url.insert(scheme.size(), role + "@");
 }
 
+/// Adds sslmode=verify-full to the URL of a PostgreSQL on another machine, unless it has an
+/// sslmode. By default libpq verifies no server, whereas connections to MySQL do.
+void verify_server(Deployment& deployment) {
+    std::string& url = deployment.database;
+    if (!url.starts_with("postgres")) {
+        return;
+    }
+    const postgres::ConnectionOptions options(PQconninfoParse(url.c_str(), nullptr),
+                                              &PQconninfoFree);
+    if (options == nullptr) {
+        refuse("--database", deployment.service, "the URL " + postgres::why_unreadable(url));
+    }
+    std::map<std::string, std::string> given;
+    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
+        given[option->keyword] = option->val != nullptr ? option->val : "";
+    }
+    const auto is_local = [](const std::string& host) { // The first three are Unix sockets.
+        return host.empty() || host.starts_with('/') || host.starts_with('@') ||
+               transport::is_loopback(host);
+    };
+    const std::string& hosts = given["hostaddr"].empty() ? given["host"] : given["hostaddr"];
+    if (!given["sslmode"].empty() || std::ranges::all_of(split_at(hosts, ','), is_local)) {
+        return;
+    }
+    if (!url.ends_with('?') && !url.ends_with('&')) {
+        url += url.contains('?') ? '&' : '?';
+    }
+    url += "sslmode=verify-full";
+    deployment.needs_database_ca = given["sslrootcert"].empty();
+}
+
 /// `kind` is "service" or "relay".
 std::vector<Deployment> read_deployments(const std::string& kind, const ByService& hosts,
                                          const ByService& databases,
@@ -197,6 +230,7 @@ std::vector<Deployment> read_deployments(const std::string& kind, const ByServic
         deployments.push_back(
             {service, address,
              url == databases.end() ? "" : with_role(url->second, service, kind)});
+        verify_server(deployments.back());
     }
     return deployments;
 }
@@ -261,7 +295,7 @@ Plan make_plan(const Arguments& arguments, const std::vector<std::string>& earli
             .services = read_deployments("service", services, databases, nodes),
             .relays = read_deployments("relay", relays, databases, nodes),
             .kafka = arguments.kafka,
-            .days = arguments.days == 0 ? usual_days : arguments.days,
+            .days = arguments.days == 0 ? usual_certificate_days : arguments.days,
             .uses_ipv6 = arguments.uses_ipv6};
 }
 

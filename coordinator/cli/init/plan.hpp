@@ -45,6 +45,7 @@ struct Deployment {
     std::string service;
     Address address;
     std::string database; ///< The URL with this deployment's role, or empty if none was given.
+    bool needs_database_ca = false; ///< The URL has got verify-full, and names no CA.
 };
 
 struct Plan {

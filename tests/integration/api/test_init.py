@@ -4,6 +4,7 @@ import hashlib
 import re
 import shutil
 import subprocess
+from urllib.parse import unquote
 
 import pytest
 from stack import program
@@ -32,9 +33,7 @@ def site(tmp_path):
 def test_the_programs_and_a_shell_read_the_settings(site):
     for node in ("node-1", "node-2", "fd00::3"):
         done = run("concordatd", "--config", site / "nodes" / node / "concordatd.yaml", "--print-config")
-        assert 'enforce_owners: "true"' in done.stdout, done.stderr
-        assert 'protect_names: "true"' in done.stdout
-        assert 'prepare_in_order: "true"' in done.stdout
+        assert 'prepare_in_order: "true"' in done.stdout, done.stderr
         assert "node-2:9001" in done.stdout
     done = run("concordat-relay", "--config", site / "relays/order/relay.yaml", "--check-config")
     assert done.returncode == 0, done.stderr
@@ -46,6 +45,52 @@ def test_the_programs_and_a_shell_read_the_settings(site):
         "true",
         *secret.stdout.split(),
     ]
+
+
+def test_the_nodes_settings_have_only_what_differs_from_the_defaults(tmp_path):
+    def values(source, *arguments):
+        printed = run("concordatd", "--print-config", *arguments).stdout
+        return set(re.findall(rf"# from {source}\n +(\w+: .*)", printed))
+
+    run("concordat", "init", tmp_path, *NODES, "--name", "shop")
+    written = values(r".*\.yaml:\d+", "--config", tmp_path / "nodes/node-2/concordatd.yaml")
+    assert 'id: "2"' in written
+    assert not written & values("default")
+    assert not [line for line in written if line.startswith(("protect_names", "enforce_owners"))]
+
+
+@pytest.mark.parametrize(
+    ("url", "added", "needs_ca"),
+    [
+        ("postgresql://db-1,db-2/orders", "?sslmode=verify-full", True),
+        ("postgres://localhost,db-2:5433/orders?connect_timeout=3", "&sslmode=verify-full", True),
+        ("postgresql:///orders?host=db-1", "&sslmode=verify-full", True),
+        ("postgresql://db-1/orders?sslrootcert=/ca.pem", "&sslmode=verify-full", False),
+        ("postgresql://db-1/orders?sslmode=disable", "", False),
+        ("postgresql://localhost,127.0.0.2:5433,[::1]/orders", "", False),
+        ("postgresql:///orders?host=/run/postgresql", "", False),
+        ("postgresql:///orders", "", False),
+        ("mysql://db-1/orders", "", False),
+    ],
+)
+def test_a_postgresql_on_another_machine_is_verified(tmp_path, url, added, needs_ca):
+    site = tmp_path / "a&b %41"
+    said = run("concordat", "init", site, *NODES, *ORDER[:3], f"order={url}", *RELAY).stderr
+    of_service, of_relay = (str(site / kind / "order/database-ca.crt") for kind in ("services", "relays"))
+    assert (of_service in said, of_relay in said) == (needs_ca, needs_ca)
+    script = '. "$0"; echo "$SERVICE_DATABASE"; echo "$PGSSLROOTCERT"'
+    shown = subprocess.check_output(["sh", "-c", script, site / "services/order/service.env"], text=True, env={})
+    assert shown.splitlines() == [url.replace("//", "//order_service@") + added, of_service if needs_ca else ""]
+    settings = site / "relays/order/relay.yaml"
+    conninfo, _, ca = re.search("conninfo: '(.*)'", settings.read_text())[1].partition("&sslrootcert=")
+    assert (conninfo, unquote(ca)) == (url.replace("//", "//order_relay@") + added, of_relay if needs_ca else "")
+    assert run("concordat-relay", "--config", settings, "--check-config").returncode == 0
+
+
+def test_certificates_last_ten_years(site):
+    run("concordat", "tls", "init", site / "ca", "--host", "node-4")
+    for file in (*site.rglob("tls.crt"), site / "ca/node-4.pem"):
+        subprocess.run(["openssl", "x509", "-in", file, "-checkend", str(3649 * 86400)], check=True)
 
 
 def test_it_prints_the_numbers_that_follow_from_the_manuals_formulas(tmp_path):
@@ -104,6 +149,7 @@ def test_a_second_run_adds_a_service_and_overwrites_nothing(site, repeated):
         (("--service", "order=a", "--service", "order=b"), "name a service once"),
         (("--service", "order=a", "--database", "order=postgresql://u:hidden@db/x"), "leave out user and password"),
         (("--service", "order=a", "--database", "order=host=db password=hidden"), "expected a URL"),
+        (("--service", "order=a", "--database", "order=postgresql://db/x?sslmod=disable"), "sslmod"),
         (("--database", "ordre=postgresql://db/x"), "no --service"),
         (RELAY, "--database"),
         ((*ORDER, *RELAY[:3], "a\nb: c"), "--kafka"),

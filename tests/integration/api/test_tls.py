@@ -184,7 +184,7 @@ def test_new_certificates_while_connections_live(encrypted, made):
     assert alive()
     socket_before = kept.sock
     before = serial_of(encrypted, made)
-    assert 360 < metric(encrypted.url, "concordat_tls_certificate_days") <= 365
+    assert 3645 < metric(encrypted.url, "concordat_tls_certificate_days") <= 3650
     Certificates(made.folder)
     encrypted.send_signal(signal.SIGHUP)
     wait_until(lambda: serial_of(encrypted, made) != before, "the new certificate is shown", explain=encrypted.log_tail)

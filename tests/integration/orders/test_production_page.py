@@ -2,6 +2,8 @@
 
 import json
 import re
+import ssl
+from pathlib import Path
 
 import manual
 import psycopg
@@ -12,7 +14,7 @@ from machines import in_own_network
 from reference_installation import AS_OPERATOR, TOPIC, start_kafka
 from relay_process import records
 from slow_reader import read_slowly
-from stack import wait_until
+from stack import call, trust, wait_until
 
 PAGE = "docs/operating/production.md"
 MACHINES = ("admin", "node-1", "node-2", "node-3", "order-1", "inventory-1", "relay-1", "db-1", "db-2")
@@ -22,11 +24,40 @@ def test_the_page_has_seven_steps():
     assert re.findall(r"^## (\d+)\. ", (manual.SOURCE / PAGE).read_text(), re.MULTILINE) == list("1234567")
 
 
+def assert_closed(files: Path) -> None:
+    """The relay and the services serve neither a caller without credentials, nor one with another service's."""
+    trust(ssl.create_default_context(cafile=files / "ca/ca.pem"))
+
+    def status(method: str, url: str, file: str | None, header: str = "Authorization") -> int:
+        value = ("Bearer " if header == "Authorization" else "") + (files / file).read_text().strip() if file else ""
+        return call(method, url, {} if method == "POST" else None, headers={header: value} if file else {}).status
+
+    table = (manual.SOURCE / "participant-sdk/relay/status_server.cpp").read_text()
+    routes = [(method, re.sub("/$", "/1", path)) for method, path in re.findall(r'\{"([A-Z]+)", "(/[^"]*)"', table)]
+    figures = {"/livez", "/readyz", "/metrics", "/v1/outbox", "/v1/outbox/leases"}  # They show no row.
+    for file in (None, "services/order/token", "services/order/secret", "operator/relay-token"):
+        served = {path for method, path in routes if status(method, f"https://relay-1:9464{path}", file) != 401}
+        assert served == ({path for _, path in routes} if file == "operator/relay-token" else figures), file
+
+    for name, other in (("order", "inventory"), ("inventory", "order")):
+        for method, path in (("POST", "/stray/0/prepare"), ("POST", ":batch"), ("GET", "/facts")):
+            url = f"https://{name}-1:8080/v1/branches{path}"
+            for file in (None, f"services/{other}/secret", f"services/{other}/token"):
+                assert [status(method, url, file, header) for header in ("Authorization", "Concordat-Secret")] == [
+                    401
+                ] * 2
+        assert status("GET", f"https://{name}-1:8080/v1/branches/facts", f"services/{name}/secret") == 200
+
+    lists = "https://node-1:8700/v1/transactions"
+    callers = (None, "services/order/token", "monitoring/token", "operator/token")
+    assert [status("GET", lists, file) for file in callers] == [401, 403, 200, 200]
+
+
 @in_own_network
 def test_the_shop_goes_to_production(tmp_path):
     hosts = Hosts(tmp_path, MACHINES, own_name="kafka-1")
     with KafkaBroker(start=False) as broker:
-        Pair(hosts)
+        Pair(hosts, has_tls=True)
         start_kafka(broker)
         commands = "\n".join(manual.blocks(PAGE, "sh"))
         assert "concordat check\n" in commands
@@ -40,6 +71,8 @@ def test_the_shop_goes_to_production(tmp_path):
         wait_until(lambda: select("orders", "TABLE concordat_outbox") == "", hosts.log_tails)
         events = {json.loads(record["value"])["order"] for record in records(broker.bootstrap, TOPIC)}
         assert events == {"order-first-2pc", "order-first-3pc"}
+
+        assert_closed(tmp_path / "admin/etc/concordat")
 
         # Only the roles of the page have TCP limits. Other sessions have the kernel's.
         silence = "SELECT concordat_silent_client_seconds()"
