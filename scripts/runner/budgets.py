@@ -24,7 +24,7 @@ BUDGETS = {
     "api": 120,
     "unit-sanitized": 120,
     STEPS: 120,
-    "package": 110,
+    "package": 140,
     "charts": 80,
     "inbox": 70,
     "crash-points": 60,

@@ -193,8 +193,8 @@ JOBS = (
         Pytest(("package",)),
         ("pytest", "packaging", "archive", "demo", "systemd", "mysql", "spans", "networks", "http", "httplib"),
         programs(BUILD_PROGRAMS, *_EXAMPLES, "concordat_launcher", also=_LIBRARIES),
-        after=("fetch-broker",),
-        wants=(needs.systemd, needs.mysql),
+        after=("fetch-broker", "build-released"),
+        wants=(needs.systemd, needs.mysql, needs.history),
         seeded=True,
     ),
     Job(

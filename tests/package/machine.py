@@ -35,6 +35,7 @@ class Machine:
     """`shared` is a folder that the machine sees as /mnt."""
 
     def __init__(self, folder: Path, shared: Path) -> None:
+        self.shared = shared
         self._cgroup = cgroups() / f"concordat-test-{uuid.uuid4().hex[:8]}"
         # The shell enters the cgroup first: it is then the root of all that systemd sees.
         start = ('mkdir "$0" && echo $$ > "$0/cgroup.procs" && '
