@@ -44,17 +44,17 @@ tls:
   # Enables TLS in a running release. Upgrade once for each phase: accept, prefer, then require, which is the default. See
   # docs/operating/kubernetes-operations.md.
   phase: ""
-# Must be true to install without certificates. Traffic between clients, nodes and participants is then unencrypted, so use it only in a
+# Must be true to install without certificates or without tokens. Traffic is then unencrypted, or every client is an operator, so use it only in a
 # trusted network.
 acceptUnencryptedTraffic: false
 
 # Callers and their roles.
 access:
-  # If true, the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners and participants.protect_names. Do not use it with Argo CD.
+  # If true, the chart generates certificates, tokens and the cluster secret, and keeps them in upgrades. Do not use it with Argo CD.
   generate: false
   # The services for which it generates the Secret RELEASE-service-NAME, each with its host or a list of hosts, e.g. {order: order.shop.svc}.
   services: {}
-  # Instead of `generate`: a Secret with a node's folder of `concordat init`. It also sets api.enforce_owners and participants.protect_names.
+  # Instead of `generate`: a Secret with a node's folder of `concordat init`.
   initSecret: ""
   # Instead of `generate` or `initSecret`: a Secret whose key `access` is the access file (docs/operating/security.md).
   existingSecret: ""
@@ -308,7 +308,7 @@ relay:
   config: {}
   # A Secret whose keys become files below /etc/concordat/secrets, for *_file settings.
   existingSecret: ""
-  # A Secret whose key `token` authorizes repairs of the outbox. If empty, access.generate creates one.
+  # A Secret whose key `token` authorizes the lists of parked and dead rows, and repairs. If empty, access.generate creates one.
   tokenSecret: ""
   # The port of the relay's HTTP endpoint, which serves metrics and health checks.
   port: 9464

@@ -70,10 +70,6 @@ concordat:
     viewerTokenSecret: shop-viewer
     groupSecret: shop-group
   config:
-    api:
-      enforce_owners: true
-    participants:
-      protect_names: true
     transactions:
       prepare_in_order: true
   test:

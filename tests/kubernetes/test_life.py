@@ -18,7 +18,7 @@ LONGEST_WAIT = 3  # seconds from a request to its outcome, repetitions included,
 
 RESOURCES = {"resources": {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "2", "memory": "1Gi"}}}
 PLAIN = {"acceptUnencryptedTraffic": True, **RESOURCES}
-VALUES = {"tls": {"existingSecret": "certificates"}, **RESOURCES}
+VALUES = {"tls": {"existingSecret": "certificates"}, **PLAIN}  # with TLS, but without tokens
 
 
 def is_right(report: dict) -> bool:
@@ -124,7 +124,7 @@ def test_tls_is_switched_on_while_orders_come(start):
     for phase in ("accept", "prefer", "require"):
         clients = replace(plain, has_certificates=phase == "require")
         with clients.orders(phase) as report:
-            clients.upgrade({**VALUES, "tls": {**VALUES["tls"], "phase": phase}, "acceptUnencryptedTraffic": phase != "require"})
+            clients.upgrade({**VALUES, "tls": {**VALUES["tls"], "phase": phase}})
         assert is_right(report)
     assert clients.voters() == [1, 2, 3]
 

@@ -80,8 +80,6 @@ settings and placement, because a new volume is made where its first pod runs. I
 {{- range list "tls.certificate_file" "tls.key_file" "api.access_file" "participants.secret_file" -}}
 {{- $command = concat $command (list "--set" (print . "=")) -}}
 {{- end -}}
-{{- /* Without the access file, this setting would cause a warning. */ -}}
-{{- if (include "concordat.config" $root | fromYaml).api.enforce_owners }}{{ $command = concat $command (list "--set" "api.enforce_owners=false") }}{{ end -}}
 {{- /* It opens no port. */ -}}
 {{- $command = concat $command (list "--insecure") (.arguments | default list) -}}
 metadata: {{- include "concordat.podMetadata" (dict "root" $root "pod" $jobs "component" "restore") | nindent 2 }}

@@ -58,6 +58,11 @@
 {{- if and .relay.tls $.Values.access.initSecret (eq (include "concordat.relayTlsSecret" (set . "root" $)) (toString $.Values.access.initSecret)) -}}
 {{- fail (printf "%s would get the nodes' key and the cluster secret: set %[1]s.tlsSecret to a Secret with its own folder of `concordat init`" .path) -}}
 {{- end -}}
+{{- if and (eq (toString ($config.http).admin) "true") (not .relay.tokenSecret) (not ($config.http).token_file) -}}
+{{- if not (include "concordat.mayStartWithout" (dict "root" $ "pod" .relay "variables" "CONCORDAT_RELAY_HTTP__TOKEN_FILE")) -}}
+{{- fail (printf "%s.config.http.admin would let every pod change the outbox: name a Secret with a token in %[1]s.tokenSecret" .path) -}}
+{{- end -}}
+{{- end -}}
 {{- /* Kubernetes would shorten the names of the pods, by which alerts tell relays apart. */ -}}
 {{- if gt (len .name) 46 -}}
 {{- fail (printf "%s has more than 46 characters: shorten the key of %s, or set fullnameOverride" .name .path) -}}
@@ -149,6 +154,16 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- else if and (include "concordat.acceptsPlain" .) (not .Values.acceptUnencryptedTraffic) -}}
 {{- fail "Nodes would take unencrypted connections, too: set acceptUnencryptedTraffic to true until tls.phase is \"require\"" -}}
 {{- end -}}
+{{- $isAllowed := or .Values.acceptUnencryptedTraffic (include "concordat.config" . | fromYaml).api.access_file -}}
+{{- if not (or $isAllowed (include "concordat.mayStartWithout" (dict "root" . "pod" .Values "variables" "CONCORDAT_API__(ACCESS_FILE|INSECURE)"))) -}}
+{{- fail "The nodes have no access file, so every pod that reaches them would be an operator: set access.generate to true, name a Secret in access.existingSecret, or set acceptUnencryptedTraffic to true in a trusted network, which keeps TLS on" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Prints "true" if a program may start although its file lacks a setting: its environment may have one of the `variables`, or its image
+is of 0.9.0. Also takes root, and the values of the `pod`. */}}
+{{- define "concordat.mayStartWithout" -}}
+{{- if or .pod.extraEnvFrom (regexMatch .variables (toJson .pod.extraEnv)) (include "concordat.isImageBefore" (dict "root" .root "version" "0.10.0")) }}true{{ end -}}
 {{- end -}}
 
 {{- define "concordat.checkWaysIn" -}}

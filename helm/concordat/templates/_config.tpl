@@ -40,7 +40,8 @@
 {{- end -}}
 {{- /* A pod's name is its node's for good, so one with an empty volume is the successor of the one that is silent. */}}
 {{- $usual := dict "node" (dict "replace_after" "30s") -}}
-{{- if include "concordat.isSafeSetUp" . -}}
+{{- /* Nodes of 0.9.0 protect nothing without these settings, and fail `concordat check`. Later ones ignore them. */}}
+{{- if and (include "concordat.mayBeOldImage" .) (or (include "concordat.isSafeSetUp" .) (include "concordat.runsCheck" .)) -}}
 {{- $_ = set $usual "api" (dict "enforce_owners" true) -}}
 {{- $_ = set $usual "participants" (dict "protect_names" true) -}}
 {{- end -}}

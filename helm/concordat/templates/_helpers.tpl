@@ -37,6 +37,12 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- if and $tag (not .root.Values.image.digest) }}{{ if semverCompare (print "<" .version) $tag }}true{{ end }}{{ end -}}
 {{- end -}}
 
+{{/* Prints "true" unless the image is known to be of 0.10.0 or later. A digest or a tag such as `stable` says nothing. */}}
+{{- define "concordat.mayBeOldImage" -}}
+{{- $isVersion := regexMatch "^(v?[0-9]+[.][0-9]+[.][0-9]+)?$" (.Values.image.tag | default "") -}}
+{{- if or .Values.image.digest (not $isVersion) (include "concordat.isImageBefore" (dict "root" . "version" "0.10.0")) }}true{{ end -}}
+{{- end -}}
+
 {{/* Host name of the node with this ordinal; ordinals start at 1 and are the node ids. */}}
 {{- define "concordat.host" -}}
 {{ include "concordat.name" .root }}-{{ .ordinal }}.{{ .root.Release.Namespace }}.svc

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from known_cluster import Cluster
-from rendering import holders, named, needed_secrets, of_kind, pods, refusal, render, run, secrets, settings_of
+from rendering import SHOP, holders, named, needed_secrets, of_kind, pods, refusal, render, run, secrets, settings_of
 
 CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
 RELAY = {"enabled": True, "config": {"kafka": {"bootstrap_servers": "kafka:9092"}}}
@@ -42,14 +42,29 @@ def hosts_of(secret: dict[str, str]) -> set[str]:
 def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> None:
     for items in (generated, render(FROM_INIT)):
         settings = settings_of(items)
-        assert settings["api"]["enforce_owners"]
-        assert settings["participants"]["protect_names"]
         assert not settings["api"]["insecure"]
         assert all(
             (settings["api"]["access_file"], settings["participants"]["secret_file"], settings["tls"]["ca_file"])
         )
     assert {"certificate_file", "token_file"} <= set(settings_of(generated, "shop-relay", "relay.yaml")["http"])
     assert needed_secrets(generated) <= set(secrets(generated))
+
+
+@pytest.mark.parametrize(
+    ("image", "may_be_old"),
+    [
+        ({}, False),
+        ({"tag": "0.10.1"}, False),
+        ({"tag": "0.9.0"}, True),
+        ({"tag": "stable"}, True),
+        ({"digest": "sha256:" + "0" * 64}, True),
+    ],
+)
+def test_only_an_image_that_may_be_old_is_told_to_protect_names_and_owners(image: dict, may_be_old: bool) -> None:
+    for items in (render({**FROM_INIT, "image": image}), render({"concordat": {"image": image}}, chart=SHOP)):
+        settings = settings_of(items)
+        assert settings["api"].get("enforce_owners", False) == may_be_old
+        assert settings["participants"].get("protect_names", False) == may_be_old
 
 
 def test_prepares_are_ordered_only_on_request(generated: list[dict]) -> None:
@@ -63,6 +78,7 @@ def test_explicit_values_win() -> None:
     items = render(
         {
             **values(),
+            "image": {"tag": "0.9.0"},
             "config": {"api": {"enforce_owners": False}},
             "relay": {**RELAY, "tls": False, "tokenSecret": "own"},
         }
@@ -166,7 +182,7 @@ def test_a_new_ca_signs_every_certificate(cluster: Cluster, generated: list[dict
 
 
 def test_running_nodes_get_no_second_ca(cluster: Cluster) -> None:
-    own = {"tls": {"existingSecret": "own"}}
+    own = {"tls": {"existingSecret": "own"}, "acceptUnencryptedTraffic": True}
     cluster.install(own)
     assert "would not trust" in cluster.refusal(values())
     assert "shop-operator" in secrets(cluster.upgrade(values() | own))

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from rendering import named, of_kind, render, settings_of
 
-TLS = {"tls": {"existingSecret": "certificates"}}
+OPEN = {"acceptUnencryptedTraffic": True}
+TLS = {"tls": {"existingSecret": "certificates"}, **OPEN}
 RELAY = {"enabled": True, "config": {"kafka": {"bootstrap_servers": "kafka:9092"}}}
 WATCHED = {"metrics": {"serviceMonitor": {"enabled": True}}}
 
@@ -117,12 +118,12 @@ ISSUED = {"issuerRef": {"name": "company"}, "clusterDomain": ""}
     ({"tls": {**ISSUED, "wildcard": True, "clusterDomain": "north"}}, ["*.shop.svc", "*.shop.svc.north"]),
 ])
 def test_the_certificate_names_only_the_hosts_that_use_it(values, names):
-    assert set(named(render(values), "Certificate", "shop")["spec"]["dnsNames"]) == {*names, "localhost"}
+    assert set(named(render(values | OPEN), "Certificate", "shop")["spec"]["dnsNames"]) == {*names, "localhost"}
 
 
 @pytest.mark.parametrize(("tls", "own", "secret"), [(ISSUED, "", "shop-relay-certificates"), (TLS["tls"], "its-own", "its-own")])
 def test_a_relay_does_not_get_the_nodes_key(tls, own, secret):
-    items = render({"tls": tls, "relay": {**RELAY, "tls": True, "tlsSecret": own}})
+    items = render({**OPEN, "tls": tls, "relay": {**RELAY, "tls": True, "tlsSecret": own}})
     volumes = named(items, "Deployment", "shop-relay")["spec"]["template"]["spec"]["volumes"]
     assert [volume["secret"]["secretName"] for volume in volumes if "secret" in volume] == [secret]
     issued = [one["spec"] for one in of_kind(items, "Certificate") if one["spec"]["secretName"] == secret]
@@ -133,7 +134,7 @@ def test_a_wildcard_of_an_earlier_chart_stays_until_the_values_end_it(cluster):
     issued = {"name": "shop-certificates", "annotations": {"cert-manager.io/alt-names": "*.shop.svc,localhost"}}
     cluster.hold([{"apiVersion": "v1", "kind": "Secret", "metadata": issued}])
     for wish, names in (({}, ["*.shop.svc"]), ({"wildcard": False}, HOSTS)):
-        assert named(cluster.upgrade({"tls": {**ISSUED, **wish}}), "Certificate")["spec"]["dnsNames"] == [*names, "localhost"]
+        assert named(cluster.upgrade({**OPEN, "tls": {**ISSUED, **wish}}), "Certificate")["spec"]["dnsNames"] == [*names, "localhost"]
 
 
 def test_helm_test_asks_the_service_and_every_pod():

@@ -10,10 +10,14 @@ CERTIFICATES = {"existingSecret": "certificates"}
 BACKUP = {**PLAIN, "backup": {"enabled": True}}
 RELAY = {"enabled": True, "config": {"database": {"conninfo": "dbname=orders"}, "kafka": {"bootstrap_servers": "kafka:9092"}}}
 ALONE = {"group": {"enabled": False}, "relay": RELAY}
+ADMIN = {**RELAY, "config": {**RELAY["config"], "http": {"admin": True}}}
 
 
 @pytest.mark.parametrize(("values", "named"), [
     pytest.param({}, "acceptUnencryptedTraffic", id="nothing is encrypted"),
+    pytest.param({"tls": CERTIFICATES}, "access.generate", id="certificates without tokens"),
+    pytest.param({"tls": {"issuerRef": {"name": "company"}}}, "access.generate", id="an issuer without tokens"),
+    pytest.param({**ALONE, "relay": ADMIN}, "relay.tokenSecret", id="repairs without a token"),
     pytest.param({**PLAIN, "tls": {"phase": "accept"}}, "tls.existingSecret", id="phase without certificates"),
     pytest.param({**PLAIN, "relay": {**RELAY, "tls": True}}, "tls.existingSecret", id="relay without certificates"),
     pytest.param({"tls": {**CERTIFICATES, "phase": "prefer"}}, "acceptUnencryptedTraffic", id="phase takes plain connections"),
@@ -42,6 +46,18 @@ def test_a_contradiction_names_the_value(values, named):
     said = [line for line in refusal(values).splitlines() if "Error: " in line]
     assert len(said) == 1
     assert named in said[0]
+
+
+@pytest.mark.parametrize("values", [
+    {"tls": CERTIFICATES, **PLAIN},
+    {"tls": CERTIFICATES, "image": {"tag": "0.9.0"}},
+    {"tls": CERTIFICATES, "config": {"api": {"access_file": "/own/access"}}},
+    {"tls": CERTIFICATES, "extraEnv": [{"name": "CONCORDAT_API__ACCESS_FILE", "value": "/own/access"}]},
+    {**ALONE, "relay": {**ADMIN, "tokenSecret": "repairs"}},
+    {**ALONE, "relay": ADMIN, "access": {"generate": True}},
+])
+def test_what_the_programs_accept_is_rendered(values):
+    assert render(values)
 
 
 @pytest.mark.parametrize("values", [PLAIN, ALONE], ids=["nodes", "relays alone"])

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from rendering import CHART, named, render
 
-TLS = {"tls": {"existingSecret": "certificates"}}
+TLS = {"tls": {"existingSecret": "certificates"}, "acceptUnencryptedTraffic": True}
 CALLERS = {**TLS, "access": {"existingSecret": "callers"}}
 SHOWN = """apiVersion: v1
 kind: ConfigMap

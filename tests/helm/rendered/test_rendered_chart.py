@@ -60,6 +60,8 @@ def test_programs_take_their_settings(values, phase, mounted, tmp_path):
     if phase:
         given["tls"] = {"existingSecret": "certificates", "phase": phase}
         given["acceptUnencryptedTraffic"] = phase != "require"
+        if phase == "require" and "access" not in given:
+            given["access"] = {"existingSecret": "callers"}
     for item in of_kind(render(given), "ConfigMap"):
         for name, text in item["data"].items():
             program = {"concordatd.yaml": "concordatd", "relay.yaml": "concordat-relay"}.get(name)

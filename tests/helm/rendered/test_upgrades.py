@@ -11,7 +11,7 @@ TLS = {"existingSecret": "certificates"}
 
 
 def with_phase(phase: str) -> dict:
-    return {"tls": {**TLS, "phase": phase}, "acceptUnencryptedTraffic": phase in ("accept", "prefer"), **BY_JOBS}
+    return {"tls": {**TLS, "phase": phase}, "acceptUnencryptedTraffic": True, **BY_JOBS}
 
 
 STEPS = [PLAIN, with_phase("accept"), with_phase("prefer"), with_phase("require")]
@@ -68,7 +68,7 @@ def test_a_group_of_which_no_node_is_ready_may_change_at_once(cluster):
 
 def test_a_single_node_is_upgraded_without_jobs(cluster):
     cluster.install({**PLAIN, "replicas": 1})
-    assert not of_kind(cluster.upgrade({"tls": TLS, "replicas": 1, **BY_JOBS}), "Job")
+    assert not of_kind(cluster.upgrade({**PLAIN, "tls": TLS, "replicas": 1}), "Job")
     assert of_kind(cluster.upgrade({**PLAIN, "replicas": 3}), "Job")
 
 
