@@ -8,6 +8,7 @@ from decimal import Decimal
 from functools import partial
 
 import pytest
+from secret_files import file_for
 from stack import call, program, wait_until
 from stage import new_id, repeat
 
@@ -177,6 +178,7 @@ def test_recovery_keeps_a_reservation_that_commits_in_one_phase(play):
 def test_the_check_calls_a_service_with_several_names_by_the_given_one(stores):
     store = stores[-1]  # its reservation prepares on every database
     command = [program("concordat"), "participant", "check", store.url, "--participant", f"{store.participant}-seats"]
+    command += ["--secret-file", file_for(store.participant)]
     payloads = ["--yes", '{"reserve": [["insert", "$id"]]}', "--no", '{"reserve": [["refuse", "no"]]}']
     done = subprocess.run([*command, *payloads, "--only", "inquiry"], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
