@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from secret_files import node_settings
 from stack import SOURCE, Cluster, Program, call, free_ports, program, wait_until
 
 SERVICE = Path(__file__).parent / "programs" / "ledger_service.py"
@@ -34,12 +35,14 @@ class Bank:
     def __init__(self, stack, databases, folder):
         self.stack, self.folder, self.state = stack, folder, folder / "state"
         self.unused, self.databases, self.services, self.ports = list(databases), {}, {}, {}
+        self.secret_file = ""  # of the services that start from now on
         self.node = self.new_node("first")
         start(self.node)
 
     def new_node(self, name):
         (self.folder / name).mkdir()
-        [node] = self.stack.enter_context(Cluster(1, self.folder / name, {"log.fsync": "false"})).nodes
+        settings = {"log.fsync": "false"} | node_settings()
+        [node] = self.stack.enter_context(Cluster(1, self.folder / name, settings)).nodes
         # A node tells its URL only if it is a named member.
         node.command += ["--member", node.members[0], "--peer-listen", node.members[0].split(",")[1]]
         return node
@@ -54,7 +57,8 @@ class Bank:
                 database.execute("CREATE TABLE ledger (amount integer)")
             if moves or name not in self.ports:
                 [self.ports[name]] = free_ports(1)
-            command = ["env", f"PYTHONPATH={SOURCE}/participant-sdk/python/src", sys.executable, SERVICE, named or name]
+            command = ["env", f"PYTHONPATH={SOURCE}/participant-sdk/python/src", f"SECRET_FILE={self.secret_file}"]
+            command += [sys.executable, SERVICE, named or name]
             command += [self.ports[name], self.databases[name].url, self.node.url, *filter(None, [loses])]
             self.services[name] = Program(name, command, self.folder / f"{name}.log")
             self.stack.callback(self.services[name].kill)

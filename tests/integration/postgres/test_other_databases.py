@@ -1,6 +1,7 @@
 """Another database gets a participant's address or name, or a database goes back. No money may be made or lost."""
 
 from bank import CONFIRMED, PAID, STEPS, TRANSFER, concordat, start
+from secret_files import file_for
 from stack import call
 
 NOTHING = {"debit": 0, "credit": 0, "staging": 0}
@@ -18,6 +19,8 @@ def abort(bank):
 
 
 def test_a_stranger_at_the_address_books_nothing(bank):
+    """The stranger has the right secret, so only the id of its database protects it."""
+    bank.secret_file = file_for(*PAID)
     bank.serve(*PAID)
     bank.services["credit"].kill()
     bank.ports["staging"] = bank.ports["credit"]

@@ -3,6 +3,7 @@
 With an operation, calls of that operation are lost and recovery stays idle, so that branches remain prepared.
 """
 
+import os
 import sys
 from socketserver import ThreadingMixIn
 from wsgiref.simple_server import WSGIServer, make_server
@@ -16,6 +17,7 @@ service = Participants(
     PsycopgStore(lambda: psycopg.connect(database)),
     coordinators=[coordinator],
     url=f"http://127.0.0.1:{port}",
+    secret_file=os.environ.get("SECRET_FILE") or None,
     grace=3600 if lost else 0.5,
 )
 
