@@ -181,6 +181,17 @@ def test_three_phase_commit_ends_after_a_restart_without_nodes(services, cluster
     commit_together(services, cluster)
 
 
+def test_a_removed_name_that_returns_gets_its_new_secret(services, cluster):
+    """The replicas that have seen the removal must not refuse all calls afterwards."""
+    for store in services:
+        assert call("DELETE", f"{cluster.urls[0]}/v1/participants/{store.participant}").status == 204
+    for store in services:
+        wait_until(lambda store=store: "an operator has removed" in store.service.log_text(), "it sees the removal")
+        path = f"{cluster.urls[0]}/v1/participants/{store.participant}"
+        assert call("PUT", path, {"base_url": store.url}).status == 200
+    commit_together(services, cluster)
+
+
 @pytest.mark.parametrize("successor", ["restored", "empty"])
 def test_another_cluster_voids_the_former_secret(services, cluster, tmp_path, successor):
     [node], saved = cluster.nodes, tmp_path / "saved"

@@ -56,6 +56,8 @@ class Program:
         self.router.add_api_route("/v1/branches/{xid}/{branch}/{operation}", self._serve, methods=["POST"])
         self._client = client
         self._function = function
+        if not secret:
+            raise ValueError("the secret is empty")
         self._secret = secret
 
     async def _serve(

@@ -13,7 +13,7 @@ constexpr std::chrono::seconds between_looks{1};
 
 constexpr const char* file_is_missing =
     "the service does not register itself, so it needs secret_file (--secret-file): see "
-    "`concordat participant secret --help`";
+    "`concordat participant secret NAME --group-secret-file FILE`";
 
 bool is_among(std::string_view secret, const std::vector<std::string>& secrets) {
     bool is_known = false;

@@ -172,9 +172,9 @@ void Registration::note_success(const participant::OutboundReply& answer, bool h
     }
 }
 
-bool Registration::attempt(const std::stop_token& stop) {
+void Registration::attempt(const std::stop_token& stop) {
     if (!read_ids()) {
-        return true;
+        return;
     }
     std::string failure;
     std::string refusal;
@@ -182,7 +182,7 @@ bool Registration::attempt(const std::stop_token& stop) {
     bool is_known = is_registered_;
     for (const std::string& coordinator : coordinators_) {
         if (stop.stop_requested()) {
-            return true;
+            return;
         }
         const auto reply = ask(coordinator, "PUT");
         if (!reply) {
@@ -192,15 +192,17 @@ bool Registration::attempt(const std::stop_token& stop) {
         const bool has_new_secrets = learn_secrets(*reply);
         if (reply->status / 100 == 2) {
             note_success(*reply, has_new_secrets);
-            return true;
+            return;
         }
         const ClientError error = client::read_problem(reply->status, reply->body);
         if (is_registered_ && error.code == "participant-not-found") {
-            wire::log(
-                {LogLevel::warning, "service_removed",
-                 "an operator has removed " + name_ + ": restart the service to register it"});
+            const std::string why =
+                "an operator has removed " + name_ + ": restart the service to register it";
+            if (std::exchange(logged_, why) != why) {
+                wire::log({LogLevel::warning, "service_removed", why});
+            }
             set_problem({});
-            return false;
+            return;
         }
         failure = coordinator + " answers " + std::to_string(reply->status) + ": " + error.detail;
         status = is_refusal(reply->status) || refusal.empty() ? reply->status : status;
@@ -222,7 +224,6 @@ bool Registration::attempt(const std::stop_token& stop) {
     set_problem(problem, {{status, why}});
     const bool needs_file = lacks_secret() && (status == 400 || status == 403);
     log_failure(needs_file ? problem : with_setting(status, why), is_ready);
-    return true;
 }
 
 void Registration::log_failure(const std::string& why, bool is_ready) {

@@ -48,9 +48,9 @@ public:
                  std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids,
                  TakeSecrets take_secrets = {});
 
-    /// Asks one node after the other. False: an operator has removed the participant, so no further
-    /// attempt may follow.
-    [[nodiscard]] bool attempt(const std::stop_token& stop = {});
+    /// Asks one node after the other. A removed service goes on asking, because its name may be
+    /// registered again, and then has another secret.
+    void attempt(const std::stop_token& stop = {});
     /// Why the service is not ready; empty if it is.
     [[nodiscard]] std::string problem() const;
     using Failure = std::optional<ParticipantOptions::FailedRegistration>;

@@ -263,7 +263,7 @@ void Service::Impl::start_registrations() {
                 [this] { return participant_->database_ids(); }, std::move(take_secrets)));
         threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
-            while (registration.attempt(stop) && !wait(next)) {
+            for (registration.attempt(stop); !wait(next); registration.attempt(stop)) {
                 next = std::min(2 * next, longest_pause);
             }
         });

@@ -54,7 +54,8 @@ def test_a_protection_cannot_be_switched_off(tmp_path, key):
 
 def test_a_new_node_with_a_port_for_peers_needs_members(tmp_path):
     """It would bootstrap a cluster alone. A node that has data knows its members."""
-    peers = ("--peer-listen", "127.0.0.1:8701")
+    assert "node.members: is missing" in check(tmp_path, "concordatd", "--peer-listen", "127.0.0.1:8701")
+    peers = ("--peer-listen", "0.0.0.0:8701", "--insecure")
     assert "node.members: is missing" in check(tmp_path, "concordatd", *peers, status=2)
     command = [program("concordatd"), *REQUIRED["concordatd"], "--listen", "127.0.0.1:0", "--until-eof"]
     subprocess.run(command, cwd=tmp_path, stdin=subprocess.DEVNULL, timeout=60, check=True)

@@ -102,12 +102,10 @@ def test_a_machine_that_was_set_up_without_members_stops_only_itself(tmp_path, s
 
         peer_listen = ["--peer-listen", third.members[2].split(",")[1]]
         third.command = Node(3, int(third.url.rsplit(":", 1)[1]), 0, [], tmp_path, QUICK).command
-        third.start()  # without a port for peers, as a package's first start has it
-        third.wait_for_url(f"{third.url}/healthz")
-        third.terminate()
         third.command += peer_listen
         third.start()
         wait_for_rivals(three, third, "nodes 1, 2")
+        assert "node.members: is missing" in third.log_since_start()
         second.kill()
         second.start()
         for node in (first, second):

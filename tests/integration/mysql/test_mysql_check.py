@@ -89,7 +89,9 @@ def urls(database, tmp_path):
     database.server.create_user(user, "XA_RECOVER_ADMIN" if database.style == "xa" else "USAGE")
     database.execute(f"GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON {database.name}.* TO {user}")
     service = database.service(url=database.server.url(database.name, login=f"{user}:{PASSWORD}"), participant="stock")
-    with Cluster(1, tmp_path, SETTINGS | node_settings() | {"check.accept": SETTINGS["check.accept"] + ",no-standby"}) as group:
+    with Cluster(
+        1, tmp_path, SETTINGS | node_settings() | {"check.accept": SETTINGS["check.accept"] + ",no-standby"}
+    ) as group:
         group.start()
         [(identity,)] = database.execute("SELECT id FROM concordat_identity")
         register_participant(group, "stock", service.url, database=identity)

@@ -33,7 +33,7 @@ protected:
     /// One attempt in which the nodes answer so; 0: not at all.
     bool is_ready_after(std::deque<int> answers) {
         statuses = std::move(answers);
-        EXPECT_TRUE(registration.attempt());
+        registration.attempt();
         EXPECT_TRUE(statuses.empty());
         return registration.problem().empty();
     }
@@ -84,12 +84,12 @@ TEST_F(ServiceRegistration, keeps_the_most_telling_status_of_a_failed_attempt) {
     EXPECT_EQ(status_after({401, 503}), 401);
 }
 
-TEST_F(ServiceRegistration, a_removal_ends_the_renewals) {
+TEST_F(ServiceRegistration, a_removed_service_stays_ready_and_only_renews) {
     EXPECT_TRUE(is_ready_after({200}));
-    statuses = {404};
     body = R"({"code":"participant-not-found","effect":"none"})";
-    EXPECT_FALSE(registration.attempt());
-    EXPECT_EQ(registration.problem(), "");
+    EXPECT_TRUE(is_ready_after({404}));
+    EXPECT_TRUE(is_ready_after({404}));
+    EXPECT_EQ(last_call, "PUT /v1/participants/orders?renew=true");
 }
 
 TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
@@ -115,7 +115,7 @@ protected:
     std::string problem_after(int status, std::string answer = "{}") {
         statuses = {status};
         body = std::move(answer);
-        EXPECT_TRUE(asking.attempt());
+        asking.attempt();
         return asking.problem();
     }
 

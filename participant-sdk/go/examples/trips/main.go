@@ -72,7 +72,7 @@ func cancel(ctx context.Context, tx *sql.Tx, _ string, id int) error {
 
 func serve(program Program[Order, Trip], address string) error {
 	if program.SecretFile == "" {
-		return errors.New("set CONCORDAT_SECRET_FILE: see `concordat participant secret --help`")
+		return errors.New("set CONCORDAT_SECRET_FILE to the file of `concordat participant secret NAME --group-secret-file FILE`")
 	}
 	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 	if err != nil {

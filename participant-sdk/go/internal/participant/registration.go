@@ -28,10 +28,10 @@ type Registration struct {
 	wantsSecret         bool
 	secrets             drawnSecrets
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
-	Problem                 atomic.Value
-	failure                 atomic.Pointer[failedRegistration] // of the last attempt
-	isRegistered, isRemoved bool
-	pause, roundsLeft       int
+	Problem           atomic.Value
+	failure           atomic.Pointer[failedRegistration] // of the last attempt
+	isRegistered      bool
+	pause, roundsLeft int
 }
 
 type failedRegistration struct {
@@ -59,7 +59,7 @@ func (r *Registration) Subject() string {
 // IsDue is called once in each round of recovery.
 func (r *Registration) IsDue() bool {
 	r.roundsLeft--
-	if r.roundsLeft > 0 || r.isRemoved {
+	if r.roundsLeft > 0 {
 		return false
 	}
 	r.roundsLeft, r.pause = r.pause, min(2*r.pause, maxRoundsBetweenAttempts)
@@ -99,7 +99,6 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 			return nil
 		}
 		if r.isRegistered && answer.Code == "participant-not-found" {
-			r.isRemoved = true
 			r.Problem.Store("")
 			r.failure.Store(nil)
 			return errors.New("an operator has removed " + r.name + ": restart the service to register it")

@@ -43,7 +43,6 @@ class Registration {
   /** One for each shard. @type {string[]} */
   #secrets = [];
   #isRegistered = false;
-  #isRemoved = false;
   #pause = 1;
   #pollsLeft = 0;
 
@@ -62,7 +61,7 @@ class Registration {
   /** Call it once in each poll. */
   isDue() {
     this.#pollsLeft -= 1;
-    if (this.#pollsLeft > 0 || this.#isRemoved) return false;
+    if (this.#pollsLeft > 0) return false;
     this.#pollsLeft = this.#pause;
     this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
     return true;
@@ -89,7 +88,6 @@ class Registration {
         return;
       }
       if (this.#isRegistered && response.body.code === "participant-not-found") {
-        this.#isRemoved = true;
         this.problem = this.failure = undefined;
         throw new Error(`an operator has removed ${this.#name}: restart the service to register it`);
       }

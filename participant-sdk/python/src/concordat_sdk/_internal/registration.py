@@ -52,14 +52,13 @@ class Registration:
         self._token = token if isinstance(token, Token) else Token(token)
         self._ids = ""  # of the database
         self._is_registered = False
-        self._is_removed = False
         self._pause = 1
         self._polls_left = 0
 
     def is_due(self) -> bool:
         """Tells whether an attempt is due. Call it once in each poll."""
         self._polls_left -= 1
-        if self._polls_left > 0 or self._is_removed:
+        if self._polls_left > 0:
             return False
         self._polls_left, self._pause = self._pause, min(2 * self._pause, LONGEST_PAUSE)
         return True
@@ -79,7 +78,7 @@ class Registration:
                 self.problem = f"{self._name} {NO_SECRET}" if self._lacks_secret() else None
                 return
             if self._is_registered and response.body.get("code") == "participant-not-found":
-                self._is_removed, self.problem, self._failure = True, None, None
+                self.problem, self._failure = None, None
                 raise LookupError(f"an operator has removed {self._name}: restart the service to register it")
             why = response.body.get("detail") or response.body.get("title") or response.why
             if 0 < response.status < 500 and response.status not in (408, 429):

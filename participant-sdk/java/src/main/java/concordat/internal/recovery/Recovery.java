@@ -50,7 +50,8 @@ public final class Recovery {
 
     private static final String NEEDS_SECRET_FILE =
             "the service does not register itself, so it needs secret-file: "
-                    + "see `concordat participant secret --help`, or set url and coordinators";
+                    + "see `concordat participant secret NAME --group-secret-file FILE`, "
+                    + "or set url and coordinators";
 
     /** Such a list may leave out branches that are still in doubt. */
     private static final int FULL_LIST = 100;

@@ -36,7 +36,6 @@ final class Registration {
     private volatile String problem;
     private volatile Facts.FailedRegistration failure;
     private boolean isRegistered;
-    private boolean isRemoved;
     private int pause = 1;
     private int pollsLeft;
 
@@ -82,7 +81,7 @@ final class Registration {
     /** Call it once in each poll. */
     boolean isDue() {
         pollsLeft = Math.max(0, pollsLeft - 1);
-        if (pollsLeft > 0 || isRemoved) {
+        if (pollsLeft > 0) {
             return false;
         }
         pollsLeft = pause;
@@ -115,7 +114,6 @@ final class Registration {
                 return;
             }
             if (isRegistered && response.code().equals("participant-not-found")) {
-                isRemoved = true;
                 problem = null;
                 failure = null;
                 throw new Failure.Explained(
