@@ -9,6 +9,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import secret_files
 from language import Language
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, call, free_ports, program, wait_until
@@ -32,6 +33,7 @@ class Shop:
         lines = (f"token {role} {name} {hashlib.sha256(name.encode()).hexdigest()}\n" for name, role in ROLES.items())
         (folder / "access").write_text("".join(lines))
         settings = {"api.access_file": str(folder / "access"), "transactions.prepare_in_order": "true"}
+        settings |= secret_files.node_settings()
         self.cluster = running.enter_context(Cluster(3, folder, settings | {"log.election_timeout": "2s"}))
         for node in self.cluster.nodes:
             node.start()
@@ -52,7 +54,7 @@ class Shop:
         if name == "inventory" and language != "cpp":
             subprocess.run([program("concordat"), "schema", "apply", "--database", url], check=True)
             Language(language).install()
-            service = Language(language).service(name, port, url, log)
+            service = Language(language).service(name, port, url, log, secret_file=secret_files.file_for(name))
         else:
             (folder / "token").write_text("ops")
             flags = ["--listen", f"127.0.0.1:{port}", "--database", url, "--token-file", folder / "token"]

@@ -6,6 +6,7 @@ import ssl
 from pathlib import Path
 
 import manual
+import node_routes
 import psycopg
 from database_servers import Pair
 from hosts import Hosts
@@ -47,6 +48,13 @@ def assert_closed(files: Path) -> None:
                     401
                 ] * 2
         assert status("GET", f"https://{name}-1:8080/v1/branches/facts", f"services/{name}/secret") == 200
+
+    tls, node = ssl.create_default_context(cafile=files / "ca/ca.pem"), "https://node-1:8700"
+    assert set(node_routes.answers(node, None, tls)) == node_routes.routes_of(node_routes.PUBLIC)
+    token = (files / "services/inventory/token").read_text().strip()
+    found = node_routes.answers(node, token, tls, xid="order-first-2pc", name="order")
+    del found["POST /v1/transactions/{xid}/branches"]  # A finished transaction takes no branch from any caller.
+    assert set(found) == node_routes.routes_of(node_routes.PUBLIC, node_routes.FOR_ANY_SERVICE)
 
     lists = "https://node-1:8700/v1/transactions"
     callers = (None, "services/order/token", "monitoring/token", "operator/token")
