@@ -63,9 +63,10 @@ CallAnswer later(std::uint16_t status, std::optional<std::chrono::milliseconds> 
             reason.contains("certificate")
                 ? "It must list the name in the node's certificate as a coordinator"
                 : "Its secret file needs the output of `concordat participant secret NAME "
-                  "--group-secret-file FILE`. FILE is the nodes' participants.secret_file. Without "
-                  "a file, the service must register with this cluster: its log says why it has "
-                  "not";
+                  "--group-secret-file FILE`, and the nodes need that FILE as "
+                  "participants.secret_file. "
+                  "Without a file, the service must register with this cluster: its log says why "
+                  "it has not";
         return Result::Later{retry_after,
                              "the service rejected the coordinator's credentials (HTTP 401). " +
                                  next_step};

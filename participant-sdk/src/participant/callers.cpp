@@ -12,8 +12,9 @@ namespace {
 constexpr std::chrono::seconds between_looks{1};
 
 constexpr const char* file_is_missing =
-    "the service does not register itself, so it needs secret_file (--secret-file): see "
-    "`concordat participant secret NAME --group-secret-file FILE`";
+    "the service does not register itself, so it needs secret_file (--secret-file): set "
+    "participants.secret_file on the nodes, and derive the service's file from it with `concordat "
+    "participant secret NAME --group-secret-file FILE`";
 
 bool is_among(std::string_view secret, const std::vector<std::string>& secrets) {
     bool is_known = false;

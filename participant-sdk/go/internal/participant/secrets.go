@@ -17,7 +17,8 @@ const maxDrawnSecrets = 256 // of one registration
 
 // ErrNeedsSecretFile is the problem of a service that cannot get a secret from its cluster.
 var ErrNeedsSecretFile = errors.New("the service does not register itself, so it needs Options.SecretFile: " +
-	"see `concordat participant secret NAME --group-secret-file FILE`, or set URL and Coordinators")
+	"set participants.secret_file on the nodes, and derive the service's file from it with " +
+	"`concordat participant secret NAME --group-secret-file FILE`. Or set URL and Coordinators")
 
 // ReadSecrets reads the file each time, so that a secret can be replaced without a restart. The name may be empty.
 func ReadSecrets(file string) ([]string, error) {

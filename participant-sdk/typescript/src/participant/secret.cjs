@@ -8,7 +8,7 @@ const { reply } = require("./routes.cjs");
 
 const REMEDY =
   "write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, " +
-  "and set secretFile to its path";
+  "and set secretFile to its path. The nodes need FILE as participants.secret_file";
 const DOES_NOT_REGISTER = `the service does not register itself, so it needs secretFile: ${REMEDY}`;
 const HEADER = "concordat-secret";
 

@@ -17,7 +17,7 @@ log = logging.getLogger("concordat")
 HEADER = "concordat-secret"
 REMEDY = (
     "write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, "
-    "and name that file in secret_file"
+    "and name that file in secret_file. The nodes need FILE as participants.secret_file"
 )
 DOES_NOT_REGISTER = f"the service does not register itself, so it needs secret_file: {REMEDY}"
 

@@ -50,8 +50,9 @@ public final class Recovery {
 
     private static final String NEEDS_SECRET_FILE =
             "the service does not register itself, so it needs secret-file: "
-                    + "see `concordat participant secret NAME --group-secret-file FILE`, "
-                    + "or set url and coordinators";
+                    + "set participants.secret_file on the nodes, and derive the service's file from it with "
+                    + "`concordat participant secret NAME --group-secret-file FILE`. "
+                    + "Or set url and coordinators";
 
     /** Such a list may leave out branches that are still in doubt. */
     private static final int FULL_LIST = 100;
