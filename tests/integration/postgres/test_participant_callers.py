@@ -48,6 +48,6 @@ def test_only_coordinators_end_branches(tmp_path: Path, databases: list[Database
         refused = call("PUT", f"{url}/late", {"branches": branches, "timeout": "4s"})
         assert refused.member("outcome") == "aborted"
         assert "orders: the service rejected the coordinator's credentials (HTTP 401)" in refused.member("detail")
-        assert "FILE is the nodes' participants.secret_file" in refused.member("detail")
+        assert "the nodes need that FILE as participants.secret_file" in refused.member("detail")
         orders.process.kill()
         assert orders.process.stderr.read().count("secret_rejected") == 1
