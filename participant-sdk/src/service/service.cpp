@@ -231,7 +231,7 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
     options.advertise = url_for_coordinators(server.port());
     log(LogLevel::info, "service_started", options.name + " listens for " + options.advertise);
     if (options.registers) {
-        start_registrations();
+        start_registrations(participant);
     }
     if (runner) {
         threads_.emplace_back([this, &participant] { log_when_ready(participant); });
@@ -249,18 +249,18 @@ void Service::Impl::log_when_ready(Participant& participant) {
     }
 }
 
-void Service::Impl::start_registrations() {
+void Service::Impl::start_registrations(Participant& participant) {
     const std::lock_guard lock(mutex_);
     for (const ClientOptions& group : options_by_group()) {
         service::Registration::TakeSecrets take_secrets;
         if (options.participant.secret_file.empty() && options.server.coordinator_names.empty()) {
-            take_secrets = std::bind_front(&participant::Callers::set_drawn,
-                                           &participant_->callers(), registrations_.size());
+            take_secrets = std::bind_front(&participant::Callers::set_drawn, &participant.callers(),
+                                           registrations_.size());
         }
         service::Registration& registration =
             *registrations_.emplace_back(std::make_unique<service::Registration>(
                 options.name, options.advertise, group, participant::make_http_outbound(group.tls),
-                [this] { return participant_->database_ids(); }, std::move(take_secrets)));
+                [&participant] { return participant.database_ids(); }, std::move(take_secrets)));
         threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
             for (registration.attempt(stop); !wait(next); registration.attempt(stop)) {

@@ -85,7 +85,7 @@ private:
     void serve_route(const AsyncHttpHandler& routes, const HttpRequest& request, Respond respond);
     /// The options of a client for each group in which the service takes part.
     [[nodiscard]] std::vector<ClientOptions> options_by_group() const;
-    void start_registrations();
+    void start_registrations(Participant& participant);
     void log_when_ready(Participant& participant);
     /// Ends the calls of the client and of joined transactions.
     void interrupt_calls();

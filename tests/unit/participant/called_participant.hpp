@@ -14,8 +14,9 @@
 
 namespace concordat::testing {
 
-inline const std::pair<std::string, std::string> as_coordinator{"Authorization",
-                                                                "Bearer the secret of the tests"};
+inline std::pair<std::string, std::string> as_coordinator() {
+    return {"Authorization", "Bearer the secret of the tests"};
+}
 
 inline std::string secret_file() {
     static const struct File {
@@ -26,19 +27,19 @@ inline std::string secret_file() {
     return file.path;
 }
 
-/// Adds the secret to each request that is passed to it directly.
+/// call() and call_async() add the secret to the request.
 class CalledParticipant : public Participant {
 public:
     CalledParticipant(std::shared_ptr<Resource> resource, ParticipantOptions options)
         : Participant(std::move(resource), with_file(std::move(options))) {}
 
-    HttpResponse handle(HttpRequest request) {
-        request.headers.push_back(as_coordinator);
-        return Participant::handle(request);
+    HttpResponse call(HttpRequest request) {
+        request.headers.push_back(as_coordinator());
+        return handle(request);
     }
-    void handle_async(HttpRequest request, std::function<void(HttpResponse)> answer) {
-        request.headers.push_back(as_coordinator);
-        Participant::handle_async(std::move(request), std::move(answer));
+    void call_async(HttpRequest request, std::function<void(HttpResponse)> answer) {
+        request.headers.push_back(as_coordinator());
+        handle_async(std::move(request), std::move(answer));
     }
 
 private:

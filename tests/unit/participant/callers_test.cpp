@@ -54,8 +54,8 @@ protected:
 
     /// Expects `status` from each route that is not for peers, and no effect from any.
     void expect_closed(const Send& send, int status) {
-        const BranchKey key{*Xid::parse("x"), 0};
-        const AcceptorState prepared{.state = BranchState::prepared, .capability = "of x"};
+        const BranchKey key{Xid::of("x"), 0};
+        AcceptorState prepared{.state = BranchState::prepared, .capability = "of x"};
         ASSERT_TRUE(store->change_acceptor(key, [&](const AcceptorState&) { return prepared; }));
         for (const participant::RoutePattern& route : participant::route_patterns) {
             const int expected = for_peers.contains(route.path) ? 403 : status;
@@ -140,7 +140,7 @@ TEST_F(RouteCallers, a_participant_without_a_secret_serves_only_peers_and_says_w
 TEST_F(RouteCallers, a_participant_with_a_file_requires_its_secret) {
     Participant participant(store, {.secret_file = testing::secret_file()});
     expect_closed([&](const HttpRequest& request) { return participant.handle(request); }, 401);
-    EXPECT_EQ(participant.handle(order({testing::as_coordinator})).status, 200);
+    EXPECT_EQ(participant.handle(order({testing::as_coordinator()})).status, 200);
 }
 
 TEST_F(RouteCallers, a_service_requires_a_secret_that_its_shards_have_drawn) {

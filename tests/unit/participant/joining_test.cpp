@@ -263,14 +263,13 @@ TEST(JoiningTest, a_joined_prepare_runs_no_work) {
     testing::CalledParticipant participant(store, {.batch_patience = std::chrono::minutes(1)});
     participant.finish_prepares({});
     nlohmann::json call{{"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}, {"joined", true}};
-    EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/prepare", {}, call.dump()}).status,
-              409);
+    EXPECT_EQ(participant.call({"POST", "/v1/branches/x/0/prepare", {}, call.dump()}).status, 409);
     nlohmann::json batch;
     for (const int branch : {1, 2, 3}) {
         call.update({{"xid", "x"}, {"branch", branch}});
         batch["operations"].push_back(call);
     }
-    const auto answers = participant.handle({"POST", "/v1/branches:batch", {}, batch.dump()});
+    const auto answers = participant.call({"POST", "/v1/branches:batch", {}, batch.dump()});
     EXPECT_TRUE(answers.body.contains("cannot join")) << answers.body;
     EXPECT_EQ(participant.figures().refused, 4U);
     EXPECT_TRUE(store->branches.empty());

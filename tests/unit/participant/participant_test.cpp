@@ -30,7 +30,7 @@ protected:
     HttpResponse post(const std::string& operation, json body = json::object(),
                       const std::string& xid = "x") {
         body.update({{"operation", operation}, {"epoch", 1}, {"attempt", 1}});
-        return participant.handle(
+        return participant.call(
             {"POST", "/v1/branches/" + xid + "/0/" + operation, {}, body.dump()});
     }
     static json body_of(const HttpResponse& response) { return json::parse(response.body); }
@@ -69,7 +69,7 @@ TEST_F(ParticipantTest, gives_the_work_the_headers_of_its_call) {
                               "/v1/branches/y/0/prepare",
                               {{"x-tenant", "acme"}, {"concordat-secret", "a"}},
                               body.dump()};
-    EXPECT_EQ(participant.handle(request).status, 200);
+    EXPECT_EQ(participant.call(request).status, 200);
     EXPECT_EQ(post("prepare").status, 200);
     EXPECT_EQ(read, (std::vector<std::string>{"acme", "none"}));
     EXPECT_EQ(call_header("X-Tenant"), std::nullopt);
@@ -98,7 +98,7 @@ TEST_F(ParticipantTest, names_the_kind_of_a_stored_reason) {
         {"settled payments stay", "refused: settled payments stay", "service"}};
     const auto about_step = [this](const std::string& operation) {
         const json body{{"operation", operation}, {"epoch", 1}, {"attempt", 1}};
-        return body_of(participant.handle(
+        return body_of(participant.call(
             {"POST", "/v1/branches/x/0/" + operation, {{"Concordat-Results", "1"}}, body.dump()}));
     };
     EXPECT_EQ(about_step("seal").value("kind", ""), "service");
@@ -126,8 +126,7 @@ TEST_F(ParticipantTest, names_the_kind_outside_sagas_too) {
     const json order{
         {"xid", "x"}, {"branch", 0}, {"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}};
     const json batch{{"operations", json::array({order})}};
-    const HttpResponse answers =
-        participant.handle({"POST", "/v1/branches:batch", {}, batch.dump()});
+    const HttpResponse answers = participant.call({"POST", "/v1/branches:batch", {}, batch.dump()});
     EXPECT_EQ(body_of(answers).at("answers").at(0), no);
 }
 
@@ -155,11 +154,11 @@ TEST_F(ParticipantTest, raises_alarms_for_refused_second_phases) {
 
 // Purpose: requests outside the contract must be refused before they reach the store.
 TEST_F(ParticipantTest, refuses_requests_outside_the_contract) {
-    EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/prepare", {}, "{}"}).status, 400);
-    EXPECT_EQ(participant.handle({"GET", "/v1/branches/x/0/prepare", {}, ""}).status, 405);
-    EXPECT_EQ(participant.handle({"POST", "/v1/other", {}, ""}).status, 404);
+    EXPECT_EQ(participant.call({"POST", "/v1/branches/x/0/prepare", {}, "{}"}).status, 400);
+    EXPECT_EQ(participant.call({"GET", "/v1/branches/x/0/prepare", {}, ""}).status, 405);
+    EXPECT_EQ(participant.call({"POST", "/v1/other", {}, ""}).status, 404);
     const std::string commit = R"({"operation":"commit","epoch":1,"attempt":1})";
-    EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/prepare", {}, commit}).status, 400);
+    EXPECT_EQ(participant.call({"POST", "/v1/branches/x/0/prepare", {}, commit}).status, 400);
     EXPECT_TRUE(store->branches.empty());
 }
 
@@ -182,7 +181,7 @@ TEST(ParticipantBatch, never_runs_what_it_said_it_would_not) {
             {{"xid", xid}, {"branch", 0}, {"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}});
     }
     const HttpResponse response =
-        busy.handle({"POST", "/v1/branches:batch", {}, json{{"operations", operations}}.dump()});
+        busy.call({"POST", "/v1/branches:batch", {}, json{{"operations", operations}}.dump()});
     const json answers = json::parse(response.body).at("answers");
     EXPECT_EQ(answers[0].at("reason"), "still running");
     EXPECT_EQ(answers[1].at("reason"), "no worker was free in time");
@@ -208,7 +207,7 @@ TEST(Participant, answers_repetitions_while_all_workers_wait) {
         const auto answer = std::make_shared<std::promise<std::string>>();
         const json body{
             {"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}, {"capability", "secret"}};
-        participant.handle_async(
+        participant.call_async(
             {"POST", "/v1/branches/" + std::string(xid) + "/0/prepare", {}, body.dump()},
             [answer](const HttpResponse& response) { answer->set_value(response.body); });
         return answer->get_future();
@@ -239,14 +238,14 @@ TEST_F(ParticipantTest, answers_batches_in_order) {
         {"operations",
          {operation("a", "prepare"), operation("b", "commit"), operation("c", "abort")}}};
     const HttpResponse response =
-        participant.handle({"POST", "/v1/branches:batch", {}, batch.dump()});
+        participant.call({"POST", "/v1/branches:batch", {}, batch.dump()});
     ASSERT_EQ(response.status, 200);
     const json answers = body_of(response).at("answers");
     ASSERT_EQ(answers.size(), 3U);
     EXPECT_EQ(answers[0].at("vote"), "yes");
     EXPECT_EQ(answers[1].at("status"), 409);
     EXPECT_EQ(answers[2].at("outcome"), "aborted");
-    EXPECT_EQ(participant.handle({"POST", "/v1/branches:batch", {}, R"({"operations":[]})"}).status,
+    EXPECT_EQ(participant.call({"POST", "/v1/branches:batch", {}, R"({"operations":[]})"}).status,
               200);
 }
 
@@ -269,7 +268,7 @@ TEST_F(ParticipantTest, works_within_the_trace_of_the_transaction) {
     alone.erase("branch");
     const auto send = [this](const char* target, const std::string& header,
                              const std::string& value, const json& body) {
-        EXPECT_EQ(participant.handle({"POST", target, {{header, value}}, body.dump()}).status, 200);
+        EXPECT_EQ(participant.call({"POST", target, {{header, value}}, body.dump()}).status, 200);
     };
     send("/v1/branches/alone/0/prepare", "Traceparent", trace, alone);
     send("/v1/branches:batch", "concordat-traces", "-," + trace + ";a=1%2Cb=2",
@@ -283,12 +282,12 @@ TEST_F(ParticipantTest, asks_peers_for_the_capability) {
     post("prepare", {{"capability", "secret"}});
     const auto ballot = [this](const char* capability) {
         const json body = {{"ballot", {{"round", 1}, {"proposer", 2}}}, {"capability", capability}};
-        return participant.handle({"POST", "/v1/branches/x/0/ballots/promise", {}, body.dump()});
+        return participant.call({"POST", "/v1/branches/x/0/ballots/promise", {}, body.dump()});
     };
     EXPECT_EQ(ballot("guess").status, 403);
     EXPECT_EQ(body_of(ballot("secret")).at("granted"), true);
     const auto state = [this](const char* capability) {
-        return participant.handle(
+        return participant.call(
             {"GET", "/v1/branches/x/0", {{"concordat-capability", capability}}, ""});
     };
     EXPECT_EQ(state("guess").status, 403);
@@ -351,7 +350,7 @@ TEST(Participant, survives_an_alarm_handler_that_throws) {
     CalledParticipant participant(std::make_shared<MemoryResource>(),
                                   {.recovery = {}, .on_alarm = [](const Alarm&) { throw 1; }});
     const std::string commit = R"({"operation":"commit","epoch":1,"attempt":1})";
-    EXPECT_EQ(participant.handle({"POST", "/v1/branches/x/0/commit", {}, commit}).status, 409);
+    EXPECT_EQ(participant.call({"POST", "/v1/branches/x/0/commit", {}, commit}).status, 409);
 }
 
 // Purpose: beyond its queue a participant must say "later" at once instead of piling up work.
@@ -364,7 +363,7 @@ TEST(Participant, answers_later_when_its_queue_is_full) {
     std::vector<int> statuses;
     const std::string prepare = R"({"operation":"prepare","epoch":1,"attempt":1})";
     for (int number = 0; number < 8; ++number) {
-        participant.handle_async(
+        participant.call_async(
             {"POST", "/v1/branches/x" + std::to_string(number) + "/0/prepare", {}, prepare},
             [&](const HttpResponse& response) {
                 const std::lock_guard lock(mutex);
@@ -408,7 +407,7 @@ TEST(ParticipantServer, serves_branches_and_the_services_routes) {
          {url, "GET", "/throws", {}, ""},
          {url, "GET", "/livez", {}, ""},
          {url, "GET", "/readyz", {}, ""},
-         {url, "POST", "/v1/branches/x/0/commit", {testing::as_coordinator}, commit}},
+         {url, "POST", "/v1/branches/x/0/commit", {testing::as_coordinator()}, commit}},
         std::chrono::seconds(10));
     std::vector<int> statuses;
     for (const auto& reply : replies) {

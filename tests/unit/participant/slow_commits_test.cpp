@@ -55,11 +55,11 @@ TEST(SlowCommits, run_on_as_many_threads_as_prepares) {
     const auto all_run = store->all_run.get_future();
     testing::CalledParticipant participant(store, {});
     for (std::size_t branch = 0; branch < ParticipantOptions().workers; ++branch) {
-        participant.handle_async({"POST",
-                                  "/v1/branches/x/" + std::to_string(branch) + "/commit",
-                                  {},
-                                  R"({"operation": "commit", "epoch": 1, "attempt": 1})"},
-                                 [](const HttpResponse&) {});
+        participant.call_async({"POST",
+                                "/v1/branches/x/" + std::to_string(branch) + "/commit",
+                                {},
+                                R"({"operation": "commit", "epoch": 1, "attempt": 1})"},
+                               [](const HttpResponse&) {});
     }
     EXPECT_EQ(all_run.wait_for(std::chrono::minutes(1)), std::future_status::ready);
     store->released = true;
