@@ -88,6 +88,7 @@ def test_a_restored_group_undoes_a_new_saga_while_a_participant_is_down(bank):
 def test_a_refusal_of_a_later_database_undoes_nothing(bank):
     commit_and_forget(bank, SAGA)
     bank.services["credit"].kill()
+    concordat(bank.node, "participant", "set", "credit", "--url", bank.url_of("credit"), "--database", "any")
     bank.serve("staging", named="credit")
     bank.databases["staging"].execute("ALTER TABLE ledger ADD CHECK (amount < 0)")
     bank.wait(lambda: bank.holder_of("credit") == bank.id_of("staging"), "staging takes the name")
