@@ -397,8 +397,8 @@ def test_rows_read_while_a_producer_is_replaced_do_not_pass_those_that_come_agai
     """
     topic = f"t{outbox.number}.mock"
     password = tmp_path / "password"
-    password.write_text("not asked for\n", encoding="utf-8")
-    limits = {"database__timeout": "60s", "kafka__stall_timeout": "60s", **LONG_LEASES}
+    password.write_text("\n", encoding="utf-8")  # An empty password is no login, which the mock would lack.
+    limits = {"kafka__security_protocol": "plaintext", "database__timeout": "60s", "kafka__stall_timeout": "60s", **LONG_LEASES}
     with MockCluster(1, f"outbox.event.{topic}") as mock, outbox.connect(autocommit=False) as writer, \
             outbox.relay(bootstrap=mock.bootstrap, kafka__sasl_password_file=password, **limits) as relay:
         outbox.publish_many(topic, 10)
@@ -420,7 +420,7 @@ def test_rows_read_while_a_producer_is_replaced_do_not_pass_those_that_come_agai
         writer.commit()
         wait_until(lambda: relay.metric("read_total") == 210, relay.log)
         mock.order("produce-well")
-        password.write_text("not asked for\n", encoding="utf-8")
+        password.write_text("\n", encoding="utf-8")
         outbox.wait_empty(relay.log)
         found = records(mock.bootstrap, f"outbox.event.{topic}")
     assert_in_order(found, 210)
