@@ -494,7 +494,7 @@ def test_the_leader_notices_lost_commits_and_lists_exactly_those(bank, shell):
     assert re.search(r"all commits since \d{4}-", listed.stderr)
     assert shell("concordat participant recheck inventory --show", status=1).stdout == listed.stdout
     health = shell("concordat participant list --health").stdout
-    assert re.search(r"^inventory .* yes +4 +\w{16}( +\d+ms)?$", health, re.MULTILINE)
+    assert re.search(r"^inventory .* yes +4 +\w{16} \(pinned\)( +\d+ms)?$", health, re.MULTILINE)
 
     expected = bank.servers["orders"].execute("postgres", block(RESTORE, "jsonb_array_elements"))
     present = server.execute("postgres", "SELECT xid, branch::text FROM concordat_outcome WHERE outcome = 'committed'")
