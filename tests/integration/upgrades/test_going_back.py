@@ -4,6 +4,7 @@ import contextlib
 import subprocess
 
 import released
+import secret_files
 from fake_participant import FakeParticipant
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
@@ -30,12 +31,17 @@ def lead(cluster, node):
 
 
 def test_the_shop_is_upgraded_and_the_nodes_go_back_without_a_failed_order(tmp_path, monkeypatch):
+    """The services have secret files, because a drawn secret raises the level and ends the way back."""
     earlier = released.build(released.LAST, *released.PROGRAMS)
     with PostgresCluster(settings=UNSYNCED) as postgres, contextlib.ExitStack() as stack:
         with monkeypatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(earlier.parent))
-            cluster = stack.enter_context(Cluster(3, tmp_path, {"log.snapshot_after": "64KiB"}))
+            cluster = stack.enter_context(
+                Cluster(3, tmp_path, {"log.snapshot_after": "64KiB"} | secret_files.node_settings())
+            )
             shop = stack.enter_context(contextlib.closing(Shop(cluster, postgres, tmp_path)))
+        shop.orders.command += ["--secret-file", secret_files.file_for(shop.ORDER_PARTICIPANT)]
+        shop.inventory.command += ["--secret-file", secret_files.file_for(shop.INVENTORY_PARTICIPANT)]
         customers = Customers(shop, 2, lambda worker, number: Order(f"order-{worker}-{number}", *BUYERS[worker], 1))
         stack.callback(customers.close)
 
