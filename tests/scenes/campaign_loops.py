@@ -129,7 +129,6 @@ def test_each_line_of_a_purchase_is_booked_once_or_none_is(tmp_path):
     ports = defaultdict(lambda: free_ports(1)[0])
     options = {
         "variables": trusting(made),
-        "strict": True,
         "instance_url": lambda one: f"https://127.0.0.1:{ports[one.port]}",
         "secret_file": lambda one: str(secret_file(tmp_path, one.participant)),
         "token_file": lambda one: str(tmp_path / f"{one.participant}.token"),

@@ -67,18 +67,6 @@ ABORT_AFTER_AN_ERROR = (
 CANNOT_UNDO_A_WRITE = (*ABORT_AFTER_AN_ERROR, "python/sqlalchemy")
 SPRING = ("java/jpa", "java/mybatis", "java/spring")
 SAVE_IN_A_TRANSACTION = ("go/gorm", "typescript/typeorm")
-# Without strict, all others go on at the weaker isolation level.
-REFUSE_A_STRONGER_LEVEL = ("python/", "typescript/sequelize", "typescript/typeorm")
-
-
-@dataclass(frozen=True)
-class At:
-    """The verdict of a handler without `strict` at some stores."""
-
-    verdict: str
-    stores: tuple[str, ...] = ("",)
-    on: tuple[str, ...] = EVERYWHERE
-    modes: tuple[str, ...] = ("joined", "function")
 
 
 @dataclass(frozen=True)
@@ -91,36 +79,17 @@ class Handler:
     callers: int = 1
     route: str = "/handler"
     needs: str = ""  # an action that a store may lack
-    doubt: str = ""  # it may abort with this kind under strict. By default an abort or a wrong result must count it
+    doubt: str = ""  # it may abort with this kind of violation
     doubt_on: tuple[str, ...] = EVERYWHERE
     is_refused: bool = False  # the doubt must be raised, although one run shows no harm
     may_abort: str = ""  # the reason that the manual gives
-    # The verdict without strict. Released programs rely on each SAME, so none may become another verdict.
-    by_default: str = SAME
-    exceptions: tuple[At, ...] = ()  # the first one that fits counts
+    aborts_at: Callable[[str, str, str], bool] = lambda _store, _variant, _mode: True  # where that reason applies
     has_conflicts: bool = False  # also alone, only some of the callers commit
     limit: str = ""  # one of the three limits of the promise
     is_function: bool = False  # it also runs as a participant's function
 
     def applies_to(self, store) -> bool:
         return store.name.startswith(self.stores) and store.has("block", self.needs)
-
-    def verdict_at(self, store: str, variant: str, mode: str) -> str:
-        fitting = (
-            one for one in self.exceptions if store.startswith(one.stores) and variant in one.on and mode in one.modes
-        )
-        return next((one.verdict for one in fitting), self.by_default)
-
-    def allows_by_default(self, declared: str, verdict: str, has_doubt: bool) -> bool:
-        """Only the declared verdict is allowed, unless the order of threads can prevent the harm."""
-        if self.is_refused and not has_doubt:
-            return False
-        if verdict == SAME:
-            return declared == SAME or self.needs == "parallel" or (declared == WRONG and self.callers > 1)
-        if verdict == ESCAPES:
-            return declared == ESCAPES
-        is_explained = has_doubt or bool(self.limit or (self.may_abort and not self.doubt))
-        return is_explained and (verdict == declared or (declared == WRONG and self.callers > 1))
 
 
 HANDLERS: dict[str, Handler] = {}
@@ -132,6 +101,10 @@ def handler(**members):
 
 def on_postgres(**members):
     return handler(on=(POSTGRES,), **members)
+
+
+def stores_of(group):
+    return lambda store, _variant, _mode: store.startswith(group)
 
 
 def keep_setting(name):
@@ -170,25 +143,27 @@ def bare_write_in_a_stored_function(run):
 @handler(
     may_abort="the framework has seen the error",
     is_function=True,
-    exceptions=(At(ABORTS, SPRING), At(ABORTS, ABORT_AFTER_AN_ERROR, modes=("joined",))),
+    aborts_at=lambda store, _variant, mode: store.startswith(ABORT_AFTER_AN_ERROR if mode == "joined" else SPRING),
 )
 def second_block_fails(run):
     return run.block(DEBIT), ["try", run.block(DUPLICATE)], run.block(NOTE)
 
 
-@handler(may_abort="the framework has seen the error", exceptions=(At(ABORTS, ABORT_AFTER_AN_ERROR),))
+@handler(may_abort="the framework has seen the error", aborts_at=stores_of(ABORT_AFTER_AN_ERROR))
 def first_block_fails(run):
     return ["try", run.block(DUPLICATE)], run.block(DEBIT)
 
 
-@handler(may_abort="a successful write is rolled back", exceptions=(At(ABORTS, CANNOT_UNDO_A_WRITE),))
+@handler(may_abort="a successful write is rolled back", aborts_at=stores_of(CANNOT_UNDO_A_WRITE))
 def block_raises_after_a_write(run):
     return run.block(NOTE), ["try", run.block(DEBIT, FAIL)]
 
 
 @handler(
     may_abort="a statement has failed outside a savepoint",
-    exceptions=(At(ABORTS, on=(POSTGRES,)), At(ABORTS, ("go/", "java/jdbc", "java/mybatis", "python/pymysql"))),
+    aborts_at=lambda store, variant, _mode: (
+        variant == POSTGRES or store.startswith(("go/", "java/jdbc", "java/mybatis", "python/pymysql"))
+    ),
 )
 def bare_statement_fails(_):
     return PAY, ["try", DUPLICATE]
@@ -209,12 +184,12 @@ def second_session_inside_writer(run):
     return [run.block(DEBIT, run.second(NOTE))]
 
 
-@handler(needs="second", doubt="overlap", by_default=WRONG)
+@handler(needs="second", doubt="overlap")
 def second_session_reads_uncommitted(run):
     return [run.block(DEBIT, run.second(READ))]
 
 
-@handler(needs="second", doubt="overlap", may_abort="a successful write is rolled back", by_default=ABORTS)
+@handler(needs="second", doubt="overlap", may_abort="a successful write is rolled back")
 def outer_rollback_after_inner_commit(run):
     return [["try", run.block(DEBIT, run.second(NOTE), FAIL)]]
 
@@ -238,7 +213,7 @@ def parallel_debits(run):
     return ["parallel", *[run.block(LOCK, run.call(), DEBIT_LAST)] * 3], ["echo", 1]
 
 
-@handler(needs="parallel", may_abort="a successful write is rolled back", exceptions=(At(ABORTS, CANNOT_UNDO_A_WRITE),))
+@handler(needs="parallel", may_abort="a successful write is rolled back", aborts_at=stores_of(CANNOT_UNDO_A_WRITE))
 def parallel_with_rollback(run):
     return [["parallel", ["try", run.block(NOTE, run.call(), FAIL)], run.block(DEBIT)]]
 
@@ -253,12 +228,7 @@ def read_then_lock_and_sum(run):
     return run.block(READ), run.meet(), run.block(LOCK, SUM, WITHDRAW)
 
 
-@handler(
-    callers=4,
-    doubt="old-snapshot",
-    doubt_on=(MYSQL,),
-    exceptions=(At(SAME, ("python/django",)), At(WRONG, on=(MYSQL,))),
-)
+@handler(callers=4, doubt="old-snapshot", doubt_on=(MYSQL,))
 def write_then_lock_and_sum(run):
     return run.block(READ, NOTE), run.meet(), run.block(LOCK, SUM, WITHDRAW)
 
@@ -268,25 +238,12 @@ def read_then_serializable(run):
     return run.block(READ), ["block", "serializable", SUM, run.meet(), WITHDRAW]
 
 
-@handler(
-    callers=4,
-    has_conflicts=True,
-    doubt="stronger-level",
-    on=(POSTGRES, MYSQL),
-    by_default=WRONG,
-    exceptions=(At(ABORTS, REFUSE_A_STRONGER_LEVEL),),
-)
+@handler(callers=4, has_conflicts=True, doubt="stronger-level", on=(POSTGRES, MYSQL))
 def write_then_serializable(run):
     return run.block(NOTE), ["block", "serializable", SUM, run.meet(), WITHDRAW]
 
 
-@handler(
-    doubt="stronger-level",
-    is_refused=True,
-    is_function=True,
-    on=(POSTGRES, MYSQL),
-    exceptions=(At(ABORTS, REFUSE_A_STRONGER_LEVEL),),
-)
+@handler(doubt="stronger-level", is_refused=True, is_function=True, on=(POSTGRES, MYSQL))
 def stronger_level_without_a_rival(run):
     return run.block(NOTE), ["block", "serializable", DEBIT]
 
@@ -330,7 +287,7 @@ def setting_before_a_bare_statement(run):
     return run.block(set_local("app.system"), NOTE), keep_setting("app.system")
 
 
-@on_postgres(needs="second", exceptions=(At(WRONG, ("go/",)),))
+@on_postgres(needs="second")
 def setting_of_open_reader(run):
     reader = run.block(
         set_local("app.system"),
@@ -346,7 +303,7 @@ def role_in_writer(run):
     return run.block(NOTE, ["write", "SET LOCAL ROLE customer"]), run.block(who, KEEP_LAST)
 
 
-@on_postgres(by_default=ABORTS, may_abort="the framework has seen the error", is_function=True)
+@on_postgres(may_abort="the framework has seen the error", is_function=True)
 def deferred_violation_is_caught(run):
     return run.block(DEBIT), ["try", run.block(ORPHAN)]
 
@@ -373,17 +330,17 @@ def clock_before_the_first_write(run):
     return run.block(["read", now]), run.block(["read", is_later], KEEP_LAST)
 
 
-@on_postgres(limit="now() stands still once a transaction is held", by_default=WRONG)
+@on_postgres(limit="now() stands still once a transaction is held")
 def clock(run):
     return run.block(NOTE, ["read", "SELECT concat(now())"]), run.block(["read", "SELECT concat(now() > '$last')"])
 
 
-@on_postgres(limit="a local setting whose name a stored function computes", by_default=WRONG)
+@on_postgres(limit="a local setting whose name a stored function computes")
 def setting_with_computed_name(run):
     return run.block(["read", "SELECT switch_on('other')"], NOTE), run.block(keep_setting("app.other"))
 
 
-@handler(callers=4, limit="a foreign lock ends before the commit", on=(POSTGRES, MYSQL), by_default=WRONG)
+@handler(callers=4, limit="a foreign lock ends before the commit", on=(POSTGRES, MYSQL))
 def foreign_lock(run):
     return run.meet(), *run.under_mutex(run.block(READ, DEBIT_LAST))
 
@@ -422,17 +379,17 @@ def write_in_once(run):
     return [["once", "{k}", "today", run.block(DEBIT)]]
 
 
-@handler(needs="bypass", doubt="bypass", is_refused=True, by_default=ESCAPES, on=(POSTGRES, MYSQL))
+@handler(needs="bypass", doubt="bypass", is_refused=True, is_function=True, on=(POSTGRES, MYSQL))
 def write_beside_the_part(run):
     return run.block(NOTE), ["try", ["bypass", DEBIT[1]]]
 
 
-@handler(needs="bypass", doubt="bypass", by_default=ESCAPES, on=(POSTGRES, MYSQL))
+@handler(needs="bypass", doubt="bypass", on=(POSTGRES, MYSQL))
 def stored_function_beside_the_part(run):
     return run.block(NOTE), ["try", ["bypass", PAY[1]]]
 
 
-@handler(needs="bypass", doubt="bypass", by_default=ESCAPES, on=(POSTGRES, MYSQL))
+@handler(needs="bypass", doubt="bypass", on=(POSTGRES, MYSQL))
 def stored_function_before_the_part(run):
     return ["try", ["bypass", PAY[1]]], run.block(NOTE)
 
@@ -459,10 +416,7 @@ def debits_through_a_cache(run):
 
 
 @handler(
-    stores=SAVE_IN_A_TRANSACTION,
-    may_abort="a successful write is rolled back",
-    on=(POSTGRES, MYSQL_READ_COMMITTED),
-    by_default=ABORTS,
+    stores=SAVE_IN_A_TRANSACTION, may_abort="a successful write is rolled back", on=(POSTGRES, MYSQL_READ_COMMITTED)
 )
 def implicit_transaction_fails(run):
     count = ["read", "SELECT concat(count(*)) FROM item WHERE id IN ('{k}', '{k}-bad')"]

@@ -1,6 +1,6 @@
 """Scenes for the code around a handler: middleware before it, and callbacks and background tasks after it.
 
-The tuples declare the verdicts, by the beginnings of the stores' names. Released programs rely on them.
+The tuples declare the verdicts, by the beginnings of the stores' names.
 """
 
 import threading
@@ -11,13 +11,11 @@ from owners import Chain
 from stack import wait_until
 from test_joining_callee import receipts, request
 
-# Their middleware has no handle of the transaction, so it reads on another connection and gets a warning.
-LOADER_MISSES_WRITES = ("go/",)
+# Their middleware has no handle of the transaction, so it would miss the writes, and its read is refused.
+LOADER_IS_REFUSED = ("go/",)
 # Their middleware runs inside the transaction from the first request on, so an abort also undoes its writes.
 AUDIT_IS_ROLLED_BACK = ("python/",)
-# Without strict, the write of a background task commits at once, whatever the outcome is.
-TASK_COMMITS_BY_ITSELF = ("java/",)
-# Each thread has its own connection, so the write of another thread commits at once, also with strict.
+# Each thread has its own connection, so the write of another thread commits at once.
 TASK_IS_UNNOTICED = ("python/django",)
 
 CALLS = 3
@@ -26,18 +24,27 @@ DEBITED_AND_NOTED = ["account 90", "fact note", "ledger 100"]
 
 def loader(store, node, peer) -> None:
     run, chain, before = Run(store, peer, store.kind), Chain(node), doubts(store, "unseen-write")
-    for _ in range(CALLS):
-        headers = {"X-Load": run.with_key(BALANCE)}
-        chain.send(store, run.with_key(run.block(DEBIT_LAST)), path="/handler", headers=headers)
+    debit, options = (
+        run.with_key(run.block(DEBIT_LAST)),
+        {"path": "/handler", "headers": run.with_key({"X-Load": BALANCE})},
+    )
+    chain.send(store, debit, **options)
+    if store.name.startswith(LOADER_IS_REFUSED):
+        assert chain.attempt(store, debit, **options).status >= 400
+        node.abort(chain.xid)
+        assert (run.data(), doubts(store, "unseen-write") > before) == (UNTOUCHED, True)
+        return
+    for _ in range(CALLS - 1):
+        chain.send(store, debit, **options)
     assert (run.data(), chain.commit()) == (UNTOUCHED, "committed")
-    expected = ("account 90", True) if store.name.startswith(LOADER_MISSES_WRITES) else ("account 70", False)
-    assert (run.data()[0], doubts(store, "unseen-write") > before) == expected
+    assert (run.data()[0], doubts(store, "unseen-write")) == ("account 70", before)
 
 
 def audit(store, node, peer) -> None:
     for commits in (True, False):
         run, chain = Run(store, peer, store.kind), Chain(node)
-        headers = run.with_key({"X-Load": BALANCE, "X-Audit": NOTE[1]})
+        load = {} if store.name.startswith(LOADER_IS_REFUSED) else {"X-Load": BALANCE}
+        headers = run.with_key(load | {"X-Audit": NOTE[1]})
         for _ in range(CALLS):
             chain.send(store, run.with_key(run.block(DEBIT)), path="/handler", headers=headers)
         if commits:

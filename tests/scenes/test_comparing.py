@@ -1,10 +1,5 @@
-"""With `strict`, a joined handler does what it does alone, or the transaction aborts and says why.
+"""A joined handler does what it does alone, or the transaction aborts and says why."""
 
-Without `strict` it has the verdict that handlers.py declares for the store.
-"""
-
-import contextlib
-import itertools
 import threading
 
 import pytest
@@ -28,7 +23,7 @@ from handlers import (
     WITH_CACHES,
 )
 from retries import succeeds
-from stack import call, free_ports, wait_until
+from stack import call, wait_until
 from test_joining_callee import receipts, rejection, request
 from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
 
@@ -37,31 +32,6 @@ pytestmark = pytest.mark.timeout(func_only=True)
 VARIANTS = {"postgresql": (POSTGRES,), "mysql": (MYSQL, MYSQL_READ_COMMITTED)}
 # Callers of one handler queue for a row. If all stores play at once, these waits exceed their time limit.
 CONTENDED_STORES_AT_A_TIME = 4
-
-
-@pytest.fixture(scope="module")
-def strict(stores, node, group, tmp_path_factory):
-    """The twin of each store that can join: another service with `strict`, on the same database."""
-    twins, logs = {}, tmp_path_factory.mktemp("strict")
-    with contextlib.ExitStack() as running:
-        for language, declared in stage.declarations().items():
-            own = {
-                one.name.partition("/")[2]: one for one in stores if one.name.startswith(f"{language}/") and one.joins
-            }
-            if not own:
-                continue
-            for (name, store), port in zip(own.items(), free_ports(len(own)), strict=True):
-                twins[store] = stage.Store(language, name, store.declared, port, store.dialect.server, group, "-strict")
-                twins[store].dialect = store.dialect
-            chosen = declared | {"stores": {name: store.declared for name, store in own.items()}}
-            arguments = chosen, [twins[one] for one in own.values()], [node.url], logs / f"{language}.log"
-            service = stage.scene_service(language, *arguments, strict=True)
-            service.start()
-            running.callback(service.kill)
-        for twin in twins.values():
-            twin.service.wait_for_url(f"{twin.url}/readyz", stage.START_SECONDS)
-            node.register_store(twin)
-        yield twins
 
 
 def compare(stores, node, peer, name, scene):
@@ -105,74 +75,68 @@ def expect(run, store, kind, is_allowed, what):
 
 
 @pytest.mark.parametrize("name", HANDLERS)
-def test_a_handler_does_what_it_does_alone(stores, strict, node, peer, name):
+def test_a_handler_does_what_it_does_alone(stores, node, peer, name):
     handler = HANDLERS[name]
 
     def scene(store, comparison, variant):
         kind = store.declared.get("refuses", {}).get(name) or (handler.doubt if variant in handler.doubt_on else "")
         for mode, run in modes_of(name, store, comparison).items():
-            declared = handler.verdict_at(store.name, variant, mode)
-            may_abort = handler.may_abort and declared == ABORTS
+            may_abort = handler.may_abort and handler.aborts_at(store.name, variant, mode)
 
-            def under_strict(verdict, has_doubt, may_abort=may_abort):
+            def is_allowed(verdict, has_doubt, may_abort=may_abort):
                 says_why = has_doubt and f"{kind}:" in verdict.told
                 if handler.is_refused or verdict.word == ABORTS:
                     return verdict.word == ABORTS and (says_why or (may_abort and not handler.is_refused))
                 return verdict.word == SAME or (handler.limit and verdict.word != ESCAPES)
 
-            def by_default(verdict, has_doubt, declared=declared):
-                return handler.allows_by_default(declared, verdict.word, has_doubt)
-
-            expect(run, strict[store], kind, under_strict, f"{variant}, {mode}, strict")
-            expect(run, store, kind, by_default, f"{variant}, {mode}, declared as '{declared}' by default")
+            expect(run, store, kind, is_allowed, f"{variant}, {mode}")
 
     compare(stores, node, peer, name, scene)
 
 
 @pytest.fixture
-def play_both(request, cast, strict):
-    """Like `play`, and the function also gets the store's twin with `strict`."""
+def play(request, cast):
+    """Only stores that can join take part."""
     name, able = request.node.originalname.removeprefix("test_"), [store for store in cast if store.joins]
-    return lambda scene: stage.play(able, name, lambda store: scene(store, strict[store]))
+    return lambda scene: stage.play(able, name, scene)
 
 
 @pytest.mark.sample("databases")
-def test_once_records_nothing_after_its_doubt(play_both, node, peer):
-    @play_both
-    def _(store, twin):
+def test_once_records_nothing_after_its_doubt(play, node, peer):
+    @play
+    def _(store):
         if "block" not in store.declared.get("lacks", {}):
             xid, run = node.open(), Run(store, peer, store.kind)
             actions = run.actions_of(HANDLERS["write_in_once"])
-            assert rejection(request(twin, xid, ["try", *actions], path="/handler")) == (409, "part-failed")
-            assert request(twin, None, *actions, path="/handler").member("value") == "ran"
+            assert rejection(request(store, xid, ["try", *actions], path="/handler")) == (409, "part-failed")
+            assert request(store, None, *actions, path="/handler").member("value") == "ran"
 
 
 @pytest.mark.sample("databases")
-def test_a_computed_name_of_a_setting_is_reported(play_both, node, peer):
-    """Each transaction sets the value anew, so the handler is correct. What 0.6.0 has accepted gets only a warning."""
-    refused_by = {
-        "SELECT set_config(lower('app.system'), 'on', true)": ("go", "python"),
-        "DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.system = 1'; END $$": ("go",),
-    }
+def test_a_computed_name_of_a_setting_is_refused(play, node, peer):
+    """The library cannot reset it, so the next transaction of the request would still have it."""
+    statements = (
+        ["read", "SELECT set_config(lower('app.system'), 'on', true)"],
+        ["write", "DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.system = 1'; END $$"],
+    )
 
-    @play_both
-    def _(store, twin):
+    @play
+    def _(store):
         if store.kind != POSTGRES or "block" in store.declared.get("lacks", {}):
             return
-        for sql, languages in refused_by.items():
-            xid, run, before = node.open(), Run(store, peer, POSTGRES), doubts(twin, "unclear-setting")
-            block = run.block(["read" if sql.startswith("SELECT") else "write", sql], NOTE)
-            answer = request(twin, xid, *run.with_key([block, block]), path="/handler")
+        for statement in statements:
+            xid, run = node.open(), Run(store, peer, POSTGRES)
+            block = run.block(statement, NOTE)
+            answer = request(store, xid, *run.with_key([block, block]), path="/handler")
             node.abort(xid)
-            assert doubts(twin, "unclear-setting") > before, sql
-            assert (answer.status != 200) == store.name.startswith(languages), (sql, answer.text)
+            assert (answer.status != 200, "unclear-setting:" in answer.text) == (True, True), (statement, answer.text)
 
 
-def test_a_setting_that_is_reset_stays_out_of_the_pool(play_both, node, peer):
+def test_a_setting_that_is_reset_stays_out_of_the_pool(play, node, peer):
     """The first transaction really commits its SET. The rollback of the part undoes the RESET."""
 
-    @play_both
-    def _(store, _twin):
+    @play
+    def _(store):
         if store.kind != POSTGRES or "block" in store.declared.get("lacks", {}):
             return
         for middle, ending in ((READ, []), (NOTE, [FAIL])):
@@ -188,11 +152,11 @@ def test_a_setting_that_is_reset_stays_out_of_the_pool(play_both, node, peer):
 
 @pytest.mark.parametrize("is_last", [True, False])
 @pytest.mark.sample("databases")
-def test_a_write_to_a_foreign_table_aborts(play_both, node, peer, is_last):
+def test_a_write_to_a_foreign_table_aborts(play, node, peer, is_last):
     """It takes no transaction id here, and PostgreSQL cannot prepare it."""
 
-    @play_both
-    def _(store, _twin):
+    @play
+    def _(store):
         if store.kind != POSTGRES:
             return
         xid, run = node.open(), Run(store, peer, POSTGRES)
@@ -208,12 +172,13 @@ def test_a_write_to_a_foreign_table_aborts(play_both, node, peer, is_last):
 
 
 @pytest.mark.sample("databases")
-def test_a_doubt_is_logged_once_for_each_place(play_both, node, peer):
-    @play_both
-    def _(store, _twin):
+def test_a_doubt_is_logged_once_for_each_place(play, node, peer):
+    @play
+    def _(store):
         def doubt():
             xid, before = node.open(), doubts(store, "no-receipt")
-            assert receipts(request(store, xid, ["try", peer.call(lambda _: (500, {}), "GET")])) == []
+            answer = request(store, xid, ["try", peer.call(lambda _: (500, {}), "GET")])
+            assert rejection(answer) == (409, "part-failed")
             assert doubts(store, "no-receipt") > before
 
         for _ in range(30):
@@ -222,70 +187,80 @@ def test_a_doubt_is_logged_once_for_each_place(play_both, node, peer):
 
 
 @pytest.mark.sample("web")
-def test_a_get_needs_a_receipt_and_the_context(play_both, peer, transaction, aborts):  # noqa: F811
-    @play_both
-    def _(_store, twin):
+def test_a_get_needs_a_receipt_and_the_context(play, peer, transaction, aborts):  # noqa: F811
+    @play
+    def _(store):
         failing, seen = peer.call(lambda _: (500, {}), "GET"), []
-        assert "no-receipt:" in aborts(twin, ["try", failing])["error"]
-        aborts(twin, ["no-context", peer.reads(seen.append)])
-        assert (seen, transaction(twin, ["outside", ["try", failing]])["result"]) == ([], "committed")
+        assert "no-receipt:" in aborts(store, ["try", failing])["error"]
+        aborts(store, ["no-context", peer.reads(seen.append)])
+        assert (seen, transaction(store, ["outside", ["try", failing]])["result"]) == ([], "committed")
 
 
 @pytest.mark.sample("databases")
-def test_a_request_after_an_independent_write_is_a_doubt(play_both, node):
-    @play_both
-    def _(store, twin):
-        for service in (store, twin):
-            xid, before = node.open(), doubts(service, "unseen-write")
-            steps = receipts(request(service, xid, ["insert", xid], path="/independent"))
-            answer = request(service, xid, ["sql", "SELECT count(*) FROM item"], method="GET")
-            if service is twin:
-                assert (rejection(answer), "unseen-write:" in answer.text) == ((409, "part-failed"), True)
-            else:
-                assert receipts(answer) == []
-            assert (doubts(service, "unseen-write") > before, node.commit(xid, steps)) == (True, "committed")
+def test_a_request_after_an_independent_write_is_a_doubt(play, node):
+    @play
+    def _(store):
+        xid, before = node.open(), doubts(store, "unseen-write")
+        steps = receipts(request(store, xid, ["insert", xid], path="/independent"))
+        answer = request(store, xid, ["sql", "SELECT count(*) FROM item"], method="GET")
+        assert (rejection(answer), "unseen-write:" in answer.text) == ((409, "part-failed"), True)
+        assert (doubts(store, "unseen-write") > before, node.commit(xid, steps)) == (True, "committed")
 
 
 def wait_for_value(service, action, value):
     wait_until(lambda: request(service, None, action, path="/handler").member("value") == value, f"it reads {value}")
 
 
-def test_a_cache_follows_the_outcome(play_both, node, peer):
+def test_a_cache_follows_the_outcome(play, node, peer):
     """An ordinary request fills the cache again while the transaction waits for its decision."""
 
-    @play_both
-    def _(store, twin):
+    @play
+    def _(store):
         if not store.name.startswith(WITH_CACHES):
             return
-        for service, commits in itertools.product((store, twin), (True, False)):
+        for commits in (True, False):
             xid, run = node.open(), Run(store, peer, store.kind)
             debit, cached = run.with_key([run.block(DEBIT, EVICT, CACHED), CACHED])
-            steps = receipts(request(service, xid, debit, path="/handler"))
-            assert request(service, None, cached, path="/handler").member("value") == "100"
+            steps = receipts(request(store, xid, debit, path="/handler"))
+            assert request(store, None, cached, path="/handler").member("value") == "100"
             if commits:
                 assert node.commit(xid, steps) == "committed"
             else:
                 node.abort(xid)
-            wait_for_value(service, cached, "90" if commits else "100")
+            wait_for_value(store, cached, "90" if commits else "100")
 
 
-def test_a_callback_runs_after_the_commit_and_outside_the_transaction(play_both, node, peer):
-    @play_both
-    def _(store, twin):
+def test_a_callback_runs_after_the_commit_and_outside_the_transaction(play, node, peer):
+    @play
+    def _(store):
         if store.has("block", "callback"):
-            for service in (store, twin):
-                surroundings.callback_of_callee(service, node, peer)
+            surroundings.callback_of_callee(store, node, peer)
 
 
-def test_the_write_of_a_background_task_follows_the_outcome(play_both, node, peer):
-    @play_both
-    def _(store, twin):
+def test_the_write_of_a_background_task_follows_the_outcome(play, node, peer):
+    @play
+    def _(store):
         if not store.has("block", "task"):
             return
-        for service, is_late in itertools.product((store, twin), (False, True)):
-            case = f"strict={service is twin}, {is_late=}"
-            assert surroundings.task(service, node, peer, True, is_late) == surroundings.DEBITED_AND_NOTED, case
-            stays = service is store and store.name.startswith(surroundings.TASK_COMMITS_BY_ITSELF)
-            stays = stays or store.name.startswith(surroundings.TASK_IS_UNNOTICED)
-            expected = sorted(UNTOUCHED + ["fact note"] * stays)
-            assert surroundings.task(service, node, peer, False, is_late) == expected, case
+        after_abort = sorted(UNTOUCHED + ["fact note"] * store.name.startswith(surroundings.TASK_IS_UNNOTICED))
+        for is_late in (False, True):
+            assert surroundings.task(store, node, peer, True, is_late) == surroundings.DEBITED_AND_NOTED, f"{is_late=}"
+            assert surroundings.task(store, node, peer, False, is_late) == after_abort, f"{is_late=}"
+
+
+@pytest.mark.sample("databases")
+def test_a_transaction_inside_a_branch_is_not_begun(play, node, transaction):  # noqa: F811
+    """An abort would not undo it."""
+
+    @play
+    def _(store):
+        inner = stage.new_id()
+        submit = ["submit", inner]
+        told = [
+            store.vote(stage.new_id(), submit).text,
+            store.work("commit-one-phase", stage.new_id(), submit).text,
+            request(store, node.open(), submit).text,
+            transaction(store, submit)["error"],
+        ]
+        assert node.ask("GET", inner).status == 404, told
+        assert ["outside" in text.lower() for text in told] == [True] * len(told), told

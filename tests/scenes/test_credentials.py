@@ -1,4 +1,4 @@
-"""Services with a secret and a token file. They are strict, and take part in two groups."""
+"""Services with a secret and a token file. They take part in two groups."""
 
 import contextlib
 import socket
@@ -43,7 +43,7 @@ def guarded(server_of, group, heard, tmp_path_factory):
             store.nodes, store.token_file = urls[:1], folder / f"{language}.token"
             files = {"secret_file": str(folder / "secret"), "token_file": str(store.token_file)}
             arguments = declared | {"stores": chosen}, [store], store.nodes, folder / f"{language}.log"
-            service = stage.scene_service(language, *arguments, groups=groups, strict=True, **files)
+            service = stage.scene_service(language, *arguments, groups=groups, **files)
             service.start()
             running.callback(service.kill)
             stores.append(store)

@@ -30,7 +30,7 @@ def test_facts_are_served_whatever_database_the_request_names(play):
     def _(store):
         found = facts(store, headers={"Concordat-Database": "0123456789abcdef"})
         library, database = store.name.partition("/")[0], found["database"]
-        assert found["service"] == {"library": library, "strict": False, "has_secret": True, "groups": 1}
+        assert found["service"] == {"library": library, "strict": True, "has_secret": True, "groups": 1}
         assert (database["server"], database["name"], database["problem"]) == (store.kind, store.database, None)
         assert database["prepared"]["old"] is not None
 

@@ -116,7 +116,8 @@ def test_a_swallowed_failure_aborts_unless_it_was_a_get(play, peer, transaction,
         lost = peer.call(lambda sent: peer.writes(sent) and LOST)
         for failure in (peer.call(lambda _: (500, {})), lost, ["transaction", ["fail", "text", "no"]]):
             assert aborts(store, ["try", failure], ["try", peer.call(peer.writes)])["result"] == "aborted"
-        assert transaction(store, ["try", peer.call(lambda _: (404, {}), "GET")])["result"] == "committed"
+        missing = peer.call(lambda _: (404, {}, {"Concordat-Steps": "-"}), "GET")
+        assert transaction(store, ["try", missing])["result"] == "committed"
 
 
 @pytest.mark.sample("web")
@@ -159,7 +160,7 @@ def test_a_call_without_the_context_is_not_sent(play, peer, transaction, aborts)
         write = peer.call(lambda sent: seen.append(sent) or (200, {"value": 1}))
         aborts(store, ["no-context", write])
         assert seen == []
-        told = transaction(store, ["no-context", peer.reads(seen.append)], ["outside", write])
+        told = transaction(store, ["outside", peer.reads(seen.append)], ["outside", write])
         assert (told["result"], [sent.xid for sent in seen]) == ("committed", [None, None]), told
 
 

@@ -105,7 +105,6 @@ def test_a_failed_request_rolls_the_whole_part_back(play, node):
 
 @pytest.mark.parametrize("name", CHAINS)
 def test_a_chain_of_requests_does_what_it_does_alone(cast, node, peer, name):
-    """Further requests are always strict, and these services lack that option."""
     handler = CHAINS[name]
 
     def scene(store):
