@@ -10392,7 +10392,7 @@ components:
               x-known-values: [cpp, go, java, python, typescript]
             strict:
               type: boolean
-              description: The service has the option strict.
+              description: The service refuses work that could escape its transaction. Only libraries before 0.10.0 can report false.
             has_secret:
               type: boolean
               description: The service asks coordinators for a secret.

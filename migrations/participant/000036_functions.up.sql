@@ -219,7 +219,7 @@ BEGIN
     PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
     verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
     IF verdict = 2 THEN
-        RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3
+        RAISE EXCEPTION 'the inbox cannot know whether consumer % has processed offset % of %[%]', $1, $4, $2, $3
             USING HINT = 'Run `concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`.';
     END IF;
     RETURN verdict <> 0;

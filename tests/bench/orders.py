@@ -10,7 +10,7 @@ in turns; the round with the median share counts. publish.py lists the programs 
 --by-hand compares with two services that use prepared transactions without a coordinator.
 --reads compares a read by Service::query() with one by libpq.
 --before compares with the node and the services of another build directory, in turns.
---production uses the settings of `concordat init`: three nodes, TLS, tokens and `strict`.
+--production uses the settings of `concordat init`: three nodes, TLS and tokens.
 --peer-url names another coordinator's service that runs already, with databases of its own. It gets each order as a POST, in turns.
 """
 
@@ -183,7 +183,7 @@ def main() -> None:
     set_up = parser.add_mutually_exclusive_group()
     set_up.add_argument("--by-hand", action="store_true", help="compare with two services without a coordinator")
     set_up.add_argument("--reads", action="store_true", help="compare query() with libpq")
-    set_up.add_argument("--production", action="store_true", help="three nodes, TLS, tokens and strict services")
+    set_up.add_argument("--production", action="store_true", help="three nodes, TLS and tokens")
     set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
     chosen = parser.parse_args()
     loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]

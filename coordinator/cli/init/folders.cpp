@@ -142,7 +142,7 @@ Folder service_folder(const Plan& plan, const Secrets& secrets, const Deployment
     add_token(folder, "client,participant");
     folder.files["secret"] = transport::secret_for(service.service, secrets.cluster_secret);
     std::string& settings = folder.files["service.env"];
-    settings = variable("SERVICE_NAME", service.service) + variable("SERVICE_STRICT", "true") +
+    settings = variable("SERVICE_NAME", service.service) +
                variable("SERVICE_LISTEN",
                         with_port(address.interface(plan.uses_ipv6), address.listen_port)) +
                variable("SERVICE_ADVERTISE", address.url()) +

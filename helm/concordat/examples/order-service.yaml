@@ -96,7 +96,6 @@ extraObjects:
                 - {name: SERVICE_KEY, value: /etc/concordat/tls.key}
                 - {name: SERVICE_TOKEN_FILE, value: /etc/concordat/token}
                 - {name: SERVICE_SECRET_FILE, value: /etc/concordat/secret}
-                - {name: SERVICE_STRICT, value: "true"}
                 - {name: SERVICE_DATABASE, value: "postgresql://order_service@db/orders"}
                 - {name: SERVICE_PASSWORD_FILE, value: /etc/database/password}
               ports:

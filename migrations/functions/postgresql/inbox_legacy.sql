@@ -2,7 +2,7 @@
 -- up to 0.5.0 stored their ids only there, and without offsets, so no migration can move them to concordat_inbox_id.
 
 -- No library calls this. Installers recognise migration 000016 by it, and would run that migration again without it.
--- It is concordat_receive() for ids that are text. True: skip the record. It skips an unknown record with a warning.
+-- It is concordat_receive() for ids that are text. True: skip the record. An unknown record is an error.
 CREATE OR REPLACE FUNCTION concordat_seen(
     consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL,
     source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
@@ -13,7 +13,7 @@ BEGIN
     PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
     verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
     IF verdict = 2 THEN
-        RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3
+        RAISE EXCEPTION 'the inbox cannot know whether consumer % has processed offset % of %[%]', $1, $4, $2, $3
             USING HINT = 'Run `concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`.';
     END IF;
     RETURN verdict <> 0;

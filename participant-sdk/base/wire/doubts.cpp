@@ -2,21 +2,22 @@
 
 #include "participant-sdk/base/wire/log_lines.hpp"
 
+#include <concordat/strict.hpp>
+
 #include <array>
-#include <atomic>
 #include <mutex>
 #include <set>
+#include <stdexcept>
 #include <utility>
 
 namespace concordat {
 namespace {
 
 constexpr std::size_t most_places = 1000;
-constexpr std::array<std::string_view, 4> doubt_names{"autocommit", "unknown-record", "no-receipt",
-                                                      "unseen-write"};
+constexpr std::array<std::string_view, 5> doubt_names{"autocommit", "unknown-record", "no-receipt",
+                                                      "unseen-write", "bypass"};
 
 struct Doubts {
-    std::atomic<bool> is_strict{false};
     std::array<std::atomic<std::uint64_t>, doubt_names.size()> counts{};
     std::mutex mutex;
     std::set<std::pair<wire::Doubt, std::string>> logged;
@@ -36,12 +37,11 @@ bool is_new_doubt(wire::Doubt kind, std::string_view place) {
 
 } // namespace
 
-void set_strict(bool is_strict) noexcept {
-    doubts().is_strict = is_strict;
-}
-
-bool is_strict() noexcept {
-    return doubts().is_strict;
+void set_strict(bool is_strict) {
+    if (!is_strict) {
+        throw std::invalid_argument(std::string("strict ") + wire::strict_stays_on);
+    }
+    wire::all_clients_reserve_xids = true;
 }
 
 namespace wire {
@@ -50,18 +50,21 @@ void count_doubt(Doubt kind) noexcept {
     ++doubts().counts[std::to_underlying(kind)];
 }
 
-std::expected<void, std::string> raise_doubt(Doubt kind, std::string_view place,
-                                             std::string_view cause) {
+std::string raise_doubt(Doubt kind, std::string_view place, std::string_view cause) {
     count_doubt(kind);
     std::string text(doubt_names[std::to_underlying(kind)]);
     text.append(": ").append(cause);
     if (is_new_doubt(kind, place)) {
         log({.level = LogLevel::warning, .event = "doubt", .detail = text});
     }
-    if (is_strict()) {
-        return std::unexpected(std::move(text));
-    }
-    return {};
+    return text;
+}
+
+std::string raise_bypass(std::string_view function) {
+    return raise_doubt(Doubt::bypass, function,
+                       "a write through " + std::string(function) +
+                           " would stay after an abort: write through the branch, or in a "
+                           "TransactionScope with TransactionContext::outside()");
 }
 
 void add_doubts(MetricText& text) {

@@ -90,8 +90,7 @@ int main(int argc, char** argv) {
     concordat::Service service({.name = "inventory",
                                 .tables = schema,
                                 .postgres = {.lock_timeout = std::chrono::seconds(2)},
-                                .server = {.async_service = example::routes(route)},
-                                .strict = true});
+                                .server = {.async_service = example::routes(route)}});
     service.work(concordat::typed(take_goods), concordat::typed(put_goods_back));
     shelves = shelves_on_postgres(service);
     example::offer_mysql(service, shelves);

@@ -249,7 +249,6 @@ int main(int argc, char** argv) {
                        })},
         // Three conflicts of 5 s may come before an attempt that times out after 30 s.
         .client = {.deadline = std::chrono::seconds(55)},
-        .strict = true,
     });
     service.work(concordat::typed(place_order));
     service.setting("inventory", inventory, "participant that has the goods");

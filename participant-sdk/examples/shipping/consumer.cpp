@@ -23,6 +23,7 @@ static std::string setting(const char* name, const char* otherwise = "") {
 
 int main() {
     const std::string start = setting("START", "earliest");
+    const auto attempts = static_cast<unsigned>(std::stoi(setting("MAX_ATTEMPTS", "0")));
     static const auto consumer = inbox::Consumer::create(
         {.consumer = setting("CONSUMER", "shipping"),
          .bootstrap_servers = setting("KAFKA_BROKERS"),
@@ -30,8 +31,8 @@ int main() {
          .conninfo = setting("DATABASE_URL"),
          .kafka_properties = {{"session.timeout.ms", "10000"}, {"auto.offset.reset", start}},
          .longest_retry = std::chrono::seconds(5),
-         .on_failure = inbox::OnFailure::park,
-         .strict = true},
+         .on_failure = attempts > 0 ? inbox::OnFailure::park : inbox::OnFailure::block,
+         .max_attempts = attempts},
         ship);
     if (consumer) {
         std::signal(SIGTERM, [](int /*signal*/) { (*consumer)->stop(); });

@@ -161,7 +161,7 @@ void consume(const inbox::Options& options, const std::stop_token& stop) {
 int main(int argc, char** argv) {
     Settings settings;
     inbox::Options options;
-    concordat::Service service({.name = "shipping", .tables = schema, .strict = true});
+    concordat::Service service({.name = "shipping", .tables = schema});
     service.setting("kafka", settings.kafka, "host:port of some brokers, by commas")
         .setting("kafka-properties-file", settings.kafka_properties_file,
                  "properties of librdkafka, e.g. for TLS and SASL: one NAME=VALUE on each line")

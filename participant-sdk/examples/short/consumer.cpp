@@ -12,9 +12,8 @@ std::expected<void, inbox::HandlerError> ship(pqxx::transaction_base& transactio
 
 int main(int argc, char** argv) {
     std::string brokers = "localhost:9092";
-    concordat::Service service({.name = "shipping",
-                                .tables = "CREATE TABLE IF NOT EXISTS shipment (order_id text)",
-                                .strict = true});
+    concordat::Service service(
+        {.name = "shipping", .tables = "CREATE TABLE IF NOT EXISTS shipment (order_id text)"});
     service.setting("kafka", brokers, "host:port of the brokers")
         .beside([&](const std::stop_token& stop) {
             const auto consumer =

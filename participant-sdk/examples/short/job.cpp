@@ -13,7 +13,7 @@ bool send_invoices(concordat::Client& client, const std::string& night);
 
 int main(int argc, char** argv) {
     std::string night;
-    concordat::Service service({.name = "invoices", .make_tables = false, .strict = true});
+    concordat::Service service({.name = "invoices", .make_tables = false});
     service.setting("night", night, "the date, such as 2026-01-31")
         .beside([&](const std::stop_token& stop) {
             concordat::Locks locks(service.options().client, {.owner = "invoices"});

@@ -30,7 +30,5 @@ int main(int argc, char** argv) {
             {.url = options.postgres.url, .password_file = options.postgres.password_file},
             take_goods);
     };
-    return concordat::Service({.name = "inventory", .strict = true})
-        .database("mysql", open)
-        .run(argc, argv);
+    return concordat::Service({.name = "inventory"}).database("mysql", open).run(argc, argv);
 }

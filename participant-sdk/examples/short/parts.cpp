@@ -7,7 +7,6 @@
 #include <concordat/client.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
-#include <concordat/strict.hpp>
 
 #include <unistd.h>
 
@@ -22,7 +21,6 @@ int main() {
     if (!resource) {
         return 1;
     }
-    concordat::set_strict(true);
     concordat::Participant participant(*resource, {.secret_file = "inventory.secret"});
     concordat::ParticipantServer server(participant, {.port = 8082});
     const auto ids = participant.database_ids();

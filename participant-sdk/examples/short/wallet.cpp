@@ -28,7 +28,7 @@ concordat::VoteCast refund(const concordat::PostgresBranch& branch, const Charge
 const auto tables = "CREATE TABLE IF NOT EXISTS wallet (account text PRIMARY KEY, balance bigint)";
 
 int main(int argc, char** argv) {
-    return concordat::Service({.name = "wallet", .tables = tables, .strict = true})
+    return concordat::Service({.name = "wallet", .tables = tables})
         .work(concordat::typed(charge), concordat::typed(refund))
         .run(argc, argv);
 }

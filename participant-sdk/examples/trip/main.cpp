@@ -156,9 +156,9 @@ int main(int argc, char** argv) {
     service.emplace(concordat::ServiceOptions{
         .name = "hotels",
         .tables = std::string(places_schema) + ";" + accounts_schema,
-        .server = {.async_service = example::routes(
-                       [&](const auto& request, const auto& respond) { respond(route(request)); })},
-        .strict = true});
+        .server = {.async_service = example::routes([&](const auto& request, const auto& respond) {
+                       respond(route(request));
+                   })}});
     service->work(
         [&service](concordat::PostgresBranch& branch) {
             return service->options().name == "payments" ? pay(branch) : book(branch);

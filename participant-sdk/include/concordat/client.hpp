@@ -62,13 +62,10 @@ struct ClientOptions {
     /// Hears why all coordinators have failed once more, before a call asks them again. It runs on
     /// any thread, and must neither block nor throw.
     std::function<void(const ClientError&)> on_retry{};
-    /// Set it if any client uses `conflict_retries`. Then no new xid may end like ".2", and get(),
-    /// wait() and abort() follow the runs. set_strict() implies it.
+    /// get(), wait() and abort() follow the runs of `conflict_retries`. For that, no new xid may
+    /// end like ".2", so set it on all clients of the cluster. set_strict() implies it.
     bool reserve_retry_xids = false;
-    /// Refuses to begin a transaction or saga inside joined work, whose abort would not undo it.
-    /// TransactionContext::outside() allows it. set_strict() implies the option. By default the
-    /// client warns once.
-    bool require_outside = false;
+    bool require_outside = true; ///< has no effect: the client always requires it
 };
 
 struct BranchOrder {

@@ -118,10 +118,8 @@ struct Options {
     // A file whose first line is the password, for `conninfo`, which then names none. Read for each
     // new connection: a password or token that is replaced there needs no restart.
     std::string password_file{};
-    // If the inbox cannot know whether a record was processed, its partition waits for `concordat
-    // inbox settle`. False: it warns, and skips such
-    // a record, unless set_strict() applies.
-    bool strict = false;
+    bool strict =
+        true; // has no effect: an unknown record always waits for `concordat inbox settle`
     // Returns a record's id, in place of the id header. An empty id identifies the record by its
     // position. If it throws, the record has failed.
     std::function<std::string(const Record&)> id_of{};
@@ -138,7 +136,7 @@ struct Statistics {
     std::uint64_t batches = 0; // transactions committed
     std::uint64_t rewinds = 0; // partitions read again because the database had lost commits
     std::uint64_t parked = 0;
-    std::uint64_t unknown = 0;      // records that were skipped without proof; see Options::strict
+    std::uint64_t unknown = 0;      // attempts at records that the inbox cannot place
     std::uint64_t id_conflicts = 0; // duplicates with another key or payload; see Options::id_of
 };
 

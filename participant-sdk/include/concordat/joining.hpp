@@ -43,6 +43,9 @@ namespace concordat {
 
 class MysqlBranch; // <concordat/mysql.hpp>
 
+namespace client {
+class JoinedWork;
+}
 namespace service {
 class Part;
 }
@@ -50,11 +53,12 @@ class Part;
 /// The joined transaction that a thread works for. A value, which may outlive the transaction.
 class TransactionContext {
 public:
-    /// No transaction. Outgoing calls are refused, GET and HEAD only after set_strict().
+    /// No transaction. Outgoing calls are refused, except GET and HEAD in a participant's handler.
     TransactionContext() = default;
     /// The context of the calling thread.
     [[nodiscard]] static TransactionContext current();
-    /// No transaction. Outgoing calls are sent unchanged, and their callees commit at once.
+    /// For work that is meant to survive an abort, also in a participant's handler. Outgoing calls
+    /// are sent unchanged, and writes through a pool and submissions are allowed.
     [[nodiscard]] static TransactionContext outside();
     /// Empty without a transaction.
     [[nodiscard]] std::optional<Xid> xid() const;
@@ -76,10 +80,11 @@ public:
 
 private:
     TransactionContext before_;
+    const client::JoinedWork* work_before_;
 };
 
 /// One request of the service's own HTTP client. Any thread may finish it. The transaction aborts
-/// unless each call has got its receipt before the work returns. For GET and HEAD that is a doubt.
+/// unless each call has got its receipt before the work returns.
 class JoinedCall {
 public:
     using Headers = std::vector<std::pair<std::string, std::string>>;

@@ -285,6 +285,7 @@ using MysqlTransaction = MysqlBranchSession;
 
 /// A pool of connections for a service's statements outside branches: its tables and its routes.
 /// It connects on demand. Threading: any thread.
+/// In a handler or in joined work it can only read, except in TransactionContext::outside().
 class MysqlDatabase {
 public:
     CONCORDAT_OF_MYSQL explicit MysqlDatabase(const MysqlOptions& options);

@@ -27,9 +27,8 @@
 
 namespace concordat::outbox {
 
-// Returns the event id. A pqxx::nontransaction that has sent no BEGIN is a doubt, because the event
-// then commits alone. After set_strict() that is an `invalid_message`, and the check costs each
-// nontransaction a round trip. Otherwise only the first one of the process is checked.
+// Returns the event id. A pqxx::nontransaction that has sent no BEGIN gets `invalid_message`,
+// because the event would commit alone. That check costs each nontransaction a round trip.
 CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::string, PublishError>
 publish(pqxx::transaction_base& transaction, const Message& message);
 

@@ -52,7 +52,7 @@ struct ServiceOptions {
     /// Beta. All groups, in place of `client.coordinators`, for a service that works in several.
     /// client() then reaches no coordinator: give the list to Groups::open().
     std::vector<Group> groups{};
-    bool strict = false; ///< calls set_strict(), which makes each doubt of the process an error
+    bool strict = false; ///< `true` calls set_strict(), and `false` has no effect
 };
 
 class Service {
@@ -71,6 +71,7 @@ public:
     /// Instead of work(), for databases without prepared transactions.
     Service& reserve(ReservationWork work);
     /// Beta. Adds an endpoint that joins its caller's transaction, and calls enable_joining().
+    Service& join(JoinedRoute route);
     Service& join(std::string pattern, JoinedRoute::Handler handler,
                   JoinedRoute::Calls calls = JoinedRoute::Calls::once);
     /// Lets the service's database take part in joined transactions. The service is a participant

@@ -1,5 +1,6 @@
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/wire/database_ids.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/submitted_xid.hpp"
 #include "participant-sdk/src/client/background.hpp"
 #include "participant-sdk/src/client/cut.hpp"
@@ -10,10 +11,8 @@
 #include "participant-sdk/src/client/saga_run.hpp"
 
 #include <concordat/client.hpp>
-#include <concordat/strict.hpp>
 
 #include <algorithm>
-#include <atomic>
 #include <string_view>
 #include <utility>
 
@@ -31,10 +30,6 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::seconds hold_back{5};
 // Of a transaction that names none, unless the coordinators are told otherwise.
 constexpr std::chrono::seconds usual_timeout{30};
-
-constexpr const char* outside_is_missing =
-    "this transaction would stay if the joined transaction around it aborts: "
-    "begin it in a TransactionScope with TransactionContext::outside()";
 
 ClientError invalid(std::string detail, const std::string& xid) {
     return {"invalid-request", std::move(detail), Effect::none, false, 0, xid};
@@ -110,15 +105,10 @@ public:
     static StatusTask refuse(ClientError error) { co_return std::unexpected(std::move(error)); }
 
     // Why the calling thread may not begin this transaction.
-    [[nodiscard]] std::optional<ClientError> check_new(const std::optional<Xid>& xid) {
+    [[nodiscard]] std::optional<ClientError> check_new(const std::optional<Xid>& xid) const {
         const std::string name = xid ? xid->value() : "";
-        if (const auto* work = client::joined_work_of_this_thread; work && !work->has_ended()) {
-            if (options_.require_outside || is_strict()) {
-                return invalid(outside_is_missing, name);
-            }
-            if (!has_warned_.test_and_set()) {
-                wire::log({LogLevel::warning, "outside_missing", outside_is_missing, name});
-            }
+        if (client::works_for_a_branch()) {
+            return invalid(client::outside_is_missing, name);
         }
         if (xid && is_reserved(*xid)) {
             return invalid(client::xid_is_reserved, name);
@@ -126,7 +116,9 @@ public:
         return std::nullopt;
     }
 
-    [[nodiscard]] bool reserves_runs() const { return options_.reserve_retry_xids || is_strict(); }
+    [[nodiscard]] bool reserves_runs() const {
+        return options_.reserve_retry_xids || wire::all_clients_reserve_xids;
+    }
 
     [[nodiscard]] bool is_reserved(const Xid& xid) const {
         return reserves_runs() && client::run_number(xid) > 1;
@@ -140,18 +132,22 @@ public:
     StatusTask submit(Waiter& waiter, const Submission& submission) {
         const auto until = deadline_of(submission);
         const Xid first = wire::xid_to_submit(submission.xid);
-        if (submission.conflict_retries > 0 && !reserves_runs()) {
-            client::warn_of_unreserved_xids();
-        }
         auto done = co_await repeat_after_conflicts(waiter, submission, first, until);
         const auto failed_run = done ? std::nullopt : Xid::parse(done.error().xid);
-        if (failed_run && is_reserved(*failed_run)) {
-            if (done.error().code == "xid-reused") { // an abort may have taken the xid
-                auto status = co_await get(waiter, *failed_run, until);
-                if (status && status->outcome == Outcome::aborted && !run_after(status)) {
-                    co_return status;
-                }
+        if (!failed_run || *failed_run == first) {
+            co_return done;
+        }
+        const bool is_taken = done.error().code == "xid-reused";
+        if (is_taken && reserves_runs()) { // an abort may have taken the xid
+            auto status = co_await get(waiter, *failed_run, until);
+            if (status && status->outcome == Outcome::aborted && !run_after(status)) {
+                co_return status;
             }
+        }
+        if (is_taken) {
+            done.error().detail = failed_run->value() + client::xid_is_taken;
+        }
+        if (is_taken || reserves_runs()) {
             done.error().xid = first.value(); // which the caller must repeat
         }
         co_return done;
@@ -173,6 +169,9 @@ public:
         Submission next = submission;
         for (unsigned run = 1;; ++run) {
             next.xid = xid_of(run);
+            if (run > 1) {
+                next.metadata[client::first_xid_key] = first.value();
+            }
             auto done = co_await start(waiter, next, client::Mode::submit, until);
             if (run > 1 && !done) {
                 done.error().effect = Effect::unknown; // another call may do this run
@@ -396,7 +395,6 @@ public:
 private:
     const ClientOptions options_;
     client::Exchange exchange_;
-    std::atomic_flag has_warned_; // of a transaction inside joined work
 };
 
 bool is_conflict(const TransactionStatus& status) {

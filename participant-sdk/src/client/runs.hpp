@@ -2,11 +2,8 @@
 
 // The xids of the runs that follow a conflict: XID.2, XID.3 and so on. Any thread may call these.
 
-#include "participant-sdk/base/wire/log_lines.hpp"
-
 #include <concordat/client.hpp>
 
-#include <atomic>
 #include <optional>
 #include <string>
 
@@ -15,6 +12,11 @@ namespace concordat::client {
 inline constexpr const char* xid_is_reserved =
     "an xid that ends like .2 is reserved for a run after a conflict: "
     "use the first xid, or another form";
+inline constexpr const char* xid_is_taken =
+    ", the xid of the next attempt, belongs to another transaction: look at it, and if it is "
+    "unrelated, submit the work under a new xid";
+/// In the metadata of each later run. Its request then differs from that of any other transaction.
+inline constexpr const char* first_xid_key = "concordat.first_xid";
 
 /// 1 unless the xid ends with the number of a later run.
 [[nodiscard]] inline int run_number(const Xid& xid) {
@@ -44,16 +46,6 @@ inline constexpr const char* xid_is_reserved =
     const int run = run_number(*xid);
     const std::string first = run == 1 ? status.xid : status.xid.substr(0, status.xid.rfind('.'));
     return Xid::parse(first + "." + std::to_string(run + 1));
-}
-
-/// Logs once in a process.
-inline void warn_of_unreserved_xids() {
-    static std::atomic_flag has_warned;
-    if (!has_warned.test_and_set()) {
-        wire::log({LogLevel::warning, "retry_xids_not_reserved",
-                   "conflict retries take the xids XID.2, XID.3 and so on, which other "
-                   "transactions must not have: set reserve_retry_xids on each client"});
-    }
 }
 
 } // namespace concordat::client

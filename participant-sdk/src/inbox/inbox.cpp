@@ -80,7 +80,6 @@ private:
         for (const Partition& partition : partitions) {
             pauses_.erase(partition);
             retries_.erase(partition);
-            warned_of_unknown_.erase(partition);
             cursors_->revoke(partition);
         }
     }
@@ -108,7 +107,7 @@ private:
     void process_one_by_one(std::span<const Message> batch);
     [[nodiscard]] bool process_single(const Message& message);
     [[nodiscard]] Outcome attempt(std::span<const Message> batch, HandlerError& error);
-    // Returns the verdicts. Throws if a strict consumer meets an unknown record.
+    // Returns the verdicts. Throws at an unknown record.
     [[nodiscard]] std::vector<Verdict> enter(std::span<const Message> batch,
                                              std::span<const Arrival> arrivals);
     void count(Verdict verdict, const Record& record, const Arrival& arrival);
@@ -129,7 +128,6 @@ private:
     RecentIds recent_ids_;
     std::unique_ptr<Cursors> cursors_; // during run()
     std::set<Partition> retries_;      // these have parked records to apply
-    std::set<Partition> warned_of_unknown_;
     std::map<Partition, Pause> pauses_;
     Clock::time_point next_gap_check_{};
     Clock::time_point next_conflict_warning_{};
@@ -450,20 +448,10 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
 std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
                                             std::span<const Arrival> arrivals) {
     std::vector<Verdict> verdicts = cursors_->receive(batch, arrivals);
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-        if (verdicts.at(i) != Verdict::unknown) {
-            continue;
-        }
+    if (std::ranges::find(verdicts, Verdict::unknown) != verdicts.end()) {
         wire::count_doubt(wire::Doubt::unknown_record);
-        if (options_.strict || is_strict()) {
-            ++unknown_;
-            throw std::runtime_error(doubt);
-        }
-        const Partition partition = partition_of(*batch[i]);
-        if (warned_of_unknown_.insert(partition).second) {
-            warn(options_, partition,
-                 fmt::format("skipping offset {}, but {}", batch[i]->offset, doubt));
-        }
+        ++unknown_;
+        throw std::runtime_error(doubt);
     }
     return verdicts;
 }
@@ -474,7 +462,7 @@ void Consumer::State::count(Verdict verdict, const Record& record, const Arrival
         recent_ids_.remember(arrival, record);
         return;
     }
-    ++(verdict == Verdict::repeat ? duplicates_ : unknown_);
+    ++duplicates_;
     if (!recent_ids_.conflicts(arrival, record)) {
         return;
     }

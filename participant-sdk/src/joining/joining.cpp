@@ -225,6 +225,9 @@ public:
             return run_inside(*outer, name, work, kind);
         }
         const InteractiveSaga saga = saga_of(new_xid());
+        if (client::works_for_a_branch()) {
+            return saga.error(Kind::not_begun, client::outside_is_missing);
+        }
         if (std::string wrong = check_kind(name, kind); !wrong.empty()) {
             return saga.error(Kind::not_begun, std::move(wrong));
         }

@@ -59,12 +59,12 @@ PartResult Part::end() {
     if (!complaints_.empty()) {
         return part_failure(PartFailure::Kind::part_failed, complaints_.begin()->second);
     }
-    for (const auto& [number, doubt] : doubts_) {
-        const std::string cause = doubt + ": make an optional read outside the transaction";
-        if (!wire::raise_doubt(wire::Doubt::no_receipt, order_.endpoint, cause) ||
-            order_.continues) {
-            return part_failure(PartFailure::Kind::part_failed, "no-receipt: " + cause);
-        }
+    if (!doubts_.empty()) {
+        const std::string cause = doubts_.begin()->second +
+                                  ": make an optional read in a "
+                                  "TransactionScope with TransactionContext::outside()";
+        return part_failure(PartFailure::Kind::part_failed,
+                            wire::raise_doubt(wire::Doubt::no_receipt, order_.endpoint, cause));
     }
     return {};
 }
@@ -167,13 +167,13 @@ std::optional<Xid> TransactionContext::xid() const {
 }
 
 TransactionScope::TransactionScope(TransactionContext context)
-    : before_(std::exchange(context_of_this_thread, std::move(context))) {
-    client::joined_work_of_this_thread = service::Part::current().get();
-}
+    : before_(std::exchange(context_of_this_thread, std::move(context))),
+      work_before_(
+          std::exchange(client::joined_work_of_this_thread, service::Part::current().get())) {}
 
 TransactionScope::~TransactionScope() {
     context_of_this_thread = std::move(before_);
-    client::joined_work_of_this_thread = service::Part::current().get();
+    client::joined_work_of_this_thread = work_before_;
 }
 
 ClientResult<JoinedCall> JoinedCall::begin(std::string_view method, std::string_view url) {
@@ -189,7 +189,7 @@ ClientResult<JoinedCall> JoinedCall::begin(std::string_view method, std::string_
         call.part_ = context.part_;
         call.number_ = *number;
         call.headers_ = context.part_->headers();
-    } else if ((!reads || is_strict()) && !context.is_outside_) {
+    } else if (!context.is_outside_ && !(reads && client::works_for_a_branch())) {
         const std::string detail =
             name + " is called without a running transaction: give this thread a TransactionScope "
                    "with the transaction's context, or with TransactionContext::outside()";

@@ -37,7 +37,7 @@ struct PartOrder {
     bool takes_tickets = true; ///< false: the caller's library is older than they are
     Tickets tickets{};
     bool is_caller = false;
-    bool continues = false; ///< it is a further request, or runs in one: each doubt aborts
+    bool continues = false; ///< it is a further request, or runs in one
     Entrance entrance{};
     std::shared_ptr<Part> outer{}; ///< the work that uses this one as its second database
 };

@@ -5,6 +5,7 @@
 // commit flushes what the call has read.
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
 #include "participant-sdk/src/mysql/clean_up.hpp"
@@ -117,8 +118,7 @@ public:
           order_(order),
           phases_(phases),
           hooks_(hooks),
-          undo_(phases == Phases::one ? store::undo_to_run(order, work.undo != nullptr)
-                                      : std::nullopt) {}
+          undo_(phases == Phases::one ? store::undo_in(order.key, order.payload) : std::nullopt) {}
 
     /// Runs the work if the branch is fresh. Returns what is true of the branch afterwards.
     Found run() {
@@ -205,6 +205,7 @@ private:
                                       .result = undo_ ? undo_->result : std::string_view(),
                                       .is_step = order_.is_step};
         const MysqlWork undoing = store::undo_or_refusal(work_.undo);
+        const client::HandlerScope in_handler;
         return run_work(session_, pool_, undo_ ? undoing : work_.reserve, wanted,
                         {std::move(claim), end, hooks_});
     }
@@ -480,8 +481,11 @@ private:
             return take_effect({update_row(key, assignments)}, key, commits ? payload : "");
         };
         store::Hooks hooks;
-        const Worked worked =
-            run_work(session, pool_, work, {.key = key, .payload = payload}, {{}, end, hooks});
+        const Worked worked = [&] {
+            const client::HandlerScope in_handler;
+            return run_work(session, pool_, work, {.key = key, .payload = payload},
+                            {{}, end, hooks});
+        }();
         if (worked.end == Worked::End::done) {
             hooks_.ended(key, decided);
             hooks_.keep(key, std::move(hooks), decided);

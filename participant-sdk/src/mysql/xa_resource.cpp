@@ -1,6 +1,7 @@
 // Branches as XA transactions of MySQL.
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
 #include "participant-sdk/src/mysql/clean_up.hpp"
@@ -261,12 +262,13 @@ private:
             }
             return ending(branch, order, phases, std::move(result));
         };
-        const auto undo = store::undo_to_run(order, undo_ != nullptr);
+        const auto undo = store::undo_in(order.key, order.payload);
         const store::WorkOrder wanted{.key = order.key,
                                       .payload = undo ? undo->payload : order.payload,
                                       .result = undo ? undo->result : std::string_view(),
                                       .is_step = order.is_step};
         const MysqlWork undoing = store::undo_or_refusal(undo_);
+        const client::HandlerScope in_handler;
         return run_work(branch.session(), pool_, undo ? undoing : work_, wanted,
                         {std::move(claim), end, hooks});
     }

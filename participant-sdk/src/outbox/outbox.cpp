@@ -63,13 +63,8 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
         return std::unexpected(headers.error());
     }
     try {
-        static std::atomic<bool> has_asked{false}; // a warning is not worth a round trip each time
-        if (may_have_autocommit(transaction) && (is_strict() || !has_asked.exchange(true)) &&
-            has_autocommit(transaction)) {
-            if (auto passed = wire::raise_doubt(wire::Doubt::autocommit, {}, commits_alone);
-                !passed) {
-                return invalid(std::move(passed.error()));
-            }
+        if (may_have_autocommit(transaction) && has_autocommit(transaction)) {
+            return invalid(wire::raise_doubt(wire::Doubt::autocommit, {}, commits_alone));
         }
         // A missing bytea is told by a flag: libpqxx 6 has no optional binary parameter. Text that
         // may hold any character goes as bytes too: its meaning must not depend on client_encoding.

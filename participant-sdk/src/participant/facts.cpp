@@ -3,8 +3,6 @@
 #include "participant-sdk/base/wire/json_text.hpp"
 #include "participant-sdk/src/store/answers.hpp"
 
-#include <concordat/strict.hpp>
-
 #include <sstream>
 #include <utility>
 
@@ -110,7 +108,7 @@ std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable
     answer.key("service");
     wire::ObjectWriter service(body);
     service.text("library", "cpp");
-    service.boolean("strict", is_strict());
+    service.boolean("strict", true);
     service.boolean("has_secret", true);
     service.number("groups", options_.groups);
     service.end();

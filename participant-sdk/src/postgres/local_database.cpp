@@ -102,7 +102,8 @@ StatementResult LocalDatabase::query(const Statement& statement) {
 TransactionResult<void> LocalDatabase::transaction(const PostgresWork& work) {
     if (is_inside_work()) {
         throw std::logic_error("local_transaction() cannot run inside a handler or another local "
-                               "transaction, because its writes would remain after an abort");
+                               "transaction, because its writes would remain after an abort: write "
+                               "through the branch");
     }
     const BranchKey key{Xid::random(), 0};
     Worked worked = vote_read_only();

@@ -32,9 +32,8 @@ ReservationResource::open(PostgresOptions options, ReservationWork work) {
     const auto reserve = postgres::on_libpq(std::move(work.reserve), work.undo, options.on_error,
                                             postgres::PutOff::is_sent);
     const auto second_phase = [&](const PostgresSecondPhase& function) {
-        const auto unless_undo = [function,
-                                  has_undo = work.undo != nullptr](PostgresBranch& branch) {
-            if (!has_undo || !store::undo_in(branch.key(), branch.payload())) {
+        const auto unless_undo = [function](PostgresBranch& branch) {
+            if (!store::undo_in(branch.key(), branch.payload())) {
                 function(branch);
             }
         };

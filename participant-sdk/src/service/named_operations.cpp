@@ -1,6 +1,7 @@
 #include "participant-sdk/src/service/named_operations.hpp"
 
 #include "participant-sdk/base/wire/json_reader.hpp"
+#include "participant-sdk/src/store/service_work.hpp"
 
 #include <fmt/format.h>
 
@@ -45,7 +46,7 @@ Envelope open_envelope(std::string_view text, bool may_use_results) {
 VoteCast NamedOperations::run(PostgresWork Handlers::* which, PostgresBranch& branch) const {
     const Envelope envelope = open_envelope(branch.payload(), true);
     if (!envelope.operation && unnamed.work) {
-        return unnamed.*which ? (unnamed.*which)(branch) : vote_no("this service has no undo");
+        return unnamed.*which ? (unnamed.*which)(branch) : vote_no(store::undo_is_missing);
     }
     const auto found = envelope.operation ? named.find(*envelope.operation) : named.end();
     if (found == named.end()) {

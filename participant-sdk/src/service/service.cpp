@@ -472,7 +472,11 @@ Service& Service::reserve(ReservationWork work) {
 
 Service& Service::join(std::string pattern, JoinedRoute::Handler handler,
                        JoinedRoute::Calls calls) {
-    impl_->options.joining.routes.push_back({std::move(pattern), std::move(handler), calls});
+    return join({std::move(pattern), std::move(handler), calls});
+}
+
+Service& Service::join(JoinedRoute route) {
+    impl_->options.joining.routes.push_back(std::move(route));
     return enable_joining();
 }
 

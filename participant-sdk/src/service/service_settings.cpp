@@ -1,6 +1,7 @@
 // Service: its settings, and their check.
 
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/joining/tickets.hpp"
@@ -95,18 +96,16 @@ void Service::Impl::declare() {
 
 // These come after the program's own settings, because an older program may use the same names.
 void Service::Impl::declare_later_settings() {
-    const auto take = [this](std::string text) -> std::string {
+    const auto take = [](std::string text) -> std::string {
         std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
-        if (text == "true" || text == "yes" || text == "on" || text == "1") {
-            options.strict = true;
-            set_strict(true);
-        } else if (text != "false" && text != "no" && text != "off" && text != "0") {
-            return "must be true or false";
+        if (text != "true" && text != "yes" && text != "on" && text != "1") {
+            return wire::strict_stays_on;
         }
+        set_strict(true);
         return {};
     };
     if (!settings.has("strict")) {
-        settings.add("strict", take, "true switches strict mode on, if the program does not");
+        settings.add("strict", take, "only true, which reserves the xids of conflict retries");
     }
     if (!settings.has("outcome-retention-days")) {
         constexpr long a_century = 36'500;

@@ -31,11 +31,11 @@ std::unexpected<PartFailure> commit_is_unknown() {
 }
 
 PartResult doubt_unseen_write(const std::string& participant) {
-    auto passed = wire::raise_doubt(wire::Doubt::unseen_write, participant,
-                                    "an independent request of this transaction has written, and "
-                                    "this request cannot see its rows: read before that request");
-    return passed ? PartResult()
-                  : part_failure(PartFailure::Kind::part_failed, std::move(passed.error()));
+    return part_failure(
+        PartFailure::Kind::part_failed,
+        wire::raise_doubt(wire::Doubt::unseen_write, participant,
+                          "an independent request of this transaction has written, and "
+                          "this request cannot see its rows: read before that request"));
 }
 
 // The derived class has rolled back by now.

@@ -6,10 +6,7 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 
-#include <concordat/strict.hpp>
-
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 
 namespace concordat::store {
@@ -41,23 +38,6 @@ void tell(const ErrorSink& errors, const BranchKey& key, const std::string& erro
 
 std::optional<wire::UndoOrder> undo_in(const BranchKey& key, std::string_view payload) {
     return key.branch < wire::first_undo_branch ? std::nullopt : wire::decode_undo(payload);
-}
-
-std::optional<wire::UndoOrder> undo_to_run(const PrepareOrder& order, bool has_undo) {
-    static std::atomic<bool> has_warned{false};
-    auto undo = undo_in(order.key, order.payload);
-    if (!undo || has_undo) {
-        return undo;
-    }
-    const bool refuses = is_strict();
-    if (!has_warned.exchange(true)) {
-        wire::log({LogLevel::warning, "undo_missing",
-                   refuses ? "a saga waits for an undo: give the service an undo function"
-                           : "the work itself gets the undo of a step, and may repeat the step: "
-                             "give the service an undo function",
-                   order.key.xid.value()});
-    }
-    return refuses ? undo : std::nullopt;
 }
 
 bool is_same_payload(std::string_view left, std::string_view right) {

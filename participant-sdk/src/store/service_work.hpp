@@ -34,15 +34,14 @@ struct WorkOrder {
 /// The undo that a branch with this payload is, if any.
 [[nodiscard]] std::optional<wire::UndoOrder> undo_in(const BranchKey& key,
                                                      std::string_view payload);
-/// undo_in(), for an order that goes to undo_or_refusal(). Nothing: the work gets the order.
-/// Released services may expect an undo there, so without set_strict() that is only logged, once.
-[[nodiscard]] std::optional<wire::UndoOrder> undo_to_run(const PrepareOrder& order, bool has_undo);
 
-/// The result refers to `undo`.
+inline constexpr const char* undo_is_missing = "this service has no undo: give it an undo handler";
+
+/// The step's own handler must never get an undo, because it would repeat the step. The result
+/// refers to `undo`.
 template <class Work>
 [[nodiscard]] Work undo_or_refusal(const Work& undo) {
-    return
-        [&undo](auto& branch) { return undo ? undo(branch) : vote_no("this service has no undo"); };
+    return [&undo](auto& branch) { return undo ? undo(branch) : vote_no(undo_is_missing); };
 }
 
 /// Texts may differ, the values do not. Empty: the client sent none.

@@ -26,7 +26,7 @@ void release(const concordat::PostgresBranch& branch) {
 } // namespace
 
 int main(int argc, char** argv) {
-    return concordat::Service({.name = "inventory", .strict = true})
+    return concordat::Service({.name = "inventory"})
         .reserve({.reserve = concordat::typed(reserve),
                   .confirm = [](concordat::PostgresBranch&) {},
                   .release = release})

@@ -64,8 +64,7 @@ HttpResponse route(Service& service, const HttpRequest& request) {
 int main(int argc, char** argv) {
     using namespace concordat;
     Service service(
-        {.server = {.service = [&](const HttpRequest& one) { return tpcc::route(service, one); }},
-         .strict = true});
+        {.server = {.service = [&](const HttpRequest& one) { return tpcc::route(service, one); }}});
     service.operation("take", typed(tpcc::take))
         .operation("enter", typed(tpcc::enter))
         .operation("enter-with-receipt", typed(tpcc::enter_with_receipt));

@@ -37,12 +37,11 @@ def test_the_programs_and_a_shell_read_the_settings(site):
         assert "node-2:9001" in done.stdout
     done = run("concordat-relay", "--config", site / "relays/order/relay.yaml", "--check-config")
     assert done.returncode == 0, done.stderr
-    script = '. "$0"; echo "$SERVICE_DATABASE $SERVICE_STRICT"; cat "$SERVICE_SECRET_FILE"'
+    script = '. "$0"; echo "$SERVICE_DATABASE"; cat "$SERVICE_SECRET_FILE"'
     shown = subprocess.check_output(["sh", "-c", script, site / "services/order/service.env"], text=True)
     secret = run("concordat", "participant", "secret", "order", "--group-secret-file", site / "nodes/node-1/secret")
     assert shown.split() == [
         ORDER[3].replace("order=postgresql://", "postgresql://order_service@"),
-        "true",
         *secret.stdout.split(),
     ]
 

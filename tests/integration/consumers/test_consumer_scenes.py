@@ -172,6 +172,27 @@ def test_an_operator_sees_and_resolves_what_a_consumer_cannot_apply(scenes):
     scenes.shop.stop()
 
 
+def test_by_default_no_record_overtakes_a_failing_one(scenes):
+    """A sequence counts the attempts, because a rollback does not undo it."""
+    scenes.consumer.command.remove("MAX_ATTEMPTS=10")
+    scenes.sql("CREATE SEQUENCE attempt; GRANT USAGE ON attempt TO shop")
+    scenes.sql("ALTER TABLE shipment ADD COLUMN attempt bigint DEFAULT nextval('attempt')")
+    for order in ("unknown", "later"):
+        scenes.send(order, key="lamp")
+    scenes.consumer.start()
+    scenes.wait(
+        lambda: scenes.shipments() or scenes.sql("SELECT last_value FROM attempt")[0] > 11,
+        "the record fails more than ten times",
+    )
+    assert (scenes.shipments(), scenes.health("parked")) == ([], 0)
+    blocked = "concordat_inbox_state WHERE error_offset = 0 AND failing_since IS NOT NULL"
+    scenes.wait(lambda: scenes.count(blocked), "the database names the blocking record")
+    scenes.sql("ALTER TABLE shipment DROP CONSTRAINT known")
+    scenes.wait_for_shipment("later")
+    assert scenes.sql("SELECT array_agg(order_id ORDER BY attempt) FROM shipment")[0] == ["unknown", "later"]
+    scenes.shop.stop()
+
+
 def add_partition(scenes):
     admin = scenes.shop.admin
     admin.create_partitions([NewPartitions(TOPIC, PARTITIONS + 1)])[TOPIC].result(PATIENCE)

@@ -47,6 +47,7 @@ class Shipping:
             "SPRING_DATASOURCE_URL": f"jdbc:postgresql://127.0.0.1:{cluster.port}/shipping",
             "SPRING_DATASOURCE_USERNAME": cluster.user,
             "KAFKA_BROKERS": broker.bootstrap,
+            "MAX_ATTEMPTS": "10",
         }
         if language == "cpp":
             command = [program("shipping-consumer")]

@@ -19,6 +19,7 @@ from released import commit_of, release_of
 from run_seed import generator
 from stack import DEADLINE_SECONDS, SOURCE, free_ports, program, wait_until
 from test_inbox_commands import concordat
+from test_inbox_commands import concordat
 from test_inbox_old_rows import last_migration
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
@@ -112,7 +113,7 @@ def test_the_vectors(shipping):
             for offset in range(shipping.ends[topic, 0], start + 1):
                 shipping.send(topic=topic, **logs[topic].get(offset, {"value": ""}))
         shipping.reset(starts)
-        shipping.read_all("--strict")
+        shipping.read_all()
     assert sorted(filter(None, shipping.effects())) == sorted(expected)
 
 
@@ -167,7 +168,7 @@ def test_the_consumer_agrees_with_the_model(shipping, inbox):
         inbox.run("DELETE FROM effect")
         inbox.run("UPDATE concordat_inbox_id SET day = %s", f"2020-01-0{months}")
         faults = ("--fail-prefix", chance.randint(1, 9), "--fail-times", 3)
-        with shipping.worker("--strict", "--batch", chance.choice((7, 500)), *faults) as worker:
+        with shipping.worker("--batch", chance.choice((7, 500)), *faults) as worker:
             wait_until(lambda: not inbox.run("SELECT 1 FROM concordat_inbox_id WHERE day < '2021-01-01'"), worker.log)
             shipping.finish(worker)
         applied = [topics.records[int(value)] for value in shipping.effects()]
@@ -270,22 +271,21 @@ def test_a_dead_letter_is_replayed_as_the_manual_says(shipping, inbox):
     assert shipping.effects() == ["replayed"]
 
 
-def test_an_unknown_record_stops_only_a_strict_consumer(shipping, inbox):
+def test_an_unknown_record_stops_its_partition_until_it_is_settled(shipping, inbox):
     shipping.create("order")
     then = inbox.now - 20 * DAY
     inbox.receive_released(Record(2, then, topic=shipping.topics[0]))
     inbox.maintain()
     for value in "0123":
         shipping.send(value, timestamp=then)
-    with shipping.worker() as worker:
-        assert shipping.finish(worker)["unknown"] == 3
-        assert worker.log().count("concordat inbox settle") == 1
-    shipping.reset({("order", 0): 0})
-    with shipping.worker("--strict", "--park", "--attempts", 1) as worker:
+    with shipping.worker("--park", "--attempts", 1) as worker:
         wait_until(lambda: worker.log().count("concordat inbox settle") > 2, worker.log)
-        inbox.settle(2)
+        settled = concordat(
+            inbox, "settle", "--consumer=shipping", f"--topic={shipping.topics[0]}", "--processed-from=2"
+        )
+        assert settled.returncode == 0, settled.stderr
         shipping.finish(worker)
-    assert shipping.effects() == ["3", "0", "1"]
+    assert shipping.effects() == ["0", "1", "3"]
 
 
 def as_new_role(inbox, lacks):

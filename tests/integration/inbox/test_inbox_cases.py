@@ -111,6 +111,15 @@ def test_an_old_copy_of_a_topic_with_other_offsets_is_unknown(inbox):
 
 
 @pytest.mark.parametrize("server", ["postgresql"], indirect=True)
+def test_concordat_seen_does_not_skip_an_unknown_record(inbox):
+    inbox.receive(record := Record(5, inbox.now, b"a"))
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    with pytest.raises(Exception, match="the inbox cannot know"):
+        inbox.run(f"SELECT concordat_seen('shipping', '{record.topic}', 0, 5, {record.time_ms - 1}, 'b')")
+
+
+@pytest.mark.parametrize("server", ["postgresql"], indirect=True)
 def test_a_consumer_may_call_the_functions_that_a_migration_adds(released):
     inbox = released
     inbox.run("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")

@@ -3,4 +3,4 @@ concordat_add_executable(
     concordat_mysql_service
     OUTPUT mysql_service
     SOURCES programs/mysql_service.cpp
-    PRIVATE concordat::mysql concordat_dep::json concordat_dep::fmt)
+    PRIVATE concordat::mysql concordat::service concordat_dep::json concordat_dep::fmt)

@@ -228,13 +228,24 @@ def test_a_step_keeps_its_result_until_it_is_undone(database):
     assert (database.count("a"), service.ask("seal", "a").outcome) == (0, "aborted")
 
 
-def test_without_an_undo_the_work_gets_it_with_one_warning_unless_the_service_is_strict(database):
-    undo = {"compensates": "step", "branch": 0, "payload": {}, "result": "7"}
-    for xid, is_strict, reason in (("a", False, ""), ("b", True, "this service has no undo")):
-        service = database.service(undo=False, strict=is_strict)
-        assert service.ask("commit-one-phase", xid, work(xid)).outcome == "committed"
-        assert [service.ask("commit-one-phase", xid, undo, branch=one).reason for one in (32768, 32832)] == [reason] * 2
-        assert (service.calls("work", xid), service.log_text().count("undo_missing")) == (1 if is_strict else 3, 1)
+def test_without_an_undo_handler_the_work_never_gets_the_undo(database):
+    undo, service = {"compensates": "step", "branch": 0, "payload": {}, "result": "7"}, database.service(undo=False)
+    assert service.ask("commit-one-phase", "a", work("a")).outcome == "committed"
+    reasons = {service.ask("commit-one-phase", "a", undo, branch=one).reason for one in (32768, 32832)}
+    assert (reasons, service.calls("work", "a")) == ({"this service has no undo: give it an undo handler"}, 1)
+
+
+def test_a_handler_writes_through_the_pool_only_in_an_outside_block(database):
+    service = database.service()
+    write = {"url": database.server.url(database.name), "beside": "INSERT INTO item (name) VALUES ('audit')"}
+
+    def run(xid, *steps):
+        return service.ask("commit-one-phase", xid, {"steps": steps})
+
+    assert "bypass:" in run("alone", write).reason
+    assert "bypass:" in run("local", write | {"in_transaction": True}).reason
+    assert (run("read", write | {"beside": "SELECT * FROM item"}).outcome, database.count("audit")) == ("committed", 0)
+    assert (run("outside", write | {"outside": True}, {"throw": "no"}).outcome, database.count("audit")) == ("aborted", 1)
 
 
 def test_databases_of_one_server_do_not_share_branches(new_database):

@@ -10,7 +10,7 @@ from mysql_server import PASSWORD, UNSYNCED, USER, MysqlServer
 from secret_files import node_settings
 from stack import Cluster, register_participant, wait_until
 
-SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,not-strict,no-backup"}
+SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node,no-backup"}
 SEMI_SYNC = {
     "mariadb": ("master", "slave", ()),
     "mysql": ("source", "replica", ("--plugin-load-add=semisync_source.so", "--plugin-load-add=semisync_replica.so")),

@@ -47,7 +47,7 @@ def test_a_service_waits_for_its_database(shop, tmp_path):
     (["--database", "postgresql://h/d", "--coordinator", "localhost:8700"], 2, "SERVICE_COORDINATORS or --coordinator: localhost"),
     (["--name", "My_Service"], 2, "SERVICE_NAME"),
     (["--listen", "8081"], 2, "--listen is not host:port"),
-    (["--strict", "ture"], 2, "--strict must be true or false"),
+    (["--strict", "false"], 2, "--strict cannot be turned off: put work that must survive an abort into"),
     (["--databse", "x"], 2, "there is no setting --databse"),
 ])
 def test_a_service_names_the_setting_that_is_wrong(arguments, status, wanted):

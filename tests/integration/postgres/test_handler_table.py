@@ -260,6 +260,15 @@ def test_the_write_of_an_inner_query_outlasts_an_abort(served):
     assert (seen["kind"], served.take_notes()) == ("refused", ["audit"])
 
 
+@pytest.mark.parametrize("path", ["2pc", "saga step"])
+def test_a_handler_writes_through_the_pool_only_in_an_outside_block(served, path):
+    write = "INSERT INTO note VALUES ('audit')"
+    for statement in (write, f"DO $$ BEGIN {write}; END $$"):
+        assert served.submit(path, f"query {statement}").startswith("bypass: ")
+    assert (served.submit(path, "query SELECT * FROM note"), served.take_notes()) == ("it has run", [])
+    assert (served.submit(path, f"outside {write}"), served.take_notes()) == ("it has run", ["audit"])
+
+
 def test_a_query_without_a_connection_is_no_refusal(server, tmp_path):
     """The pool has one connection, and the database takes no second one."""
     with ExitStack() as stack:

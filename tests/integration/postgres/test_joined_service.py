@@ -45,13 +45,13 @@ def test_a_transfer_is_in_both_books_or_in_none(banks):
 
     for to, amount, *printed in results("joining"):
         assert [transfer(banks[0].url, to, amount), *map(str, balances())] == printed
-    assert send(5, path="/credit") == (200, 75, 130)
+    assert send(5, path="/credit") == (400, 70, 130)
     # A handler cannot run twice, so neither a changed table nor a closed connection may fail it.
     banks[1].database.execute("ALTER TABLE account ALTER balance TYPE numeric")
     banks[0].database.execute(
         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
         "WHERE datname = current_database() AND pid <> pg_backend_pid() AND query LIKE '%DEALLOCATE%'"
     )
-    assert send(5) == (200, 70, 135)
+    assert send(5) == (200, 65, 135)
     assert metric(banks[1].url, "concordat_branch_votes_total") >= 3
     assert [bank.terminate() for bank in banks] == [0, 0]

@@ -1,6 +1,5 @@
 """concordat::outbox::publish(): what it takes goes into the row byte by byte, what it does not is said before it is sent."""
 
-import os
 
 import pytest
 from event_vectors import check_publish
@@ -103,18 +102,13 @@ def test_the_shared_vectors(database):
     check_publish(send, lambda: database.execute("DELETE FROM concordat_outbox RETURNING event_id::text, key, payload"))
 
 
-def test_autocommit_is_refused_under_strict_and_otherwise_reported(database):
-    service = database.service()
-    strict = {"topic": "t", "url": database.url, "strict": True}
-    assert "autocommit" in service.prepare("x", publish(**strict)).reason
-    assert service.prepare("y", publish(**strict, first="BEGIN"), publish(topic="t", strict=True)).vote == "yes"
+def test_autocommit_is_refused(database):
+    service, apart = database.service(), {"topic": "t", "url": database.url}
+    for xid in ("first", "second"):
+        assert "autocommit" in service.prepare(xid, publish(**apart)).reason
+    assert service.prepare("y", publish(**apart, first="BEGIN"), publish(topic="t")).vote == "yes"
     assert service.abort("y").status == 200
     assert outbox(database) == []
-    service = database.service()
-    service.prepare("z", publish(topic="t", url=database.url), {"throw": "no"})
-    assert len(outbox(database)) == 1
-    os.set_blocking(service.process.stderr.fileno(), False)
-    assert b"autocommit" in os.read(service.process.stderr.fileno(), 65536)
 
 
 def test_an_error_of_the_database_is_told_apart(database):

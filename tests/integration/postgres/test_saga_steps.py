@@ -83,21 +83,14 @@ def test_an_undo_is_written_down_with_the_step(database):
     assert (again.outcome, again.reason, database.count()) == ("aborted", "undone", 0)
 
 
-def test_an_undo_that_is_reserved_first(database):
-    """It takes effect when it is confirmed, and so does the word about its step."""
-    service = database.service(style="reservation")
-    act(service, "x", ADD)
-    assert undo(service, "x", result="7").outcome == "committed"
-    assert act(service, "x", ADD).reason == "undone"
-
-
 @pytest.mark.parametrize("style", ["prepared", "reservation"])
-def test_a_strict_service_refuses_an_undo_until_it_has_the_function(database, style):
+def test_a_service_refuses_an_undo_until_it_has_the_function(database, style):
     """The work would do the step once more. A reservation's undo is not confirmed."""
-    service = database.service(style=style, strict="true")
+    service = database.service(style=style)
     act(service, "x", ADD)
-    assert (undo(service, "x", ADD).reason, database.count()) == ("this service has no undo", 1)
-    service = database.service(style=style, strict="true", undo="true")
+    assert undo(service, "x", ADD).reason == "this service has no undo: give it an undo handler"
+    assert database.count() == 1
+    service = database.service(style=style, undo="true")
     payload = {"compensates": "a", "branch": 0, "payload": {"steps": [REMOVE]}, "result": 7, "confirm": [ADD]}
     assert service.operation("commit-one-phase", "x", 32768 + 64, payload=payload).outcome == "committed"
     assert (database.execute("SELECT * FROM item"), act(service, "x", ADD).reason) == ([("undone", 7)], "undone")

@@ -1,3 +1,4 @@
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "tests/unit/client/scripted_node.hpp"
@@ -136,7 +137,7 @@ TEST(JoiningTest, collects_the_receipts_of_another_http_client) {
     EXPECT_EQ(service::header_value(response.headers, "Concordat-Steps"), "a,b");
     const TransactionScope scope(kept);
     EXPECT_FALSE(JoinedCall::begin("POST", "/debit"));
-    EXPECT_TRUE(JoinedCall::begin("GET", "/price").value().headers().empty());
+    EXPECT_FALSE(JoinedCall::begin("GET", "/price"));
 }
 
 // Purpose: the error for a missing receipt travels to callers, so it must not quote secrets.
@@ -164,7 +165,7 @@ int refusals(Client& client, std::string_view word, const Xid& xid = Xid::random
 
 // Purpose: a transaction that joined work begins would stay after an abort.
 TEST(JoiningTest, a_submission_inside_joined_work_needs_outside) {
-    Client client({.coordinators = {"http://127.0.0.1:1"}, .require_outside = true});
+    Client client({.coordinators = {"http://127.0.0.1:1"}});
     TransactionContext kept;
     joined_answer([&](const HttpRequest&) {
         kept = TransactionContext::current();
@@ -180,31 +181,15 @@ TEST(JoiningTest, a_submission_inside_joined_work_needs_outside) {
     EXPECT_EQ(refusals(client, "would stay"), 0);
 }
 
-// Purpose: a released program that submits inside joined work goes on, with one warning.
-TEST(JoiningTest, a_submission_inside_joined_work_warns_once) {
-    int warnings = 0;
-    log_to([&](const LogLine& line) { warnings += line.event == "outside_missing" ? 1 : 0; });
-    joined_answer([](const HttpRequest&) {
-        Client client({.coordinators = {"http://127.0.0.1:1"}});
-        EXPECT_EQ(refusals(client, "would stay"), 0);
-        return HttpResponse{};
-    });
-    log_to({});
-    EXPECT_EQ(warnings, 1);
-}
-
-// Purpose: set_strict() switches on the rules of the client too.
-TEST(JoiningTest, strict_implies_the_options_of_the_client) {
+// Purpose: a client that relies on set_strict() still follows the runs after a conflict.
+TEST(JoiningTest, strict_reserves_xids_and_cannot_be_turned_off) {
     Client client({.coordinators = {"http://127.0.0.1:1"}});
     const Xid run = Xid::parse("order-17.2").value_or(Xid::random());
     EXPECT_EQ(refusals(client, "is reserved", run), 0);
     set_strict(true);
+    EXPECT_THROW(set_strict(false), std::invalid_argument);
     EXPECT_EQ(refusals(client, "is reserved", run), 4);
-    joined_answer([&client](const HttpRequest&) {
-        EXPECT_EQ(refusals(client, "would stay"), 4);
-        return HttpResponse{};
-    });
-    set_strict(false);
+    wire::all_clients_reserve_xids = false;
 }
 
 // Purpose: a consumer's record waits after an abort only if the callee was unavailable.

@@ -1,3 +1,4 @@
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/src/service/registration.hpp"
 
 #include <concordat/service.hpp>
@@ -160,7 +161,7 @@ TEST_F(DrawnSecrets, a_service_is_unready_while_nodes_answer_without_one) {
     EXPECT_EQ(problem_after(200, R"({"secrets":["a"]})"), "");
 }
 
-TEST(StrictSetting, switches_strict_mode_on_unless_the_program_has_such_a_setting) {
+TEST(StrictSetting, reserves_xids_unless_the_program_has_such_a_setting) {
     const auto becomes_strict = [](const char* flag, std::string* own = nullptr) {
         Service service({.name = "orders",
                          .postgres = {.url = "postgresql:///orders"},
@@ -170,12 +171,9 @@ TEST(StrictSetting, switches_strict_mode_on_unless_the_program_has_such_a_settin
         }
         const std::array arguments{"orders", flag};
         std::jthread([&] { EXPECT_FALSE(service.configure(2, arguments.data())); }).join();
-        const bool was_strict = is_strict();
-        set_strict(false);
-        return was_strict;
+        return wire::all_clients_reserve_xids.exchange(false);
     };
     EXPECT_TRUE(becomes_strict("--strict=True"));
-    EXPECT_FALSE(becomes_strict("--strict=false"));
     std::string own;
     EXPECT_FALSE(becomes_strict("--strict=true", &own));
     EXPECT_EQ(own, "true");

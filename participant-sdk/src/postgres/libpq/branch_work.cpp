@@ -1,7 +1,9 @@
 #include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 
 #include "participant-sdk/base/wire/branch_transaction.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
@@ -315,13 +317,17 @@ LibpqConnection& libpq(Connection& connection) {
 StatementResult run_alone(Connection& connection, const Statement& statement) {
     Rows rows;
     const Command command = into(rows, command_of(statement));
+    const bool may_write = !client::works_for_a_branch();
     const SqlDone done = connection.with_retry([&] {
-        if (!is_about_rows(statement.sql)) { // VACUUM and others cannot run inside a transaction
+        if (may_write && !is_about_rows(statement.sql)) { // VACUUM cannot run inside a transaction
             libpq(connection).queue(command);
             return libpq(connection).send_queue();
         }
-        return libpq(connection).commit_alone(command);
+        return libpq(connection).commit_alone(command, may_write);
     });
+    if (!done && !may_write && done.error().sqlstate == sqlstate::read_only_transaction) {
+        throw std::logic_error(wire::raise_bypass("query()"));
+    }
     if (!done) {
         throw_error(done.error(), statement.sql);
     }
@@ -365,7 +371,8 @@ BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors, PutO
             rest](Connection& connection, const PrepareOrder& order) {
         store::WorkOrder wanted{
             .key = order.key, .payload = order.payload, .is_step = order.is_step};
-        if (const auto step = store::undo_to_run(order, undo != nullptr)) {
+        const client::HandlerScope in_handler;
+        if (const auto step = store::undo_in(order.key, order.payload)) {
             wanted.payload = step->payload;
             wanted.result = step->result;
             return run_work(store::undo_or_refusal(undo), errors, connection, wanted, rest);
@@ -394,6 +401,7 @@ Worked run_second_phase(const PostgresSecondPhase& work, const ErrorSink& errors
         work(branch);
         return vote_yes();
     };
+    const client::HandlerScope in_handler;
     return run_work(with_vote, errors, connection, {.key = key, .payload = payload});
 }
 
@@ -430,6 +438,7 @@ StatementResult PostgresBranch::run(const Statement& statement) const {
 }
 
 VoteCast vote_of(const PostgresWork& work, PostgresBranch& branch) {
+    const client::HandlerScope in_handler;
     const auto act = [&] { return store::checked({}, branch.key(), work(branch)); };
     return postgres::result_of({}, branch.key(), act).vote;
 }

@@ -289,7 +289,7 @@ SqlDone LibpqConnection::end(Ending ending) {
 
 // The renewal costs several times as much as a read by key. So a statement that comes a second time
 // is examined, and from then on runs without it if it only reads.
-SqlDone LibpqConnection::commit_alone(const Command& statement) {
+SqlDone LibpqConnection::commit_alone(const Command& statement, bool may_write) {
     StatementCache& cache = pipeline_.cache();
     if (const std::string* check = may_retry_ ? cache.check_of_read(statement.sql) : nullptr) {
         queue(statement);
@@ -300,7 +300,7 @@ SqlDone LibpqConnection::commit_alone(const Command& statement) {
         }
         return read;
     }
-    begin({{"BEGIN"}});
+    begin({{may_write ? "BEGIN" : "BEGIN READ ONLY"}});
     queue(statement);
     Rows reading;
     const bool examines = may_retry_ && cache.may_only_read(statement.sql);

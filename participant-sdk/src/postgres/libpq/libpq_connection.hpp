@@ -51,7 +51,7 @@ public:
     [[nodiscard]] bool is_alive() { return pipeline_.is_alive(); }
 
     /// Runs a statement about rows in a transaction of its own, and leaves the session as new.
-    [[nodiscard]] SqlDone commit_alone(const Command& statement);
+    [[nodiscard]] SqlDone commit_alone(const Command& statement, bool may_write);
     /// Whether commit_alone() has found that this text only reads.
     [[nodiscard]] bool only_reads(const std::string& sql) {
         return pipeline_.cache().check_of_read(sql) != nullptr;

@@ -19,10 +19,10 @@
 
 #include "participant-sdk/src/mysql/session.hpp"
 
+#include <concordat/joining.hpp>
 #include <concordat/mysql.hpp>
 #include <concordat/mysql_outbox.hpp>
 #include <concordat/participant.hpp>
-#include <concordat/strict.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -96,6 +96,26 @@ void publish(const Json& event, const MysqlBranch& branch) {
     say("published " + *id);
 }
 
+/// Runs the statement through a pool of the application.
+void run_beside(const Json& step) {
+    concordat::MysqlDatabase pool({.url = step.at("url").get<std::string>()});
+    const concordat::MysqlStatement statement{step.at("beside").get<std::string>()};
+    std::optional<concordat::TransactionScope> scope;
+    if (step.contains("outside")) {
+        scope.emplace(concordat::TransactionContext::outside());
+    }
+    const auto check = [](const auto& done) {
+        if (!done) {
+            throw std::runtime_error(done.error().detail);
+        }
+    };
+    if (step.contains("in_transaction")) {
+        check(pool.transaction([&](auto& local) { local.add(statement); }));
+    } else {
+        check(pool.run(statement));
+    }
+}
+
 void run_step(const Json& step, const MysqlBranch& branch) {
     const auto statement = [&step](const char* name) {
         concordat::MysqlStatement made{step.at(name).get<std::string>()};
@@ -127,6 +147,8 @@ void run_step(const Json& step, const MysqlBranch& branch) {
         concordat::fence(branch, "invoices", step["fence"].get<std::uint64_t>());
     } else if (step.contains("publish")) {
         publish(step["publish"], branch);
+    } else if (step.contains("beside")) {
+        run_beside(step);
     } else if (step.contains("later")) {
         throw concordat::TryLater(std::chrono::milliseconds(step["later"].get<long>()));
     } else if (step.contains("show")) {
@@ -233,7 +255,6 @@ int main(int argc, char** argv) {
         return 2;
     }
     const Json settings = Json::parse(argv[1]);
-    concordat::set_strict(settings.value("strict", false));
     const concordat::MysqlOptions options{
         .url = settings.at("url").get<std::string>(),
         .password_file = settings.value("password_file", ""),

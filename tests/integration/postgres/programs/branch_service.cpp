@@ -9,8 +9,8 @@
 // {"publish":
 // {"topic", "key", "payload", "type", "headers", "event_id"}} goes through the outbox; all but the
 // topic may be missing, a text may be
-// {"bytes": [numbers]}, {"size": N} or {"repeat": N, "of": text}, headers are pairs. "strict"
-// calls set_strict(), and "url" a connection of its own, which runs the SQL in "first".
+// {"bytes": [numbers]}, {"size": N} or {"repeat": N, "of": text}, headers are pairs. "url"
+// names a connection of its own, which runs the SQL in "first".
 // It throws what publish() says. In the
 // reservation style `confirm` and `release` hold the steps of the second phase. `result` is what a
 // step of a saga gives; with --undo its undo has a function of its own, which notes it as an item.
@@ -25,7 +25,6 @@
 #include <concordat/outbox.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
-#include <concordat/strict.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -80,7 +79,6 @@ void publish(const Json& step, concordat::PostgresBranch& branch) {
         message.headers.emplace_back(text_of(header.at(0)), text_of(header.at(1)));
     }
     message.event_id = step.value("event_id", "");
-    concordat::set_strict(step.value("strict", false));
     const auto send = concordat::outbox::publish;
     const auto send_apart = [&] {
         pqxx::connection connection(step["url"].get<std::string>());
@@ -216,7 +214,6 @@ struct Arguments {
     std::string prefix = "concordat";
     std::string release_when_begun; ///< "true", or nothing
     std::string undo;               ///< the same
-    std::string strict;             ///< the same
     std::uint16_t port = 0;
     std::int64_t interval_ms = 100'000;
     std::int64_t grace_ms = 100'000;
@@ -241,7 +238,6 @@ Arguments read_arguments(int argc, char** argv) {
     app.add_option("--prefix", arguments.prefix);
     app.add_option("--release-when-begun", arguments.release_when_begun);
     app.add_option("--undo", arguments.undo);
-    app.add_option("--strict", arguments.strict);
     app.add_option("--port", arguments.port);
     app.add_option("--interval-ms", arguments.interval_ms);
     app.add_option("--grace-ms", arguments.grace_ms);
@@ -316,7 +312,6 @@ int main(int argc, char** argv) {
             return 1;
         }
     }
-    concordat::set_strict(!arguments.strict.empty());
     auto resource = open_resource(arguments);
     if (!resource) {
         fmt::print(stderr, "{}\n", resource.error().detail);

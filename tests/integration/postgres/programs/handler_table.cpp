@@ -452,9 +452,22 @@ int main(int argc, char** argv) {
         const auto result = service->query({words.at(0), {words.begin() + 1, words.end()}});
         return {.status = 200, .body = Json{{"cells", first_column(result)}}.dump()};
     };
+    // The names "query SQL" and "outside SQL" run a statement through the service's pool.
+    const auto work = [&service](Branch& branch, const std::string& name) {
+        const bool is_outside = name.starts_with("outside ");
+        if (!service || (!is_outside && !name.starts_with("query "))) {
+            return handle(branch, name);
+        }
+        std::optional<concordat::TransactionScope> scope;
+        if (is_outside) {
+            scope.emplace(concordat::TransactionContext::outside());
+        }
+        service->query({name.substr(name.find(' ') + 1)});
+        return concordat::vote_no("it has run");
+    };
     return service
         .emplace(concordat::ServiceOptions{
-            .name = "table", .tables = tables, .server = {.service = route}, .strict = true})
-        .work(concordat::typed(handle), concordat::typed(handle))
+            .name = "table", .tables = tables, .server = {.service = route}})
+        .work(concordat::typed(work), concordat::typed(handle))
         .run(argc, argv);
 }

@@ -55,6 +55,6 @@ int main(int argc, char** argv) {
                         : HttpResponse{.status = 404};
          }}});
     service.setting("partner", partner, "base URL of the other bank");
-    service.join("POST /credit", credit);
+    service.join({.pattern = "POST /credit", .handler = credit, .required = true});
     return service.run(argc, argv);
 }

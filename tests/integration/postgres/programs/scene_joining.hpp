@@ -27,8 +27,8 @@ public:
 
     JoinedScenes(const Json& settings, const std::shared_ptr<Resource>& resource, Act act)
         : act_(std::move(act)),
+          coordinators_(coordinators_in(settings)),
           is_on_mysql_(dynamic_cast<MysqlResource*>(resource.get()) != nullptr) {
-        set_strict(settings.value("strict", false));
         const auto on_postgres = [this](const PostgresBranch& branch, const HttpRequest& request) {
             return answer(&branch, request);
         };
@@ -48,7 +48,7 @@ public:
             .groups = groups_in(settings),
             .instance_url = settings.value("instance_url", ""),
             .secret_file = settings.value("secret_file", "")};
-        const ClientOptions client{.coordinators = coordinators_in(settings),
+        const ClientOptions client{.coordinators = coordinators_,
                                    .token_file = settings.value("token_file", "")};
         joining_ = Joining::open(settings.at("participant"), client, resource, options).value();
         const std::lock_guard lock(stores_mutex_);
@@ -69,6 +69,11 @@ public:
             response = serve_unlisted(request);
         }
         return response;
+    }
+    /// For a participant's function.
+    void act_in_function(Branch branch, const Json& action) {
+        Run run{branch};
+        act(run, action);
     }
     void drain(std::chrono::seconds patience) { joining_->drain(patience); }
 
@@ -154,6 +159,8 @@ private:
         } else if (name == "outside") {
             const TransactionScope scope(TransactionContext::outside());
             act_all(run, rest);
+        } else if (name == "submit") {
+            submit(action.at(1));
         } else if (name == "transaction") {
             Run inner;
             run.body["value"] = transaction(inner, rest, run.branch != Branch(), {}).value();
@@ -165,6 +172,14 @@ private:
             detach(rest);
         } else {
             act_(run.branch, action);
+        }
+    }
+
+    void submit(const std::string& xid) const {
+        const auto done = Client({.coordinators = coordinators_})
+                              .submit({.xid = Xid::of(xid), .branches = {{"peer", "{}"}}});
+        if (!done) {
+            throw std::runtime_error(done.error().detail);
         }
     }
 
@@ -200,6 +215,7 @@ private:
     static inline std::mutex stores_mutex_;
     static inline std::map<std::string, JoinedScenes*> stores_;
     const Act act_;
+    const std::vector<std::string> coordinators_;
     const bool is_on_mysql_;
     std::unique_ptr<Joining> joining_;
     std::mutex mutex_;

@@ -132,6 +132,7 @@ private:
 
 Submission submission_of(const Json& call) {
     Submission submission{.conflict_retries = call.value("conflict_retries", 0U)};
+    call.value("metadata", Json::object()).get_to(submission.metadata);
     for (const Json& one : call.value("branches", Json())) {
         submission.branches.push_back(branch(one.at("participant"), one.at("payload")));
     }
@@ -234,7 +235,7 @@ private:
             return called_participant.ends_with("-typed") ? typed(price<PostgresBranch>)(branch)
                                                           : work(branch, "do");
         };
-        prepared_ = value_of(PostgresResource::open({.url = url_}, any_work));
+        prepared_ = value_of(PostgresResource::open({.url = url_}, any_work, list("do")));
         return std::make_shared<BothStyles>(
             prepared_,
             value_of(ReservationResource::open({.url = url_}, {.reserve = list("reserve"),
@@ -258,10 +259,10 @@ private:
                                                          .lock_timeout = std::chrono::minutes(4),
                                                          .answer_timeout = {}});
         if (has_xa) {
-            prepared_ = value_of(MysqlResource::open({.url = url_}, any_work));
+            prepared_ = value_of(MysqlResource::open({.url = url_}, any_work, list("do")));
         } else {
-            prepared_ =
-                value_of(MysqlReservationResource::open({.url = url_}, {.reserve = any_work}));
+            prepared_ = value_of(MysqlReservationResource::open(
+                {.url = url_}, {.reserve = any_work, .undo = list("do")}));
         }
         return std::make_shared<BothStyles>(
             prepared_,
@@ -316,6 +317,8 @@ private:
             const std::string note = "INSERT INTO note VALUES ('" + action.at(1).get<std::string>();
             branch.after_commit([this, note] { run_apart(note + ":commit')"); });
             branch.after_abort([this, note] { run_apart(note + ":abort')"); });
+        } else if (name == "call" || name == "outside" || name == "submit") {
+            joined_->act_in_function(&branch, action);
         } else if (name == "conflict") {
             throw Conflict();
         } else if (name == "later") {
@@ -337,6 +340,7 @@ private:
         if (name == "insert") {
             branch.add({"INSERT INTO item (id) VALUES (?)", {action.at(1).get<std::string>()}});
         } else if (action.back() == "KILL CONNECTION_ID()") { // a branch refuses to send it
+            const TransactionScope scope(TransactionContext::outside());
             run_apart("KILL " + branch.run({"SELECT CONNECTION_ID()"}).rows[0][0].value_or(""));
             static_cast<void>(branch.run({"SELECT 1"}));
         } else {

@@ -2,7 +2,7 @@
 //
 //   inbox_worker --bootstrap B --url URL --topic T... [--consumer NAME] [--fail-value V]
 //                [--fail-times N] [--no-retry] [--dead-letter TOPIC] [--attempts N] [--batch N]
-//                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--strict] [--swallow]
+//                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--swallow]
 //                [--takes-no-events] [--instance ID] [--group NAME] [--property NAME=VALUE]...
 //                [--id-is-key] [--metrics-port PORT] [--obey]
 //
@@ -194,7 +194,6 @@ int main(int argc, char** argv) {
     app.add_option("--topic", options.topics)->required();
     app.add_option("--consumer", options.consumer);
     add_plan(app, plan);
-    app.add_flag("--strict", options.strict);
     app.add_flag_callback("--park",
                           [&] { options.on_failure = concordat::inbox::OnFailure::park; });
     app.add_option("--password-file", options.password_file);
