@@ -330,7 +330,8 @@ class Consumer(_Consumer, Generic[Tx]):
 
     config: the settings of confluent-kafka. `auto.offset.reset` is `earliest` by default.
     name: the consumer in the inbox. The default is `group.id`.
-    max_attempts: how often the handler may fail before its record is parked. None never parks a record.
+    max_attempts: how often the handler may fail before its record is parked, and later ones overtake it. By default
+        a failing record is repeated, and blocks its partition.
     keep_days: see `Events`.
     id_of: returns the id of a record, in place of its header. With an empty id, its position identifies the record.
     """
@@ -341,7 +342,7 @@ class Consumer(_Consumer, Generic[Tx]):
         config: Mapping[str, Any],
         *,
         name: str | None = None,
-        max_attempts: int | None = 10,
+        max_attempts: int | None = None,
         keep_days: int = KEEP_DAYS,
         id_of: Callable[[Message], bytes | str | None] | None = None,
     ) -> None:
@@ -365,7 +366,7 @@ class AsyncConsumer(_Consumer, Generic[Tx]):
         config: Mapping[str, Any],
         *,
         name: str | None = None,
-        max_attempts: int | None = 10,
+        max_attempts: int | None = None,
         keep_days: int = KEEP_DAYS,
         id_of: Callable[[Message], bytes | str | None] | None = None,
     ) -> None:
