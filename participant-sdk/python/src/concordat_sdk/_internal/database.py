@@ -129,7 +129,7 @@ class Database(ABC):
     def __init__(self, store: Adapter, connections: DecisionConnections, settings: Settings) -> None:
         self.store = store
         self.info: SchemaInfo | None = None
-        self.awaits_repair = False  # a migration or a grant would change `info`
+        self.awaits_repair = False  # a migration, a grant or a new standby would change `info`
         self._connections = connections
         self._settings = settings
         self._identity = Identity(self._identify)
