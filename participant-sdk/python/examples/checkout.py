@@ -5,7 +5,7 @@ import sys
 
 from concordat_sdk import Aborted, Client, OutcomeUnknown
 
-transactions = Client(os.environ["CONCORDAT_COORDINATORS"].split(","), strict=True)
+transactions = Client(os.environ["CONCORDAT_COORDINATORS"].split(","))
 xid, sku, quantity = sys.argv[1], sys.argv[2], int(sys.argv[3])
 try:
     transactions.submit(

@@ -19,7 +19,6 @@ service = AsyncParticipants(
     url=os.environ.get("SERVICE_URL"),
     instance_url=os.environ.get("INSTANCE_URL"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
-    strict=True,
     batches=True,
 )
 
@@ -33,7 +32,7 @@ async def lifespan(app: FastAPI) -> AsyncIterator[None]:
 
 
 app: FastAPI = FastAPI(lifespan=lifespan)
-app.add_middleware(JoiningMiddleware, service=service, joins=["POST /orders/{order}"])
+app.add_middleware(JoiningMiddleware, service=service, required=["POST /orders/{order}"])
 
 
 @app.post("/orders/{order}")
@@ -42,7 +41,7 @@ async def place(order: str, quantity: int) -> None:
         await connection.execute("INSERT INTO orders VALUES ($1, $2)", order, quantity)
 
 
-stock = instrument(httpx.AsyncClient(base_url=os.environ["STOCK_URL"], timeout=15), strict=True)
+stock = instrument(httpx.AsyncClient(base_url=os.environ["STOCK_URL"], timeout=15))
 
 
 @app.post("/purchases/{order}")

@@ -28,7 +28,6 @@ service = Participants(
     url=os.environ.get("CONCORDAT_URL", f"http://127.0.0.1:{os.environ['PORT']}"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
     token_file=os.environ.get("CONCORDAT_TOKEN_FILE"),
-    strict=True,
     batches=True,
 )
 

@@ -16,10 +16,9 @@ service = AsyncParticipants(
     AsyncpgStore(lambda: app.state.pool),
     coordinators=coordinators,
     url=os.environ.get("SERVICE_URL"),
-    strict=True,
     batches=True,
 )
-transactions = AsyncClient(coordinators, reserve_retry_xids=True, strict=True)
+transactions = AsyncClient(coordinators)
 
 
 class Order(BaseModel):

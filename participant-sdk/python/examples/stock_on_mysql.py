@@ -35,7 +35,6 @@ service = Participants(
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=f"http://127.0.0.1:{port}",
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
-    strict=True,
     batches=True,
 )
 

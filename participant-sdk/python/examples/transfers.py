@@ -19,7 +19,6 @@ service = Participants(
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=f"http://127.0.0.1:{port}",
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
-    strict=True,
 )
 
 
@@ -30,8 +29,8 @@ def book(connection: Connection, account: str, amount: int) -> None:
 
 
 app = Flask(__name__)
-init_app(app, service, joins=["POST /credit"])
-http = instrument(requests.Session(), strict=True)
+init_app(app, service, required=["POST /credit"])
+http = instrument(requests.Session())
 
 
 @app.post("/credit")  # the callee

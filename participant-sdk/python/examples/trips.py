@@ -19,6 +19,6 @@ async def trip(saga: AsyncSaga, order: dict[str, Any]) -> Any:
         return await saga.step("flights", {"at": "night"}, compensation=SAME_PAYLOAD)
 
 
-client = AsyncClient(os.environ["CONCORDAT_COORDINATORS"].split(","), strict=True)
+client = AsyncClient(os.environ["CONCORDAT_COORDINATORS"].split(","))
 app = FastAPI()
 app.include_router(Program(client, trip, os.environ["CONCORDAT_SECRET"]).router)

@@ -27,7 +27,7 @@ from support import INSERT, ORDER, engine_of, orders_on, rows, send
 
 def test_an_ordinary_transaction_publishes(url, database):
     engine = engine_of(url, poolclass=sa.NullPool)
-    events = Events(SQLAlchemyStore(engine), strict=True)
+    events = Events(SQLAlchemyStore(engine))
     with Session(engine) as session, session.begin():
         events.publish(session, "orders", ORDER, key="A-1", type="order.placed")
     with Session(engine) as session:
@@ -37,7 +37,7 @@ def test_an_ordinary_transaction_publishes(url, database):
 
 
 def test_a_function_publishes_with_its_commit(url, database):
-    service = Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)), strict=True)
+    service = Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)))
 
     @service.on("orders")
     def place(_session, order):

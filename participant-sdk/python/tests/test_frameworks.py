@@ -159,6 +159,23 @@ def test_the_system_check_warns_if_no_database_can_take_part(url: str, monkeypat
     assert [warning.id for warning in apps.check_settings()] == ["concordat.W001"]
 
 
+def test_django_rejects_wrong_settings(url: str) -> None:
+    django_store(url)
+    import concordat_sdk.django
+    from concordat_sdk.django import apps, service
+    from django.core.exceptions import ImproperlyConfigured
+    from django.test import override_settings
+
+    with override_settings(CONCORDAT={"strict": False}), pytest.raises(ImproperlyConfigured, match="turned off"):
+        service._default_service.__wrapped__()
+    for listed in ("second", ["third"]):
+        with (
+            override_settings(CONCORDAT_OUTSIDE_DATABASES=listed),
+            pytest.raises(ImproperlyConfigured, match="list of"),
+        ):
+            apps.ConcordatConfig("concordat_sdk.django", concordat_sdk.django).ready()
+
+
 def test_django_warns_of_settings_that_are_nearly_right(url: str, caplog: pytest.LogCaptureFixture) -> None:
     django_store(url)
     import concordat_sdk.django

@@ -260,7 +260,7 @@ def test_a_setting_in_a_pipeline_reaches_no_further_request(url, database, secre
     def work():
         with service.local_transaction() as connection, connection.pipeline():
             connection.execute("SET LOCAL app.tenant = 'north'")
-        take(service)
+            connection.execute("INSERT INTO orders VALUES ('first', 1)")
 
     with JoinedRehearsal(service) as rehearsal:
         client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()

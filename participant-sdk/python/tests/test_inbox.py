@@ -74,9 +74,7 @@ class Shop:
         self.wait = lambda value: (runner.run if kind.is_async else run)(resolved(value))
         self.app = kind(name, server.url("shop"))
         self.wait(getattr(self.app, "pool", None))
-        self.lenient, self.strict = (
-            (AsyncEvents if kind.is_async else Events)(self.app.store, strict=strict) for strict in (False, True)
-        )
+        self.events = (AsyncEvents if kind.is_async else Events)(self.app.store)
         self.sql("DELETE FROM item")
         checks.warned.clear()
         doubts.logged.clear()
@@ -100,15 +98,15 @@ class Shop:
 
     def once(self, record, *statements, events=None, swallows=False):
         return self.wait(
-            (events or self.strict).once(self.consumer, record, self.effect(*statements, swallows=swallows))
+            (events or self.events).once(self.consumer, record, self.effect(*statements, swallows=swallows))
         )
 
     def publish(self, *arguments, events=None, **options):
         """Returns the id, the key and the payload in the outbox."""
 
         async def write():
-            async with self.lenient._store.transaction() as tx:
-                return await resolved((events or self.lenient).publish(tx, *arguments, **options))
+            async with self.events._store.transaction() as tx:
+                return await resolved((events or self.events).publish(tx, *arguments, **options))
 
         return self.stored(self.wait(write()))
 
@@ -165,14 +163,13 @@ def test_the_vectors_of_once(shop):
 
 
 @on_both_servers
-def test_bare_values_are_sent_as_before(shop, caplog):
+def test_bare_values_are_sent_and_flawed_events_refused(shop):
     for value, sent in ((None, b"null"), ("a", b'"a"'), ({"ü": 1}, b'{"\\u00fc": 1}'), (b"\xff\0", b"\xff\0")):
-        assert shop.publish("order", value, key=7, headers={"id": "7"})[1:] == (b"7", sent)
-    shop.publish("order", b"a" * 999_500)
-    assert [caplog.text.count(words) for words in ("reserved header id", "max_payload_bytes")] == [1, 1]
-    for events, size in ((shop.lenient, 999_501), (shop.strict, 900_001)):
-        with pytest.raises(ValueError, match="max_payload_bytes"):
-            shop.publish("order", b"a" * size, events=events)
+        assert shop.publish("order", value, key=7)[1:] == (b"7", sent)
+    with pytest.raises(ValueError, match="reserved header id"):
+        shop.publish("order", "a", headers={"id": "7"})
+    with pytest.raises(ValueError, match="max_payload_bytes"):
+        shop.publish("order", b"a" * 900_001)
     shop.publish("order", Payload.bytes(b"a" * 1_000_001), events=Events(shop.app.store, max_payload_bytes=1_000_001))
 
 
@@ -194,8 +191,7 @@ def test_autocommit_is_refused(shop, caplog):
     assert shop.once(record_at(0), insert("a"))
     with engine.connect() as connection:
         with pytest.raises(ValueError, match="autocommit"):
-            Events(store).publish(connection, "order", Payload.json(1))
-        Events(store).publish(connection, "order", 1)
+            Events(store).publish(connection, "order", 1)
         assert "autocommit" in caplog.text
         connection.exec_driver_sql("BEGIN")
         Events(store).publish(connection, "order", Payload.json(1))
@@ -211,7 +207,7 @@ def test_a_caught_error_leaves_nothing_in_the_callers_transaction(shop):
             store.transaction, store.has_outer_transaction = lambda: contextlib.nullcontext(outer), lambda: True
         with pytest.raises(Exception, match=r"(?i)duplicate"):
             shop.once(record_at(0), insert("a"), insert("a"))
-        assert shop.strict.once(shop.consumer, record_at(0), lambda *_: shop.once(record_at(1), insert("b")))
+        assert shop.events.once(shop.consumer, record_at(0), lambda *_: shop.once(record_at(1), insert("b")))
     assert shop.sql("SELECT id FROM item") == [("b",)]
 
 
@@ -226,11 +222,11 @@ def test_a_swallowed_error_is_no_success(shop):
 def test_an_unknown_record_is_reported(shop, caplog):
     columns = f"consumer, topic, {'part' if shop.is_mysql else 'partition'}, next_offset, newest_ms, updated_at"
     shop.sql(f"INSERT INTO concordat_inbox_position ({columns}) VALUES ('{shop.consumer}', 'order', 0, 9, 0, now())")
-    with pytest.raises(UnknownRecord, match=r"offset 3 of order\[0\].*concordat inbox settle"):
-        shop.once(record_at(3))
-    assert [shop.once(record_at(offset), events=shop.lenient) for offset in (3, 4)] == [False, False]
+    for offset in (3, 4):
+        with pytest.raises(UnknownRecord, match=rf"offset {offset} of order\[0\].*concordat inbox settle"):
+            shop.once(record_at(offset))
     assert caplog.text.count("concordat inbox settle") == 1
-    assert 'result="unknown"} 2' in shop.lenient.metrics()
+    assert 'result="unknown"} 2' in shop.events.metrics()
 
 
 @on_both_servers
@@ -258,7 +254,7 @@ def test_old_privileges_are_refused_until_the_grant(shop):
 
 
 def start_cursor(shop, id_of=None, first=0):
-    state = ConsumerState(shop.strict._inbox, shop.consumer, 1, id_of)
+    state = ConsumerState(shop.events._inbox, shop.consumer, 1, id_of)
     cursor = Cursor(state, "order", 0)
     shop.wait(cursor.locate(0, None, (first, 9)))
     return cursor, state
@@ -364,7 +360,7 @@ def test_a_parked_record_is_applied_from_its_row(shop):
     assert shop.wait(cursor.store_error(OSError("a fetch has failed")))
     shop.sql("UPDATE concordat_inbox_state SET failing_since = '2020-01-01' WHERE error_offset = 4")
     shop.wait(state.maintain())
-    gauges = dict(re.findall(r'concordat_inbox_(\w+){consumer="\w+"} (\d+)', shop.strict.metrics()))
+    gauges = dict(re.findall(r'concordat_inbox_(\w+){consumer="\w+"} (\d+)', shop.events.metrics()))
     assert (gauges["parked_records"], gauges["lost_offsets"], int(gauges["blocked_seconds"]) > 0) == ("1", "3", True)
 
     for calls in (2, 3):
@@ -387,7 +383,7 @@ def test_a_consumer_can_choose_its_ids(shop, caplog):
             message = message_at(cursor.offset, value=value, headers=[("id", b"7"), ("ce_id", b"7")])
             shop.wait(cursor.take(message, handler))
         assert b"".join(call.args[1].value() for call in handler.call_args_list) == applied
-    assert re.findall(r"id_conflicts_total{.*} (\d+)", shop.strict.metrics()) == ["2"]
+    assert re.findall(r"id_conflicts_total{.*} (\d+)", shop.events.metrics()) == ["2"]
     assert caplog.text.count("id_of") == 1
 
 

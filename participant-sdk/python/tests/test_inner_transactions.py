@@ -16,6 +16,7 @@ from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal, Rehearsal
 from django.core import mail
+from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import request_finished
 from django.db import OperationalError, connections, models, router, transaction
 from django.http import HttpResponse
@@ -89,22 +90,30 @@ def test_a_write_on_the_drivers_own_connection_waits_for_the_outcome(engine, dat
         with engine.connect() as connection:
             assert (connection.scalar(sa.text("SELECT count(*) FROM orders")), rows(database)) == (1, [])
 
-    commit_joined(Participants(SQLAlchemyStore(engine), name="orders", strict=True), handler)
+    commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
     assert rows(database) == [("a", 1)]
 
 
-def test_another_connection_of_a_function_still_commits_by_itself(engine, database):
+def test_another_connection_of_a_function_cannot_write(engine, database):
     def place(_session, _order):
         with engine.begin() as connection:
             connection.exec_driver_sql(ADD)
         raise Refused("no")
 
-    for strict, reason, kept in ((True, "bypass: ", []), (False, "no", [("a", 1)])):
-        service = Participants(SQLAlchemyStore(engine), name="shop", strict=strict)
-        service.on("orders")(place)
-        with pytest.raises(Refused, match=reason):
-            Rehearsal(service).step("orders", ORDER)
-        assert (rows(database), 'concordat_doubts_total{kind="bypass"} 1' in service.metrics()) == (kept, True)
+    service = Participants(SQLAlchemyStore(engine), name="shop")
+    service.on("orders")(place)
+    with pytest.raises(Refused, match="bypass: "):
+        Rehearsal(service).step("orders", ORDER)
+    assert (rows(database), 'concordat_doubts_total{kind="bypass"} 1' in service.metrics()) == ([], True)
+
+
+def test_a_notification_is_not_lost_in_silence(url, database):
+    def handler():
+        with service.local_transaction() as connection:
+            connection.execute("NOTIFY orders")
+
+    response = commit_joined(service := orders_on(url, name="orders"), handler)
+    assert (response.status_code, "send NOTIFY in a commit hook" in response.text) == (409, True), response.text
 
 
 def test_the_size_of_a_result_counts_utf8(url):
@@ -116,7 +125,7 @@ def test_the_size_of_a_result_counts_utf8(url):
 
 
 def test_psycopg_copies_streams_and_pipelines(url, database):
-    service, seen = Participants(PsycopgStore(lambda: psycopg.connect(url)), name="orders", strict=True), []
+    service, seen = Participants(PsycopgStore(lambda: psycopg.connect(url)), name="orders"), []
 
     def handler():
         with service.local_transaction() as connection, connection.cursor() as cursor:
@@ -138,7 +147,7 @@ def test_psycopg_copies_streams_and_pipelines(url, database):
 def test_asyncpg_copies_prepares_and_iterates(url, database):
     async def main():
         async with asyncpg.create_pool(url, min_size=1) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool), name="orders", strict=True)
+            service = AsyncParticipants(AsyncpgStore(pool), name="orders")
             async with AsyncJoinedRehearsal(service), service.transaction(isolation="serializable") as connection:
                 await connection.copy_records_to_table("orders", records=[("a", 1), ("b", 2)])
                 async with connection.transaction():
@@ -163,6 +172,7 @@ def test_a_read_only_transaction_cannot_write(engine, database):
     [
         ("SELECT set_config('app.tenant', 'north', 1 = 1)", "app.tenant"),
         ("DO $$ BEGIN EXECUTE format('SET LOCAL app.%s = 1', 'tenant'); END $$", "with a computed name"),
+        ("DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.tenant = 1'; END $$", "with a computed name"),
     ],
 )
 def test_a_setting_that_may_be_local_is_a_doubt(url, database, setting, name):
@@ -171,7 +181,7 @@ def test_a_setting_that_may_be_local_is_a_doubt(url, database, setting, name):
             with service.local_transaction() as connection:
                 connection.execute(statement)
 
-    service = orders_on(url, name="orders", strict=True)
+    service = orders_on(url, name="orders")
     assert commit_joined(service, handler).json()["detail"].startswith(f"unclear-setting: the setting {name}")
 
 
@@ -208,7 +218,7 @@ def test_the_level_of_the_session_holds_for_later_transactions(engine, choice):
             connection.commit()
             levels.append(connection.scalar(sa.text("SELECT current_setting('transaction_isolation')")))
 
-    commit_joined(Participants(SQLAlchemyStore(engine), name="orders", strict=True), handler)
+    commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
     assert levels == ["serializable"]
 
 
@@ -250,14 +260,15 @@ def test_an_error_that_would_undo_another_transaction_fails_the_work(engine, dat
     """The outer transaction only locks, because a rollback of its writes would fail the work by itself."""
 
     def handler():
-        with engine.connect() as outer:
-            outer.exec_driver_sql("SELECT * FROM orders FOR UPDATE")
+        with service.transaction() as outer:  # only such a block admits other transactions
+            outer.execute(sa.text("SELECT * FROM orders FOR UPDATE"))
             with engine.begin() as other:
                 other.exec_driver_sql(ADD)
             with pytest.raises(sa.exc.DataError):
-                outer.exec_driver_sql("SELECT 1 / 0")
+                outer.execute(sa.text("SELECT 1 / 0"))
+            outer.rollback()
 
-    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
+    response = commit_joined(service := Participants(SQLAlchemyStore(engine), name="orders"), handler)
     assert (response.status_code, rows(database)) == (409, [])
     assert "division by zero" in response.text
 
@@ -306,7 +317,7 @@ def test_a_view_iterates_while_it_commits(site, database):
             with transaction.atomic(durable=True):
                 site.orders.filter(id=order.id).update(quantity=2)
 
-    site.post(view, strict=True)
+    site.post(view)
     assert [quantity for _, quantity in rows(database)] == [2, 2, 2]
 
 
@@ -323,10 +334,9 @@ def test_a_view_that_leaves_a_write_uncommitted_fails(site, database):
     assert b"changes that are not committed" in response.content
 
 
-def test_only_strict_demands_atomic_for_select_for_update(site):
-    assert site.post(lambda: list(site.orders.select_for_update())).status_code == 200
+def test_select_for_update_needs_atomic_as_it_does_alone(site):
     with pytest.raises(transaction.TransactionManagementError):
-        site.post(lambda: list(site.orders.select_for_update()), strict=True)
+        site.post(lambda: list(site.orders.select_for_update()))
 
 
 def test_commit_hooks_have_the_tenant(site, monkeypatch):
@@ -364,7 +374,7 @@ def test_a_write_on_another_thread_is_a_bypass(site, database):
         (thread := threading.Thread(target=contextvars.copy_context().run, args=(write,))).start()
         thread.join()
 
-    assert (b"bypass: " in site.post(view, strict=True).content, rows(database)) == (True, [])
+    assert (b"bypass: " in site.post(view).content, rows(database)) == (True, [])
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["same server", "other server"])
@@ -373,8 +383,25 @@ def test_a_replica_that_misses_the_requests_writes_is_a_doubt(site, monkeypatch,
     monkeypatch.setattr(router, "routers", [type("Router", (), {"db_for_read": lambda *_, **__: "second"})()])
     site.post(lambda: (site.orders.count(), site.orders.create(id="a")))
     assert "unseen-write" not in site.metrics
-    site.post(lambda: (site.orders.create(id="b"), site.orders.count()))
+    refusal = site.post(lambda: (site.orders.create(id="b"), site.orders.count())).content
+    assert b"list 'second' in CONCORDAT_OUTSIDE_DATABASES" in refusal
     assert 'concordat_doubts_total{kind="unseen-write"} 1' in site.metrics
+    with override_settings(CONCORDAT_OUTSIDE_DATABASES=["second"]):
+        assert site.post(lambda: (site.orders.create(id="b"), site.orders.count())).status_code == 200
+
+
+def test_a_listed_database_is_outside_the_transaction(site, database):
+    def view():
+        site.orders.create(id="a")
+        site.orders.using("second").create(id="audit")
+        assert rows(database) == [("audit", 1)]
+
+    refusal = site.post(view).content
+    assert (b"list 'second' in CONCORDAT_OUTSIDE_DATABASES" in refusal, rows(database)) == (True, [])
+    with override_settings(CONCORDAT_OUTSIDE_DATABASES=["second"]):
+        assert (site.post(view).status_code, rows(database)) == (200, [("a", 1), ("audit", 1)])
+    with override_settings(CONCORDAT_OUTSIDE_DATABASES=["default"]), pytest.raises(ImproperlyConfigured, match="joins"):
+        site.post(view)
 
 
 @pytest.mark.timeout(60)

@@ -10,8 +10,24 @@ import httpx
 import psycopg
 import pytest
 import requests
-from concordat_sdk import Aborted, AsyncClient, Client, NotBegun, NoTransaction, current_xid, outside, wsgi
-from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
+from concordat_sdk import (
+    Aborted,
+    AsyncClient,
+    Client,
+    Doubt,
+    Events,
+    Group,
+    Groups,
+    NotBegun,
+    NoTransaction,
+    Refused,
+    current_branch,
+    current_xid,
+    outside,
+    wsgi,
+)
+from concordat_sdk.psycopg import PsycopgStore
+from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal, Rehearsal
 from fastapi import Response
 from fastapi.exceptions import RequestValidationError
 from stack import wait_until
@@ -91,10 +107,12 @@ def test_a_redirect_shows_the_transaction_to_no_other_origin(http, node):
     client = Client([node.url], name="shop")
     with Node() as other, JoinedRehearsal(client):
         answer_with(node, 307, f"Location: {other.url}/")
-        with client.transaction() as xid:
+        with pytest.raises(Doubt, match="no-receipt.*another origin"), client.transaction() as xid:
             http.get(node.url)
         with pytest.raises(NoTransaction, match="another origin"), client.transaction():
             http.post(node.url)
+        with outside():
+            http.get(node.url)
     assert node.requests[0].headers["Concordat-Transaction"] == xid
     assert ["concordat" in str(one.headers).lower() for one in other.requests] == [False]
 
@@ -115,10 +133,40 @@ def test_a_service_without_a_database_passes_receipts_and_traces_on(http, node):
     assert [node.requests[0].headers[name] for name in headers] == ["x", "shop,gateway", TRACE]
 
 
-def test_a_handler_that_ignores_the_connection_is_reported(url, caplog):
-    with JoinedRehearsal(service := orders_on(url, name="orders")) as rehearsal:
-        post_through(lambda _, start: start("200 OK", []) and [], service, rehearsal.headers)
-    assert "has not used local_transaction()" in caplog.text
+def test_an_endpoint_must_use_its_transaction_or_call_a_service(url, database, http, node):
+    def post(work, status="200 OK"):
+        def app(_environ, start_response):
+            work()
+            start_response(status, [])
+            return []
+
+        with JoinedRehearsal(service := orders_on(url, name="orders")) as rehearsal:
+            return post_through(app, service, rehearsal.headers)
+
+    answer_with(node, 200)
+    refusal = post(lambda: None)
+    assert (refusal.status_code, "open service.local_transaction()" in refusal.text) == (409, True)
+    assert post(lambda: None, "302 Found").status_code == 302
+    for work in (
+        lambda: http.post(node.url),
+        lambda: http.get(node.url),
+        lambda: outside()(http.post)(node.url),
+        lambda: current_branch().publish("orders", "a"),
+        lambda: current_branch().after_commit(print),
+    ):
+        assert post(work).status_code == 200
+
+
+def test_only_a_handler_sends_a_get_without_a_transaction(url, http, node):
+    service = orders_on(url)
+    service.on("call")(lambda _connection, method: http.request(method, node.url).status_code)
+    answer_with(node, 200)
+    assert Rehearsal(service).step("call", "GET").result == 200
+    with pytest.raises(Refused, match="would commit by itself"):
+        Rehearsal(service).step("call", "POST")
+    with pytest.raises(NoTransaction, match=r"concordat_sdk\.outside"):
+        http.get(node.url)
+    assert ["concordat" in str(one.headers).lower() for one in node.requests] == [False]
 
 
 def test_parts_wait_for_a_place_up_to_their_limit(url):
@@ -156,21 +204,46 @@ def test_old_functions_name_the_remedy(empty_url):
             pytest.fail("the block has run")
 
 
-def test_a_submission_inside_joined_work_needs_outside(url, node, caplog):
+def test_a_new_transaction_inside_work_needs_outside(url, node):
     node.answers = [(200, {"outcome": "committed"})]
-    strict = Client([node.url], require_outside=True)
-    with JoinedRehearsal(service := orders_on(url, name="orders")), service.transaction():
-        for begin in (strict.submit, strict.start, lambda xid: strict.saga(xid, print)):
+    client, service = Client([node.url]), orders_on(url, name="orders")
+
+    @service.on("nests")
+    def nest(*_):
+        for begin in (client.submit, client.start, lambda xid: client.saga(xid, print)):
             with pytest.raises(NotBegun, match="outside"):
                 begin("inner")
+        if not current_xid():
+            with pytest.raises(NotBegun, match="outside"), client.transaction():
+                pytest.fail("the block has run")
         with outside():
-            strict.submit("intended")
-        Client([node.url]).submit("warned")
-    assert (len(node.requests), caplog.text.count("would stay")) == (2, 1)
+            client.submit("intended")
+        current_branch().after_commit(lambda: client.submit("hook"))
+
+    with JoinedRehearsal(service), service.transaction():
+        nest()
+    Rehearsal(service).step("nests", None)
+    assert [one.path.rpartition("/")[2] for one in node.requests] == ["intended", "hook"] * 2
+
+
+def test_no_switch_turns_the_checks_off(url, node):
+    for create in (
+        lambda on: orders_on(url, strict=on),
+        lambda on: Client([node.url], strict=on),
+        lambda on: AsyncClient([node.url], require_outside=on),
+        lambda on: Groups([Group("a", [node.url])], strict=on),
+        lambda on: Events(PsycopgStore(psycopg.connect), strict=on),
+        lambda on: concordat_sdk.requests.instrument(requests.Session(), strict=on),
+        lambda on: concordat_sdk.httpx.instrument(httpx.Client(transport=httpx.MockTransport(print)), strict=on),
+    ):
+        create(True)
+        with pytest.raises(ValueError, match=r"cannot be turned off.*concordat_sdk\.outside"):
+            create(False)
 
 
 def test_strict_reserves_the_xids_of_retries(node):
     node.answers = [(200, {"outcome": "committed"})]
+    assert Client([node.url]).submit("order-17.2").outcome == "committed"
     with pytest.raises(NotBegun, match="is reserved"):
         Client([node.url], strict=True).submit("order-17.2")
     with pytest.raises(NotBegun, match="is reserved"):

@@ -78,26 +78,27 @@ def test_a_session_goes_on_after_a_duplicate(service, engine, database):
     assert rows(database) == [("a", 1), ("b", 1)]
 
 
-def undo_another_session(session, other):
-    savepoint = session.begin_nested()
-    session.scalar(COUNT)
-    other.add(Order(id="a"))
-    other.commit()
-    savepoint.rollback()
-
-
 @pytest.mark.parametrize(
     ("work", "reason"),
     [
         (lambda session, _: session.add(Order(id="a")), "call commit"),
         (lambda session, _: session.execute(sa.insert(Order).values(id="a")), "call commit"),
         (lambda session, _: session.execute(sa.text("SELECT 1; DELETE FROM orders")), "call commit"),
-        (undo_another_session, "one session at a time"),
     ],
 )
 def test_changes_are_never_lost_silently(service, engine, database, work, reason):
     with Session(engine) as one, Session(engine) as other, pytest.raises(Aborted, match=reason), service.transaction():
         work(one, other)
+    assert rows(database) == []
+
+
+def test_a_savepoint_does_not_undo_another_session(service, engine, database):
+    with Session(engine) as other, pytest.raises(Aborted, match="one session at a time"), service.transaction() as own:
+        savepoint = own.begin_nested()
+        own.scalar(COUNT)
+        other.add(Order(id="a"))
+        other.commit()
+        savepoint.rollback()
     assert rows(database) == []
 
 

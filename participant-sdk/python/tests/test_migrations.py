@@ -16,7 +16,7 @@ import httpx
 import psycopg
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import Client, Participants
+from concordat_sdk import Client, Participants, outside
 from concordat_sdk.httpx import instrument
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from stack import wait_until
@@ -158,7 +158,10 @@ def test_a_django_project_joins_with_settings_alone(environment, database, coord
     (tmp_path / "empty.py").touch()
     client = instrument(httpx.Client(trust_env=False, timeout=120))
     with gunicorn(environment, "--threads=32", f"--config={tmp_path}/empty.py"), client:
-        wait_until(lambda: client.get(f"{coordinators[0]}/v1/participants/bank").is_success, "the bank has registered")
+        with outside():
+            wait_until(
+                lambda: client.get(f"{coordinators[0]}/v1/participants/bank").is_success, "the bank has registered"
+            )
         with Client(coordinators).transaction(timeout=120):
             client.post(f"{environment['SERVICE_URL']}/accounts/anna/debit").raise_for_status()
             assert len(prepared(database)) == 1

@@ -370,7 +370,7 @@ def test_sql_after_the_prepare_has_a_short_wait_for_one_statement(server):
 def test_an_older_transaction_cannot_write_in_a_stored_function(server, lamps):
     server.execute("stock", f"CREATE FUNCTION take() RETURNS int BEGIN {TAKE}; RETURN 1; END")
     engine, other = (sa.create_engine(url_of(server, "mysqldb"), poolclass=sa.NullPool) for _ in range(2))
-    service = Participants(SQLAlchemyStore(engine), name="shop", strict=True)
+    service = Participants(SQLAlchemyStore(engine), name="shop")
     with JoinedRehearsal(service), engine.begin() as older:
         execute(older, "SELECT * FROM stock")
         with service.transaction(), other.connect() as newer:
@@ -383,7 +383,7 @@ def test_an_older_transaction_cannot_write_in_a_stored_function(server, lamps):
 
 def test_the_first_transaction_of_a_part_can_be_repeated_after_a_deadlock(server, lamps):
     engine = sa.create_engine(url_of(server, "mysqldb"))
-    service, app = Participants(SQLAlchemyStore(engine), name="shop", strict=True), flask.Flask(__name__)
+    service, app = Participants(SQLAlchemyStore(engine), name="shop"), flask.Flask(__name__)
     init_app(app, service, joins=["/"])
 
     @app.post("/")
@@ -400,6 +400,16 @@ def test_the_first_transaction_of_a_part_can_be_repeated_after_a_deadlock(server
         assert app.test_client().post("/", headers=caller.headers).status_code == 200
         caller.commit()
     assert lamps() == 9
+
+
+@pytest.mark.parametrize(("level", "warnings"), [("REPEATABLE READ", 1), ("READ COMMITTED", 0)])
+def test_a_service_with_endpoints_warns_of_its_level(server, node, caplog, level, warnings):
+    engine = sa.create_engine(url_of(server, "pymysql"), isolation_level=level, poolclass=sa.NullPool)
+    options = {"name": "shop", "coordinators": [node.url], "secret_file": SECRET_FILE}
+    init_app(flask.Flask(__name__), service := Participants(SQLAlchemyStore(engine), **options), joins=["/"])
+    service.start()
+    service.stop()
+    assert caplog.text.count("configure READ COMMITTED") == warnings
 
 
 def test_joined_sessions_keep_their_savepoints_apart(server, lamps):
@@ -523,11 +533,18 @@ def test_mysql_is_the_second_database_of_a_service_on_postgresql(store, lamps, u
         assert (take_two(1), lamps()) == (10, 8)
 
 
-def test_a_listener_whose_variables_could_reach_the_next_request_gets_a_warning(server, secret, caplog):
-    engine = sa.create_engine(url_of(server, "mysqldb"), poolclass=sa.NullPool)
-    sessions = sessionmaker(engine)
+@pytest.mark.parametrize(("pool", "status"), [(sa.NullPool, 409), (sa.QueuePool, 200)])
+def test_a_further_request_gets_no_variables_that_its_pool_would_clear(server, lamps, secret, pool, status):
+    sessions = sessionmaker(engine := sa.create_engine(url_of(server, "mysqldb"), poolclass=pool))
     sa.event.listen(sessions, "after_begin", lambda *arguments: arguments[-1].exec_driver_sql("SET @tenant = 'a'"))
     service = Participants(SQLAlchemyStore(engine, sessions), name="tenants", instance_url=HERE, secret_file=secret)
+
+    def take():
+        with sessions.begin() as session:
+            execute(session, TAKE)
+
     with JoinedRehearsal(service) as rehearsal:
-        assert client_of(service, list).post("/", headers=rehearsal.headers).status_code == 200
-    assert "set each of them every time" in caplog.text
+        first, further = (client_of(service, take).post("/", headers=rehearsal.headers) for _ in range(2))
+    assert (first.status_code, further.status_code) == (200, status)
+    assert ("unclear-setting" in further.text) == (status == 409)
+    engine.dispose()

@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 
 import asyncpg
+import flask
 import httpx
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import AsyncParticipants, Doubt, Participants, Refused, asgi, current_branch, wsgi
+from concordat_sdk import AsyncParticipants, Doubt, Participants, Refused, asgi, current_branch, outside, wsgi
 from concordat_sdk.asyncpg import AsyncpgStore
+from concordat_sdk.flask import init_app
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal, Rehearsal
@@ -64,7 +66,7 @@ def library(request, url):
 
 @pytest.mark.parametrize("sql", [ADD, PLACE])
 def test_an_older_connection_cannot_write(library, database, sql):
-    service = Participants(library.store, name="orders", strict=True)
+    service = Participants(library.store, name="orders")
     with JoinedRehearsal(service), library.other() as execute:
         with pytest.raises(Doubt, match="bypass"), service.transaction():
             execute(COUNT)
@@ -76,7 +78,7 @@ def test_an_older_connection_cannot_write(library, database, sql):
 @pytest.mark.parametrize("write", [ADD, PLACE])
 @pytest.mark.parametrize(("sql", "kind"), [(COUNT, "unseen-write"), ("SELECT pg_advisory_unlock(1)", "early-unlock")])
 def test_another_connection_cannot_act_on_a_commit(library, write, sql, kind):
-    service, steps = Participants(library.store, name="orders", strict=True), []
+    service, steps = Participants(library.store, name="orders"), []
 
     def handler():
         for own in (COUNT, write):
@@ -88,6 +90,34 @@ def test_another_connection_cannot_act_on_a_commit(library, write, sql, kind):
         assert (commit_joined(service, handler).json()["detail"].partition(":")[0], len(steps)) == (kind, 2)
 
 
+@pytest.mark.parametrize(
+    ("way", "status", "kept"), [("pool", 409, []), ("joined", 200, []), ("outside", 200, [("a", 1)])]
+)
+def test_the_ways_out_work_in_before_request(url, database, way, status, kept):
+    app = flask.Flask(__name__)
+
+    @app.before_request
+    def count_use():
+        with (
+            outside() if way == "outside" else contextlib.nullcontext(),
+            service.local_transaction() if way == "joined" else pool.connection() as connection,
+        ):
+            connection.execute(ADD)
+
+    @app.post("/")
+    def count():
+        with service.local_transaction() as connection:
+            return str(connection.execute(COUNT).fetchone()[0])
+
+    with ConnectionPool(url, min_size=2) as pool:
+        init_app(app, service := Participants(PsycopgStore(pool.connection), name="orders"), required=["/"])
+        with JoinedRehearsal(service) as rehearsal:
+            response = app.test_client().post("/", headers=rehearsal.headers)
+    assert (response.status_code, rows(database)) == (status, kept)
+    for text in ("service.local_transaction()", "concordat_sdk.outside()") if way == "pool" else ("1",):
+        assert text in response.text
+
+
 def test_a_session_lock_ends_after_the_write_of_a_stored_function(url):
     engine = engine_of(url, poolclass=sa.NullPool)
 
@@ -96,13 +126,13 @@ def test_a_session_lock_ends_after_the_write_of_a_stored_function(url):
             for sql in ("SELECT pg_advisory_lock(1)", work, "SELECT pg_advisory_unlock(1)"):
                 connection.exec_driver_sql(sql)
 
-    service = Participants(SQLAlchemyStore(engine), name="orders", strict=True)
+    service = Participants(SQLAlchemyStore(engine), name="orders")
     for work, is_early in ((COUNT, False), (PLACE, True)):
         assert ("early-unlock" in commit_joined(service, handler).text) == is_early
 
 
 def test_the_row_of_a_claim_is_no_write_of_the_function(library):
-    service = Participants(library.store, strict=True)
+    service = Participants(library.store)
 
     @service.on("orders")
     def place(tx, sql):
@@ -129,7 +159,7 @@ def test_a_raw_connection_cannot_write(url, database, write):
             write(raw)
             raw.commit()
 
-    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders", strict=True), handler)
+    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
     assert ("bypass: " in response.text, rows(database)) == (True, [])
 
 
@@ -146,7 +176,7 @@ async def by_cursor(connection):
 def test_an_older_connection_of_asyncpg_cannot_write(url, database, write):
     async def main():
         async with asyncpg.create_pool(url, min_size=2) as pool:
-            service = AsyncParticipants(AsyncpgStore(pool), name="orders", strict=True)
+            service = AsyncParticipants(AsyncpgStore(pool), name="orders")
             async with AsyncJoinedRehearsal(service), pool.acquire() as other:
                 with pytest.raises(Doubt, match="bypass"):
                     async with service.transaction():

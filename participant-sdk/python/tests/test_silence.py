@@ -107,7 +107,7 @@ def test_a_consumer_limits_only_its_own_statements(url):
             return super().query(sql, values, tx)
 
     with ConnectionPool(url, min_size=1, max_size=1) as pool:
-        inbox = Inbox(Adapter(Store(pool.connection), is_async=False), metrics.Metrics(), 1, strict=True)
+        inbox = Inbox(Adapter(Store(pool.connection), is_async=False), metrics.Metrics(), 1)
         cursor = Cursor(ConsumerState(inbox, "limited", None), "limited", 0)
         run(cursor.locate(None, None, (0, 1)))
         message = Message(topic="limited", partition=0, offset=0, value=b"", timestamp=(1, 4_000_000_000_000))

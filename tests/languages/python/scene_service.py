@@ -74,7 +74,7 @@ def fail(kind, detail=None):
 
 
 class Scenes:
-    def __init__(self, application, name, coordinators, http, strict, files, **several):
+    def __init__(self, application, name, coordinators, http, files, **several):
         self.application, self.kept, self.detached = application, None, []
         is_async = application.is_async
         self.service = (sdk.AsyncParticipants if is_async else sdk.Participants)(
@@ -85,15 +85,15 @@ class Scenes:
             max_prepares=PLACES,
             **({"max_queued": 64} if is_async else {"max_queued": 16, "max_parts": 24}),
             name=name,
-            strict=strict,
             **files,
             **several or {"coordinators": coordinators},
         )
         self.client = (sdk.AsyncClient if is_async else sdk.Client)(
-            coordinators, name=name, strict=strict, token_file=files.get("token_file")
+            coordinators, name=name, token_file=files.get("token_file")
         )
+        self.submitter = type(self.client)(coordinators, token_file=files.get("token_file"))
         self.http, self.blocks = http, Blocks(self, name, coordinators)
-        self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store, strict=strict)
+        self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store)
         self.service.on(name)(self.function(lambda payload: payload.get("payload", payload)["do"]))
         self.service.undo(name)(self.function(lambda payload: payload["do"]))
         self.service.on(f"{name}-typed")(receipt_async if is_async else receipt)
@@ -152,6 +152,9 @@ class Scenes:
                 response = await resolved(self.http.request(method, url, timeout=30, **content))
                 response.raise_for_status()
                 return response.json().get("value")
+            case "submit", [xid]:
+                await resolved(self.submitter.submit(xid, branches=[{"participant": "peer", "payload": {}}]))
+                return "committed"
             case "echo", [value]:
                 return value
             case "answer", _:
@@ -167,6 +170,8 @@ class Scenes:
             case "transaction", _:
                 async with entered(self.service.transaction()) as inner:
                     return await self.perform_all(inner, arguments)
+            case "insert", _ if tx is None:
+                await self.blocks.block(None, None, [action, *arguments])
             case _ if action in ACTIONS:
                 return await getattr(self.blocks, action)(tx, *arguments)
             case _:
@@ -289,12 +294,12 @@ def serve_wsgi(scenes, app, port):
     make_server("127.0.0.1", port, app, Server, Quiet).serve_forever()
 
 
-async def serve(name, port, database, participant, coordinators, groups=(), strict=False, **files):
+async def serve(name, port, database, participant, coordinators, groups=(), **files):
     kind = kind_of(name)
     application = APPLICATIONS[kind](name, database)
     several = {"groups": [sdk.Group(**one) for one in groups], "url": f"http://127.0.0.1:{port}"} if groups else {}
-    http = http_client(kind, application.is_async, strict)
-    scenes = Scenes(application, participant, coordinators, http, strict, files, **several)
+    http = http_client(kind, application.is_async)
+    scenes = Scenes(application, participant, coordinators, http, files, **several)
     if kind in WSGI:
         threading.Thread(target=serve_wsgi, args=(scenes, WSGI[kind](scenes), port), daemon=True).start()
         await asyncio.Event().wait()

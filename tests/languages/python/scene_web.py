@@ -4,6 +4,7 @@ import functools
 import json
 import os
 import ssl
+import sys
 
 import concordat_sdk.django
 import concordat_sdk.flask
@@ -36,6 +37,7 @@ def lists_of(scenes):
 def with_flask(scenes):
     app = flask.Flask(__name__)
     concordat_sdk.flask.init_app(app, scenes.service, **lists_of(scenes))
+    app.register_error_handler(500, lambda error: (repr(error.original_exception), 500))
 
     @app.route("/<_path>", methods=METHODS)
     def serve(_path):
@@ -52,6 +54,10 @@ def django_view(request):
     return HttpResponse(text, status=status, headers=headers)
 
 
+def handler500(_request):
+    return HttpResponse(repr(sys.exception()), status=500)
+
+
 urlpatterns = [re_path("", django_view)]
 
 
@@ -66,7 +72,7 @@ def with_django(scenes):
 
 
 def with_fastapi(scenes):
-    app = fastapi.FastAPI()
+    app = fastapi.FastAPI(exception_handlers={500: lambda _, error: fastapi.Response(repr(error), 500)})
     app.add_middleware(JoiningMiddleware, service=scenes.service, **lists_of(scenes))
 
     async def read(request: fastapi.Request):
@@ -88,12 +94,12 @@ def body_of(text, query):
     return {"do": json.loads(query["do"])} if "do" in query else json.loads(text or "{}")
 
 
-def http_client(name, is_async, strict):
+def http_client(name, is_async):
     if name in ("sqlalchemy", "django"):
         session = requests.Session()
         session.trust_env, session.verify = False, os.environ.get("SSL_CERT_FILE") or True
-        return concordat_sdk.requests.instrument(session, strict=strict)
-    return concordat_sdk.httpx.instrument((httpx.AsyncClient if is_async else httpx.Client)(**NO_TLS), strict=strict)
+        return concordat_sdk.requests.instrument(session)
+    return concordat_sdk.httpx.instrument((httpx.AsyncClient if is_async else httpx.Client)(**NO_TLS))
 
 
 WSGI = {"sqlalchemy": with_flask, "django": with_django, "django-unpooled": with_django}

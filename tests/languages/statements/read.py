@@ -11,6 +11,6 @@ for record in sys.stdin.buffer.read().decode().split("\x1e"):
         read.effect.name.lower(),
         *(f"local:{name}" for name in (*read.local, *read.unclear)),
         *(f"session:{name}" for name in read.session),
-        "hides_setting" if read.hides_setting or read.builds_setting else "",
+        "hides_setting" if read.hides_setting else "",
         *(flag for flag in ("unlocks", "notifies", "locks_table") if getattr(read, flag)),
     )

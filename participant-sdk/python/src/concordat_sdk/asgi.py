@@ -61,15 +61,14 @@ class JoiningMiddleware:
         path = _route_path(scope)
         if path.startswith(web.ROUTES) and isinstance(self._service, Participants | AsyncParticipants):
             return await self._service.asgi(scope, receive, send)
-        find = functools.partial(self._callee.find, scope["method"], path)
         response: HeldResponse | None
         if any(name.lower() == _HEADER for name, _ in scope["headers"]):
-            request = Request(scope["method"], find(), web.asgi_headers(scope))
+            request = Request(scope["method"], self._callee.find(scope["method"], path), web.asgi_headers(scope))
             response = await uninterrupted(self._serve(request, scope, receive))
         else:
             response = self._callee._refusal(scope["method"], path)
         if response is None:
-            with _PlainRequest(find):
+            with _PlainRequest():
                 return await self._app(scope, receive, send)
         response._limit_waits()
         sent = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]

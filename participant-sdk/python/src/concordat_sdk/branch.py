@@ -80,7 +80,7 @@ class Branch:
         A blocking service gets the event's id. An asynchronous service gets an awaitable for the id. If it does not
         await it, the event is written after the function.
         """
-        event = Event(topic, payload, key, type, headers, self._headers, id, doubts=self._state._work.doubts)
+        event = Event(topic, payload, key, type, headers, self._headers, id)
         event.check(max_payload_bytes)
         return self._state.send(functools.partial(event.write_in_branch, self._state.database))
 
@@ -96,10 +96,12 @@ class Branch:
     def transaction(self, *, isolation: str | None = None) -> Any:
         """Returns a block, for `with` or `async with`, that is an inner transaction of the branch. It gets a handle.
 
-        Its end restores local settings and runs deferred constraints, as a COMMIT does. After an error a function may
-        go on without the block's writes, but joined work fails. Raises WorkEnded after the function.
+        Its end restores local settings and runs deferred constraints, as a COMMIT does. In a handler or a caller's
+        block, a violated one waits for the prepare. After an error a function may go on without the block's writes,
+        but joined work fails. Raises WorkEnded after the function.
         """
         self._state.require_open()
+        self._state._is_used = True
         block = self._block(checked_level(isolation))
         return block if self._state.database.store.is_async else Blocking(block)
 
@@ -159,6 +161,7 @@ class BranchState:
         self.hooks: dict[str, list[Callable[[], object]]] = {"committed": [], "aborted": []}
         self.context = contextvars.copy_context()  # for the hooks
         self.needs_outcome = False  # the application has registered a hook
+        self._is_used = False  # the application has run SQL through the Branch
         self.hook_job: Any = None
         self.unwritten: list[_Queued] = []
         self.handle: Any = None
@@ -219,6 +222,7 @@ class BranchState:
     def send(self, statement: Statement) -> Any:
         """Runs a statement, or queues it in an asynchronous service."""
         self.require_open()
+        self._is_used = True
         if not self.database.store.is_async:
             return run(statement(self.handle))
         self.unwritten.append(_Queued(self, statement))

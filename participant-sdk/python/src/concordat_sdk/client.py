@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
 from concordat_sdk._internal import http_calls
-from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.doubts import Doubts, check_switch
 from concordat_sdk._internal.joining.member import Member
 from concordat_sdk._internal.token import Token
 from concordat_sdk.concurrency import run
@@ -44,9 +44,9 @@ class Client:
     for invalid URLs. Operators see `name` as the caller of joined transactions. The token in `token_file` takes the
     place of `token`, and a change counts within a second.
 
-    Set `reserve_retry_xids` if any client uses `conflict_retries`. Then no new xid may end like `.2`, and `status` and
-    `abort` follow the runs. With `require_outside`, a submission or saga inside joined work raises NotBegun.
-    `strict` implies both, and makes each doubt in the client's joined transactions an error. `metrics()` counts them.
+    A new transaction inside joined work or a participant's handler raises NotBegun, except in `outside()`.
+    With `reserve_retry_xids`, no new xid may end like `.2`, and `status` and `abort` follow the attempts.
+    `strict` only implies that option, and `require_outside` has no effect. False raises ValueError for both.
     """
 
     def __init__(
@@ -59,15 +59,16 @@ class Client:
         deadline: float = 30,
         name: str | None = None,
         reserve_retry_xids: bool = False,
-        require_outside: bool = False,
-        strict: bool = False,
+        require_outside: bool = True,
+        strict: bool | None = None,
     ) -> None:
         self._exchange = Exchange(coordinators, Token(token, token_file), tls, deadline, _request, _pause)
-        self._exchange._reserves_runs = reserve_retry_xids or strict
-        self._exchange._requires_outside = require_outside or strict
+        check_switch(strict)
+        check_switch(require_outside, "require_outside")
+        self._exchange._reserves_runs = reserve_retry_xids or bool(strict)
         self._member = Member(name, False, lambda _: self._exchange)
         self.metrics = Metrics()
-        self._member._doubts = Doubts(strict, self.metrics)
+        self._member._doubts = Doubts(self.metrics)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
@@ -162,17 +163,18 @@ class AsyncClient:
         deadline: float = 30,
         name: str | None = None,
         reserve_retry_xids: bool = False,
-        require_outside: bool = False,
-        strict: bool = False,
+        require_outside: bool = True,
+        strict: bool | None = None,
     ) -> None:
         self._exchange = Exchange(
             coordinators, Token(token, token_file), tls, deadline, http_calls.request_async, asyncio.sleep
         )
-        self._exchange._reserves_runs = reserve_retry_xids or strict
-        self._exchange._requires_outside = require_outside or strict
+        check_switch(strict)
+        check_switch(require_outside, "require_outside")
+        self._exchange._reserves_runs = reserve_retry_xids or bool(strict)
         self._member = Member(name, True, lambda _: self._exchange)
         self.metrics = Metrics()
-        self._member._doubts = Doubts(strict, self.metrics)
+        self._member._doubts = Doubts(self.metrics)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import enum
-import logging
 import random
 import re
 import ssl
@@ -17,7 +16,7 @@ from typing import Any, TypedDict
 from concordat_sdk._internal import codec, http_calls, outages, runs, tracing
 from concordat_sdk._internal.http_calls import Response, base_urls
 from concordat_sdk._internal.token import Token
-from concordat_sdk.joining.scope import current_xid
+from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
 LONGEST_PAUSE = 2.0
@@ -28,7 +27,11 @@ LAST_HOLD_SECONDS = 1  # for the one request after a commit that is not complete
 LAST_ATTEMPT = 3.0
 _RETURN_SECONDS = 60  # between two probes of the first node
 BUSY = (408, 425, 429)  # the only statuses from 400 to 499 that another attempt can change
-_NESTED = "this transaction would stay if the joined transaction around it aborts: begin it in concordat_sdk.outside()"
+_NESTED = "this transaction would stay if the transaction around it aborts: begin it in concordat_sdk.outside()"
+_REUSED = (
+    "{}, the xid of the next attempt, belongs to another transaction: "
+    "look at it, and if it is unrelated, submit the work under a new xid"
+)
 XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 
 
@@ -66,6 +69,7 @@ class Transaction:
     conflict_retries: int
     extra_seconds: float  # a saga may take as long as its timeout
     is_begun: bool = False
+    _later_members: str = ""  # of the attempts after a conflict
 
     def body(self) -> str:
         """Returns the body of the request."""
@@ -89,8 +93,11 @@ def transaction_of(xid: str, submission: Submission) -> Transaction:
         **{name: submission.get(name) for name in ("branches", "steps", "locks", "metadata")},
         "timeout": None if timeout is None else duration(timeout),
     }
-    text = codec.encode({name: value for name, value in members.items() if value is not None})
-    return Transaction(xid, text[1:-1], submission.get("wait_for"), retries, (timeout or 0) if is_saga else 0)
+    members = {name: value for name, value in members.items() if value is not None}
+    # The first xid makes the body differ from that of any other transaction, so the coordinators notice a collision.
+    metadata = {**(submission.get("metadata") or {}), "concordat.first_xid": xid}
+    text, later = codec.encode(members)[1:-1], codec.encode(members | {"metadata": metadata})[1:-1] if retries else ""
+    return Transaction(xid, text, submission.get("wait_for"), retries, (timeout or 0) if is_saga else 0, False, later)
 
 
 def duration(seconds: float) -> str:
@@ -107,6 +114,12 @@ def check_xid(xid: str) -> None:
     """Raises NotBegun for an invalid xid."""
     if not XID.fullmatch(xid):
         raise NotBegun._invalid(xid, f"the xid {xid!r} does not match {XID.pattern}")
+
+
+def _check_outside(xid: str) -> None:
+    """Raises NotBegun in joined work and in a participant's handler."""
+    if current_work():
+        raise NotBegun._invalid(xid, _NESTED)
 
 
 class _Kind(enum.Enum):
@@ -157,50 +170,44 @@ class Exchange:
         self._first = 0  # the node that gets the next request
         self._probe_at = 0.0
         self._reserves_runs = False  # the client's reserve_retry_xids
-        self._requires_outside = self._has_warned = False
 
-    def _check_new(self, xid: str, conflict_retries: int = 0) -> None:
-        if current_xid() and not self._has_warned:
-            if self._requires_outside:
-                raise NotBegun._invalid(xid, _NESTED)
-            self._has_warned = True
-            logging.getLogger("concordat").warning("%s: %s", xid, _NESTED)
+    def _check_new(self, xid: str) -> None:
+        _check_outside(xid)
         if self._reserves_runs:
             runs.refuse_reserved(xid)
-        elif conflict_retries:
-            runs.warn_unreserved()
 
     async def submit(self, transaction: Transaction) -> Committed:
         """Runs the transaction, and runs it again after conflicts."""
         if not transaction.is_begun:
-            self._check_new(transaction.xid, transaction.conflict_retries)
+            self._check_new(transaction.xid)
         end = time.monotonic() + self.deadline + transaction.extra_seconds
         with tracing.span("submit transaction", {"concordat.xid": transaction.xid}):
             status = await self._run(transaction, end)
             for run in range(2, transaction.conflict_retries + 2):
                 # An earlier call may have begun this run, and a later call can. So no failure makes the conflict final.
-                following = replace(transaction, xid=f"{transaction.xid}.{run}", is_begun=True)
+                xid = f"{transaction.xid}.{run}"
+                following = replace(transaction, xid=xid, members=transaction._later_members, is_begun=True)
                 try:
-                    if not await self._runs_again(status, following.xid, run, end):
+                    if not await self._runs_again(status, xid, run, end):
                         break
-                    status = await self._run(following, end)
+                    status = await self._run(following, end, transaction.xid)
                 except OutcomeUnknown as error:
                     if not self._reserves_runs:
                         raise
-                    return result_of(await self._read_blocked(transaction.xid, error, end))
+                    return result_of(await self._read_blocked(transaction.xid, xid, error, end))
         return result_of(status)
 
-    async def _read_blocked(self, first_xid: str, error: OutcomeUnknown, end: float) -> Status:
+    async def _read_blocked(self, first_xid: str, xid: str, error: OutcomeUnknown, end: float) -> Status:
         """Returns the state of a run whose xid an abort has taken. Otherwise the caller must repeat the first xid."""
         with contextlib.suppress(OutcomeUnknown):
-            status = await self._read(error.xid, end)
+            status = await self._read(xid, end)
             if status and status.outcome == "aborted" and not runs.next_xid(status):
                 return status
         raise OutcomeUnknown(first_xid, error.reason) from None
 
     async def start(self, transaction: Transaction) -> Transaction:
         """Begins the transaction, and returns it for a later `submit`."""
-        self._check_new(transaction.xid, transaction.conflict_retries)
+        self._check_new(transaction.xid)
         with tracing.span("begin transaction", {"concordat.xid": transaction.xid}):
             await self._run(replace(transaction, wait_for="begun"), time.monotonic() + self.deadline)
         wait_for = None if transaction.wait_for == "begun" else transaction.wait_for
@@ -277,10 +284,12 @@ class Exchange:
                 await self.back_off(failures // len(self._coordinators), min(end, time.monotonic() + attempt))
         return Response(0, why=why)
 
-    async def _run(self, transaction: Transaction, end: float) -> Status:
+    async def _run(self, transaction: Transaction, end: float, first_xid: str | None = None) -> Status:
         xid, body = transaction.xid, transaction.body()
         is_reached = _GOALS.get(transaction.wait_for or "", _is_decided)
         progress = await self._repeat("PUT", xid, "", body, end, is_reached)
+        if first_xid and progress.rejection == "xid-reused":  # an older library may have run this very attempt
+            raise OutcomeUnknown(first_xid, _REUSED.format(xid))
         status = progress.status
         if status is None or not (_is_decided(status) or is_reached(status)):
             if progress.may_have_effect or transaction.is_begun:

@@ -57,8 +57,8 @@ class _Groups(Generic[C]):
         deadline: float = 30,
         name: str | None = None,
         reserve_retry_xids: bool = False,
-        require_outside: bool = False,
-        strict: bool = False,
+        require_outside: bool = True,
+        strict: bool | None = None,
     ) -> None:
         self._groups = checked(groups)
         self._clients: dict[Group, C] = {
@@ -81,7 +81,7 @@ class _Groups(Generic[C]):
             groups=self._groups,
         )
         self.metrics = Metrics()
-        self._member._doubts = Doubts(strict, self.metrics)
+        self._member._doubts = Doubts(self.metrics)
 
     @property
     def first(self) -> C:

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 import httpx
 
+from concordat_sdk._internal.doubts import check_switch
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk.joining.scope import outgoing_call
 
@@ -16,24 +17,25 @@ ORIGIN = "concordat.origin"  # httpx copies the extensions of a request to its r
 _HOOKS = Hooks("httpx 0.29", Client=("_send_single_request",))
 
 
-def instrument(client: Client, *, strict: bool = False) -> Client:
+def instrument(client: Client, *, strict: bool = True) -> Client:
     """Makes the calls of a Client or an AsyncClient part of the running transaction, and returns the client.
 
     Without a transaction a call raises NoTransaction, except in `outside()` and in a request that has passed the
-    middleware. GET and HEAD only do so with `strict`. The client keeps its transports and all other settings. Raises
-    RuntimeError if httpx lacks the hook.
+    middleware. A participant's handler may also send GET and HEAD. The client keeps its transports and all other
+    settings. Raises RuntimeError if httpx lacks the hook. `strict` has no effect, and False raises ValueError.
     """
+    check_switch(strict)
     raise_if(_HOOKS.problem(Client=client))
     send: Callable[..., Any] = client._send_single_request  # event hooks do not hear of a request that fails
 
     def send_blocking(request: httpx.Request) -> Any:
-        with _call(request, strict) as answered:
+        with _call(request) as answered:
             response = send(request)
             answered(response.status_code, response.headers)
             return response
 
     async def send_async(request: httpx.Request) -> Any:
-        with _call(request, strict) as answered:
+        with _call(request) as answered:
             response = await send(request)
             answered(response.status_code, response.headers)
             return response
@@ -43,15 +45,13 @@ def instrument(client: Client, *, strict: bool = False) -> Client:
 
 
 @contextlib.contextmanager
-def _call(request: httpx.Request, strict: bool) -> Iterator[Callable[[int, Mapping[str, str]], None]]:
+def _call(request: httpx.Request) -> Iterator[Callable[[int, Mapping[str, str]], None]]:
     """The request has the headers only while it is sent, so that neither a redirect nor a later use inherits them."""
     origin, headers = (request.url.scheme, request.url.netloc), request.headers
     request.extensions, request.headers = {ORIGIN: origin, **request.extensions}, headers.copy()
     is_diverted = request.extensions[ORIGIN] != origin
     try:
-        with outgoing_call(
-            request.method, request.url.path, request.headers, is_diverted=is_diverted, strict=strict
-        ) as answered:
+        with outgoing_call(request.method, request.url.path, request.headers, is_diverted=is_diverted) as answered:
             yield answered
     finally:
         request.headers = headers

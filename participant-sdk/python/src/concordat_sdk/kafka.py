@@ -114,7 +114,7 @@ class _Consumer:
         if max_attempts is not None and max_attempts < 1:
             raise ValueError("max_attempts must be at least 1, or None")
         self.metrics = Metrics()
-        self._inbox = Inbox(store, self.metrics, keep_days, strict=True)
+        self._inbox = Inbox(store, self.metrics, keep_days)
         # The client must not jump to the end when Kafka has deleted its offset. With `error`, it would stop fetching
         # and reject every seek. So it jumps to the start, and `_has_jumped` notices that before a record is applied.
         self._config = {**_DEFAULTS, **config, **_FIXED, "auto.offset.reset": "earliest", "enable.partition.eof": True}
@@ -326,7 +326,7 @@ class _Consumer:
 class Consumer(_Consumer, Generic[Tx]):
     """Processes each record once, in the order of its partition, on a blocking store.
 
-    It waits while the database is away, and reads again what the database has lost. It is always strict.
+    It waits while the database is away, and reads again what the database has lost.
 
     config: the settings of confluent-kafka. `auto.offset.reset` is `earliest` by default.
     name: the consumer in the inbox. The default is `group.id`.

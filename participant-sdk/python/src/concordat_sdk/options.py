@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
+from concordat_sdk._internal.doubts import check_switch
 from concordat_sdk._internal.http_calls import base_urls
 from concordat_sdk._internal.open_parts.instance import checked_instance_url
 from concordat_sdk._internal.token import Token
@@ -46,7 +47,7 @@ class Options(TypedDict, total=False):
     prepared_transactions: False for a service that has only sagas and reservations. It then needs neither
         max_prepared_transactions on PostgreSQL, nor XA on MySQL. Default: True.
     ignored_tables: tables on MySQL that are not InnoDB, and that no branch writes.
-    strict: True makes each doubt an error, so that work does what it does alone or aborts. Default: False, which warns.
+    strict: has no effect, because each violation is an error. False raises ValueError.
     """
 
     name: str | None
@@ -92,14 +93,15 @@ class Settings:
     ignored_tables: Collection[str] = ()
     max_queued: int | None = None
     batches: bool = False
-    strict: bool = False
+    strict: bool = True
     token_file: str | None = None
     instance_url: str | None = None
 
     def __post_init__(self) -> None:
+        check_switch(self.strict)
         if isinstance(self.ignored_tables, str):
             raise TypeError("ignored_tables is a list, not one text: write ['search_index']")
-        for name in ("prepared_transactions", "batches", "strict"):
+        for name in ("prepared_transactions", "batches"):
             if not isinstance(value := getattr(self, name), bool):
                 raise TypeError(f"{name} must be True or False, not {value!r}")
         object.__setattr__(self, "instance_url", checked_instance_url(self.instance_url, self.secret_file))

@@ -7,19 +7,21 @@ from urllib.parse import urlsplit
 
 import requests
 
+from concordat_sdk._internal.doubts import check_switch
 from concordat_sdk.joining.scope import outgoing_call
 
 Session = TypeVar("Session", bound=requests.Session)
 DIVERTED = "_concordat_diverted"  # the attribute of a request that a redirect has led to another origin
 
 
-def instrument(session: Session, *, strict: bool = False) -> Session:
+def instrument(session: Session, *, strict: bool = True) -> Session:
     """Makes the calls of a Session part of the running transaction, and returns the session.
 
     Without a transaction a call raises NoTransaction, except in `outside()` and in a request that has passed the
-    middleware. GET and HEAD only do so with `strict`. The session keeps its adapters, also those that are
-    mounted later.
+    middleware. A participant's handler may also send GET and HEAD. The session keeps its adapters, also those that
+    are mounted later. `strict` has no effect, and False raises ValueError.
     """
+    check_switch(strict)
     get_adapter, rebuild_auth = session.get_adapter, session.rebuild_auth
 
     def redirect(request: requests.PreparedRequest, response: requests.Response) -> None:
@@ -27,13 +29,12 @@ def instrument(session: Session, *, strict: bool = False) -> Session:
         setattr(request, DIVERTED, leaves or getattr(response.request, DIVERTED, False))
         rebuild_auth(request, response)
 
-    vars(session).update(get_adapter=lambda url: _Adapter(get_adapter(url), strict), rebuild_auth=redirect)
+    vars(session).update(get_adapter=lambda url: _Adapter(get_adapter(url)), rebuild_auth=redirect)
     return session
 
 
 class _Adapter:
-    def __init__(self, adapter: Any, strict: bool) -> None:
-        self._strict = strict
+    def __init__(self, adapter: Any) -> None:
         self._adapter = adapter
 
     def __getattr__(self, name: str) -> Any:
@@ -43,10 +44,7 @@ class _Adapter:
         """Only a copy gets the headers, so that neither a redirect nor a later use inherits them."""
         sent, is_diverted = request.copy(), getattr(request, DIVERTED, False)
         setattr(sent, DIVERTED, is_diverted)
-        call = outgoing_call(
-            sent.method or "", sent.path_url, sent.headers, is_diverted=is_diverted, strict=self._strict
-        )
-        with call as answered:
+        with outgoing_call(sent.method or "", sent.path_url, sent.headers, is_diverted=is_diverted) as answered:
             response = self._adapter.send(sent, **options)
             answered(response.status_code, response.headers)
         return response

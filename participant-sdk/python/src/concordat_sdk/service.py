@@ -14,13 +14,14 @@ from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import routes, secret, tracing
+from concordat_sdk._internal import forks, routes, secret, tracing
 from concordat_sdk._internal.admissions import Admission
 from concordat_sdk._internal.batches import INTERRUPTED, Batches, read_batch
 from concordat_sdk._internal.facts import FactsRequest
 from concordat_sdk._internal.functions import Function, Functions, Reservation
 from concordat_sdk._internal.identity import HEADER
 from concordat_sdk._internal.inner.blocks import set_level
+from concordat_sdk._internal.inner.mysql import warn_of_level
 from concordat_sdk._internal.joining.member import NO_COORDINATORS, Member
 from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.recovery import Recovery
@@ -73,8 +74,6 @@ class Service(Generic[Tx]):
         self._member._locate(Instance(settings.instance_url, settings.secret_file, settings.url, settings.tls))
         if settings.name:
             store.enable_joining()
-        if settings.strict:  # work must notice the connections that were taken before it began
-            store.optional("_watch_all")
         self._was_started = False
         self._reset()
         self._process = os.getpid()
@@ -194,6 +193,8 @@ class Service(Generic[Tx]):
     async def _log_problems(self) -> None:
         if problem := await self._own_problem():
             log.error("%s", problem)
+        elif self._member._has_endpoints and self._store.is_mysql() and not forks.is_master():
+            await warn_of_level(self._store)
         limit, prepares = self._store.pool_limit(), self._settings.max_prepares
         if limit is not None and limit <= prepares:
             remedy = "enlarge the pool, or lower max_prepares"

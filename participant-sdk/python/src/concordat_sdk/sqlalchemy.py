@@ -6,7 +6,7 @@ import contextlib
 import contextvars
 import functools
 import operator
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NoReturn, cast
 
 import sqlalchemy as sa
@@ -216,15 +216,15 @@ class Engine:
         events = {"checkout": engine.pool.dispatch.checkout, "engine_connect": engine.dispatch.engine_connect}
         if self.is_mysql():  # no rollback undoes its settings
             events["begin"] = engine.dispatch.begin
-        harmless = ("opentelemetry.", "sqlalchemy.engine.default")
-        for name, listeners in events.items():
-            if not all(getattr(one, "__module__", "").startswith(harmless) for one in listeners):
-                return f"a listener for `{name}`"
-        return None
+        return next((f"a listener for `{name}`" for name, listeners in events.items() if _has_own(listeners)), None)
 
     def _has_begin_listener(self, session: Session) -> bool:
-        """Tells whether the application may have made settings in the session's new transaction."""
-        listeners = (*self._session_bind.engine.dispatch.begin, *session.dispatch.after_begin)
+        """Tells whether the new transaction may have settings that would end before the connection's next use."""
+        engine, pool = self._session_bind.engine, self._session_bind.engine.pool
+        is_cleared = not isinstance(pool, sa.QueuePool) or _has_own([*pool.dispatch.reset, *pool.dispatch.checkin])
+        if self.is_mysql() and not is_cleared:  # the variables of a session always stay
+            return False
+        listeners = (*engine.dispatch.begin, *session.dispatch.after_begin)
         return any(getattr(one, "__module__", "") != watch_sessions.__module__ for one in listeners)
 
     def open_decision_connection(self) -> DecisionConnection | ConnectionLink:
@@ -300,8 +300,7 @@ class DecisionConnection:
 class SQLAlchemyStore:
     """Runs the work in a session of the engine. `sessions` makes the sessions, if `sessionmaker(engine)` does not.
 
-    Joined work raises Doubt if it writes through a connection from before the transaction. Only `strict` detects
-    a SELECT of a function that writes.
+    Joined work raises Doubt if it writes through a connection from before the transaction.
 
     On MySQL a listener for `begin` or `after_begin` must not write or send SET TRANSACTION, because the package begins
     the transaction again. A failed flush ends the work, unless it is inside `begin_nested()`.
@@ -395,6 +394,11 @@ def hold_connection(session: Session) -> contextlib.AbstractContextManager[HeldC
         raise TypeError("on MySQL a subclass of the store must get its sessions from super().transaction()")
     work.held = HeldConnection(session.connection())
     return work.held.holding()
+
+
+def _has_own(listeners: Iterable[object]) -> bool:
+    harmless = ("opentelemetry.", "sqlalchemy.engine.default")
+    return not all(getattr(one, "__module__", "").startswith(harmless) for one in listeners)
 
 
 def _begin_block(session: Session, admits_guests: bool) -> None:

@@ -62,7 +62,7 @@ class JoiningMiddleware:
             endpoint = self._callee.find(method, path, route())
             response = self._join(Request(method, endpoint, web.wsgi_headers(environ), environ), environ)
         elif (response := self._callee._refusal(method, path, route)) is None:
-            with _PlainRequest(lambda: self._callee.find(method, path, route())):
+            with _PlainRequest():
                 return self._app(environ, start_response)
         response._limit_waits()
         start_response(f"{response.status} {http.client.responses.get(response.status, 'Unknown')}", response.headers)

@@ -18,6 +18,5 @@ CONCORDAT = {
     "url": os.environ.get("SERVICE_URL"),
     "instance_url": os.environ.get("INSTANCE_URL"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
-    "strict": True,
 }
 CONCORDAT_JOINS = ["POST /accounts/<account_id>/debit"]

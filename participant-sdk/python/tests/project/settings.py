@@ -18,6 +18,5 @@ CONCORDAT = {
     "coordinators": os.environ["CONCORDAT_COORDINATORS"].split(","),
     "url": os.environ.get("SERVICE_URL"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
-    "strict": True,
     "batches": True,
 }

@@ -20,7 +20,6 @@ CONCORDAT = {
     "coordinators": os.environ["CONCORDAT_COORDINATORS"].split(","),
     "token": os.environ.get("CONCORDAT_TOKEN"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
-    "strict": True,
     "batches": True,
 }
-CONCORDAT_JOINS = ["POST /accounts/<customer>/debit/<int:amount>"]
+CONCORDAT_REQUIRED = ["POST /accounts/<customer>/debit/<int:amount>"]

@@ -14,7 +14,7 @@ from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.bystander import Bystander, is_watching
 from concordat_sdk._internal.inner.messages import UNGUARDED
 from concordat_sdk._internal.inner.proxies import Transparent
-from concordat_sdk._internal.inner.statements import OPAQUE, Effect, checked_level, read_statement
+from concordat_sdk._internal.inner.statements import OPAQUE, checked_level
 from concordat_sdk._internal.work_state import current_work
 
 WITH_TEXT = ("execute", "executemany", "fetch", "fetchmany", "fetchrow", "fetchval", "copy_from_query")
@@ -132,13 +132,10 @@ class _Transaction(Transparent):
             await send()
 
 
-def watch_pool(pool: Any, *, is_strict: bool = False) -> None:
-    """Makes the pool watch the connections that the work takes from it, and with `is_strict` all others too.
-
-    Its objects have no attributes to replace.
-    """
-    if issubclass(type(pool), asyncpg.Pool) and (is_strict or not hasattr(type(pool), ORIGINAL)):
-        pool.__class__ = _watching_pool(getattr(type(pool), ORIGINAL, type(pool)), is_strict)  # type: ignore[arg-type]
+def watch_pool(pool: Any) -> None:
+    """Makes the pool watch each connection that it lends. Its objects have no attributes to replace."""
+    if issubclass(type(pool), asyncpg.Pool) and not hasattr(type(pool), ORIGINAL):
+        pool.__class__ = _watching_pool(type(pool))  # type: ignore[arg-type]
 
 
 def unwatch(connection: Any) -> None:
@@ -148,11 +145,10 @@ def unwatch(connection: Any) -> None:
 
 
 @functools.cache
-def _watching_pool(base: Any, is_strict: bool) -> type:
+def _watching_pool(base: Any) -> type:
     async def acquire(pool: Any, *arguments: Any, **options: Any) -> Any:
         proxy = await base._acquire(pool, *arguments, **options)
-        if is_strict or is_watching():
-            proxy._con.__class__ = _watched_connection(type(proxy._con))  # type: ignore[arg-type]
+        proxy._con.__class__ = _watched_connection(type(proxy._con))  # type: ignore[arg-type]
         return proxy
 
     async def release(pool: Any, connection: Any, **options: Any) -> Any:
@@ -183,7 +179,7 @@ def _watched_connection(base: Any) -> type:
         return _WatchedStatement(prepared, bystander_of(connection))
 
     def cursor(connection: Any, *arguments: Any, **options: Any) -> Any:
-        _note_cursor(_text(arguments, options))
+        _refuse_cursor()
         return base.cursor(connection, *arguments, **options)
 
     members = {name: watched(name) for name in (*WITH_TEXT, *COPIES) if hasattr(base, name)}
@@ -198,7 +194,7 @@ class _WatchedStatement(Transparent):
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._target, name)
         if name == "cursor":
-            _note_cursor(self._target.get_query())
+            _refuse_cursor()
         return functools.partial(self._send, value) if name in (*WITH_TEXT, "explain") else value
 
     async def _send(self, method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
@@ -210,7 +206,7 @@ def _text(arguments: tuple[Any, ...], options: dict[str, Any]) -> object:
     return arguments[0] if arguments else options.get("query", options.get("command"))
 
 
-def _note_cursor(sql: object) -> None:
+def _refuse_cursor() -> None:
     """A cursor runs its query while it fetches, where nothing keeps it from writing."""
-    if (work := current_work()) and (work.is_strict or read_statement(sql).effect is Effect.WRITES):
+    if work := current_work():
         work.doubt("bypass", UNGUARDED)

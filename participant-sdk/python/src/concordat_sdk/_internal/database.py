@@ -133,7 +133,7 @@ class Database(ABC):
         self._connections = connections
         self._settings = settings
         self._identity = Identity(self._identify)
-        self._doubts = Doubts(settings.strict)
+        self._doubts = Doubts()
         self._is_part: Callable[[str, int], bool] = lambda _xid, _branch: False  # that this process has prepared
         self._is_migrating = False  # only recovery runs: it must end the branches that block the upgrade of old tables
 
@@ -239,10 +239,6 @@ class Database(ABC):
     @abstractmethod
     async def end_prepared(self, call: Call) -> tuple[bool, Reply | None]:
         """Commits or rolls back a prepared transaction. Returns whether there was one, and the reply if it is known."""
-
-    @abstractmethod
-    async def publish(self, tx: Any, values: Sequence[Value]) -> str:
-        """Writes an event, and returns its id."""
 
     @abstractmethod
     async def fence(self, tx: Any, lock: str, token: int) -> None:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import functools
 import logging
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
+from django.conf import settings  # type: ignore[import-untyped]
 from django.core.signals import request_finished  # type: ignore[import-untyped]
 from django.db import OperationalError, connections, router  # type: ignore[import-untyped]
 from django.db.backends.signals import connection_created  # type: ignore[import-untyped]
@@ -28,6 +29,12 @@ REPLICA = (
     "a router sends this read to the database {!r}, which cannot see the writes of joined work: "
     "let db_for_read() return the primary while concordat_sdk.current_xid() is set"
 )
+OR_LIST = ", or list {!r} in CONCORDAT_OUTSIDE_DATABASES if its use never belongs to a transaction"
+
+
+def outside_aliases() -> Collection[str]:
+    """Returns the databases whose use is always outside the transaction."""
+    return getattr(settings, "CONCORDAT_OUTSIDE_DATABASES", ())
 
 
 def watch_connections() -> None:
@@ -48,8 +55,12 @@ connection_created.connect(_watch)
 def _execute(execute: Callable[..., Any], sql: object, values: Any, many: bool, context: dict[str, Any]) -> Any:
     if current.get() is None or hasattr(connection := context["connection"], LENT):
         return execute(sql, values, many, context)
+    if connection.alias in outside_aliases():
+        return execute(sql, values, many, context)
+    inner = work.inner if (work := current_work()) else None
+    remedy = "" if inner and inner.alias == connection.alias else OR_LIST.format(connection.alias)
     bystander = Bystander(
-        connection.vendor, _query_of(connection), lambda: _is_bare(connection), database_of(connection)
+        connection.vendor, _query_of(connection), lambda: _is_bare(connection), database_of(connection), remedy
     )
     with Driven(bystander.sending(sql, opens_cursor=bool(getattr(context["cursor"], "name", None)))):
         return execute(sql, values, many, context)
@@ -81,8 +92,8 @@ def _watch_router() -> None:
         alias, work = choose(model, **hints), current_work()
         if work and (inner := work.inner) and database_of(connections[alias]) != inner.database:  # see Bystander
             is_replica = getattr(connections[router.db_for_write(model, **hints)], LENT, None) is inner
-            if is_replica and run(inner.hides_writes()):
-                work.doubt("unseen-write", REPLICA.format(alias))
+            if is_replica and alias not in outside_aliases() and run(inner.hides_writes()):
+                work.doubt("unseen-write", REPLICA.format(alias) + OR_LIST.format(alias))
         return alias
 
     router.db_for_read = db_for_read

@@ -49,13 +49,7 @@ class Lending:
         connection = self._connection
         members = self._inside_atomic() if self._inner.has_handle else self._in_autocommit()
         members |= {LENT: self._inner, "create_cursor": functools.partial(self._cursor, connection.create_cursor)}
-        # Version 0.5.0 ran each view in `atomic`, so it allowed select_for_update() anywhere.
-        is_lenient = not (self._inner.has_handle or self._inner.work.is_strict)
-        with (
-            _replaced(connection, members),
-            _replaced(connection.features, {"supports_transactions": False} if is_lenient else {}),
-            connection.execute_wrapper(self._observe_older_cursor),
-        ):
+        with _replaced(connection, members), connection.execute_wrapper(self._observe_older_cursor):
             connection.connection = self._lent
             try:
                 yield

@@ -18,13 +18,20 @@ FRAMEWORKS = frozenset(
 logged: dict[tuple[str, str], object] = {}  # the kinds and places of this process
 
 
-class Doubts:
-    """The option `strict` of a service, a client or the events. Any thread may call it."""
+def check_switch(value: bool | None, name: str = "strict") -> None:
+    """Raises ValueError if a program tries to turn the checks off, and TypeError for a value of another type."""
+    if value is False:
+        raise ValueError(
+            f"{name} cannot be turned off: put work that must survive an abort into concordat_sdk.outside()"
+        )
+    if value is not True and value is not None:
+        raise TypeError(f"{name} must be True, not {value!r}")
 
-    def __init__(self, is_strict: bool = False, counts: metrics.Metrics | None = None) -> None:
-        if not isinstance(is_strict, bool):
-            raise TypeError(f"strict must be True or False, not {is_strict!r}")
-        self.is_strict = is_strict
+
+class Doubts:
+    """The violations of a service, a client or the events. Any thread may call it."""
+
+    def __init__(self, counts: metrics.Metrics | None = None) -> None:
         self.counts = counts or metrics.Metrics()
 
     def note(self, kind: str, text: str, place: str | None = None) -> str:

@@ -43,7 +43,7 @@ class Facts:
     ) -> None:
         self._service = {
             "library": "python",
-            "strict": settings.strict,
+            "strict": True,
             "has_secret": True,
             "groups": len(settings.groups) or 1,
         }

@@ -12,15 +12,14 @@ from psycopg import ProgrammingError
 
 from concordat_sdk._internal.gate import ENDED, is_in_transaction
 from concordat_sdk._internal.inner.borrower import Borrower
-from concordat_sdk._internal.inner.bystander import Bystander, is_watching
+from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
 from concordat_sdk._internal.inner.statements import CURSOR, OPAQUE
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded
 
 BORROWER = "concordat_borrower"  # the attribute of a handle
-WATCHED = "concordat_watched"  # the attribute of a watched connection that has its attributes
-WATCHES_ALL = "concordat_watches_all"  # the attribute of a watched pool
+WATCHED = "concordat_watched"  # the attribute of a watched pool, and that of a connection with its attributes
 
 
 def handle_of(connection: Any, borrower: Borrower) -> Any:
@@ -106,25 +105,22 @@ def _block(manager: Any, borrower: Borrower) -> Iterator[Any]:
     send("ROLLBACK TO" if block.force_rollback else "RELEASE", manager.__exit__, None, None, None)
 
 
-def watch_pool(pool: Any, query: Callable[[Any, str], Any], *, is_strict: bool = False) -> None:
-    """Makes the pool watch the connections that the work takes from it, and with `is_strict` all others too."""
-    is_watched = WATCHES_ALL in vars(pool)
-    vars(pool)[WATCHES_ALL] = is_strict or vars(pool).get(WATCHES_ALL, False)
-    if is_watched:
+def watch_pool(pool: Any, query: Callable[[Any, str], Any]) -> None:
+    """Makes the pool watch each connection that it lends, because work may use one that was taken before it began."""
+    if WATCHED in vars(pool):
         return
     getconn, putconn = pool.getconn, pool.putconn
 
     def get(*arguments: Any, **options: Any) -> Any:
         connection = getconn(*arguments, **options)
-        if vars(pool)[WATCHES_ALL] or is_watching():
-            _watch(connection, query, pool)
+        _watch(connection, query, pool)
         return connection
 
     def put(conn: Any) -> None:
         unwatch(conn)
         putconn(conn)
 
-    vars(pool).update(getconn=get, putconn=put)
+    vars(pool).update({"getconn": get, "putconn": put, WATCHED: True})
 
 
 def unwatch(connection: Any) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import functools
-import logging
 import re
 
 from concordat_sdk.results import NotBegun, Status
@@ -33,12 +31,3 @@ def refuse_reserved(xid: str) -> None:
         raise NotBegun._invalid(
             xid, "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form"
         )
-
-
-@functools.cache
-def warn_unreserved() -> None:
-    """Logs once in a process."""
-    logging.getLogger("concordat").warning(
-        "conflict retries take the xids XID.2, XID.3 and so on, which other transactions must not have: "
-        "set reserve_retry_xids=True on each client"
-    )

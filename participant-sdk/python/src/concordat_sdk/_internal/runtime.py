@@ -36,7 +36,7 @@ class Runtime:
         self.settings = settings
         self.functions = functions
         self.metrics = metrics
-        self._doubts = Doubts(settings.strict, metrics)
+        self._doubts = Doubts(metrics)
         self.scheduler: Scheduler = Tasks() if store.is_async else Threads()
         decisions = store if settings.decision_store is None else Adapter(settings.decision_store, store.is_async)
         self.connections = DecisionConnections(decisions, self.scheduler)

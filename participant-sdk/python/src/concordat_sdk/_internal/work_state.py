@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.errors import Doubt
@@ -21,7 +21,6 @@ class WorkState:
 
     def __init__(self, doubts: Doubts) -> None:
         self.doubts = doubts
-        self.is_strict = doubts.is_strict
         self.is_open = False
         self.inner: InnerTransactions | None = None  # if the store lends its connection
         self.others: list[InnerTransactions] = []  # of its blocks in second databases
@@ -35,18 +34,14 @@ class WorkState:
         if self.failure is None or (isinstance(error, Doubt) and not isinstance(self.failure, Doubt)):
             self.failure = error
 
-    def note_doubt(self, kind: str, text: str, *, is_fatal: bool = False, place: str | None = None) -> Doubt | None:
-        """Reports a doubt. Returns its error if that has failed the work."""
-        message = self.doubts.note(kind, text, place)
-        if not (self.is_strict or is_fatal):
-            return None
-        self.fail(error := Doubt(message))
+    def note_doubt(self, kind: str, text: str, *, place: str | None = None) -> Doubt:
+        """Reports a violation, which fails the work at its end. Returns its error."""
+        self.fail(error := Doubt(self.doubts.note(kind, text, place)))
         return error
 
-    def doubt(self, kind: str, text: str, *, is_fatal: bool = False, place: str | None = None) -> None:
-        """Reports a doubt. Raises Doubt with `strict`, or if it `is_fatal`."""
-        if error := self.note_doubt(kind, text, is_fatal=is_fatal, place=place):
-            raise error
+    def doubt(self, kind: str, text: str, *, place: str | None = None) -> NoReturn:
+        """Reports a violation, and raises its error."""
+        raise self.note_doubt(kind, text, place=place)
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:

@@ -10,16 +10,18 @@ from typing import Any
 from django.apps import AppConfig  # type: ignore[import-untyped]
 from django.conf import settings  # type: ignore[import-untyped]
 from django.core import checks  # type: ignore[import-untyped]
+from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import connections  # type: ignore[import-untyped]
 from django.db.models import signals  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.django_bystanders import outside_aliases
 from concordat_sdk.django import schema
 from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.options import Options
 from concordat_sdk.participants import Participants
 
 _ENDPOINTS = ("JOINS", "INDEPENDENT", "ISOLATION", "REQUIRED")
-_SETTINGS = ("SERVICE", *_ENDPOINTS)  # each follows CONCORDAT_
+_SETTINGS = ("SERVICE", "OUTSIDE_DATABASES", *_ENDPOINTS)  # each follows CONCORDAT_
 
 
 class ConcordatConfig(AppConfig):  # type: ignore[misc]
@@ -35,6 +37,8 @@ class ConcordatConfig(AppConfig):  # type: ignore[misc]
 
     def ready(self) -> None:
         """Registers the checks, and the receivers for `migrate`."""
+        if not set(outside_aliases()) <= set(connections):
+            raise ImproperlyConfigured("CONCORDAT_OUTSIDE_DATABASES must be a list of aliases in DATABASES")
         _warn_of_misspellings()
         checks.register(check_settings)
         checks.register(check_middleware)
@@ -47,7 +51,7 @@ def _warn_of_misspellings() -> None:
     """Logs instead of adding a system check, because gunicorn and uvicorn run no checks."""
     unset = {name: f"CONCORDAT_{name}" for name in _SETTINGS if not hasattr(settings, f"CONCORDAT_{name}")}
     if not hasattr(settings, "CONCORDAT_SERVICE"):  # a project's own service may read settings of any name
-        given = getattr(settings, "CONCORDAT", None) or {}
+        given = {"strict", *(getattr(settings, "CONCORDAT", None) or ())}
         unset |= {name.upper(): f"CONCORDAT[{name!r}]" for name in Options.__annotations__ if name not in given}
     for setting in dir(settings):
         prefix, _, name = setting.partition("_")

@@ -15,6 +15,7 @@ from django.http import HttpRequest, HttpResponse  # type: ignore[import-untyped
 from django.urls import Resolver404, resolve  # type: ignore[import-untyped]
 
 from concordat_sdk._internal import web
+from concordat_sdk._internal.django_bystanders import outside_aliases
 from concordat_sdk._internal.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk._internal.joining.part import DatabasePart
 from concordat_sdk._internal.open_parts import forwarding
@@ -78,8 +79,11 @@ class JoiningMiddleware(BranchesMiddleware):
             getattr(settings, "CONCORDAT_ISOLATION", None),
             getattr(settings, "CONCORDAT_REQUIRED", ()),
         )
+        service = service or get_service()
+        if (alias := getattr(service._store._store, "_using", None)) in outside_aliases():
+            raise ImproperlyConfigured(f"{alias!r} joins transactions: remove it from CONCORDAT_OUTSIDE_DATABASES")
         try:
-            self._callee = Callee(service or get_service(), joins, independent, isolation, required=required)
+            self._callee = Callee(service, joins, independent, isolation, required=required)
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"a setting that begins with CONCORDAT is invalid: {error}") from error
         instance, is_last = self._callee.member._instance, list(settings.MIDDLEWARE)[1:][-1:] == [_NAME]
@@ -104,14 +108,12 @@ class JoiningMiddleware(BranchesMiddleware):
         def route() -> str | None:
             return f"/{match.route}" if (match := _match(request)) else None
 
-        def find() -> Any:
-            return self._callee.find(request.method, request.path_info, route())
-
         if "HTTP_CONCORDAT_TRANSACTION" in request.META:
-            return self._join(request, Request(request.method, find(), web.wsgi_headers(request.META), request.META))
+            endpoint = self._callee.find(request.method, request.path_info, route())
+            return self._join(request, Request(request.method, endpoint, web.wsgi_headers(request.META), request.META))
         if refusal := self._callee._refusal(request.method, request.path_info, route):
             return _response_of(refusal)
-        with _PlainRequest(find):
+        with _PlainRequest():
             return self._get_response(request)
 
     def _join(self, request: HttpRequest, joined: Request) -> HttpResponse:

@@ -103,7 +103,7 @@ class DjangoStore:
                 yield _Handle(connection, gate)
 
         watch_connections()
-        inner.database = database_of(connection)
+        inner.database, inner.alias = database_of(connection), self._using
         inner.lend(gate, block, query)
         with (
             forbid_silent_rollback(connection) if branch.is_joined and inner.has_handle else nullcontext(),

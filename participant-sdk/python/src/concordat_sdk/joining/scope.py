@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMappin
 from typing import Any, Literal
 
 from concordat_sdk._internal import own_rows, tracing, work_state
-from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.doubts import Doubts, check_switch
 from concordat_sdk._internal.open_parts.tickets import FORWARDED, OPEN, Ticket, Tickets, read_tickets
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.errors import Doubt, NoTransaction, describe
@@ -65,6 +65,7 @@ class Scope:
         self._reads_under_way: list[str] = []
         self._work = WorkState(Doubts())  # a part replaces it
         self._tickets: Tickets | None = None  # None if the caller knows no open parts
+        self._has_called = False  # another service, or anything in an outside block
         self._confirmations = 0  # responses with receipts
         self._has_unavailable_callee = False
         self._seconds: list[Scope] = []  # of the running blocks in other databases
@@ -120,6 +121,7 @@ class Scope:
         """Returns whether the part takes the call. If so, call `end_call` afterwards."""
         with self._lock:
             if self.is_open:
+                self._has_called = True
                 (self._under_way if needs_receipt else self._reads_under_way).append(call)
             return self.is_open
 
@@ -168,21 +170,16 @@ class Scope:
 
 
 class _PlainRequest:
-    """The context of a request without a transaction, whose calls pass unchanged."""
+    """The context of a request without a transaction. A call beside its `transactions` has probably lost theirs."""
 
-    def __init__(self, is_listed: Callable[[], object]) -> None:
+    def __init__(self) -> None:
         self.transactions: set[str] = set()  # that were opened in it, and still run
-        self._is_listed = is_listed
 
     def __enter__(self) -> None:
         self._token = _current.set(self)
 
     def __exit__(self, *_: object) -> None:
         _current.reset(self._token)
-
-    def calls_freely(self, is_strict: bool) -> bool:
-        """A call beside such a transaction has probably lost its context. Listed endpoints have always sent it."""
-        return not self.transactions or (not is_strict and bool(self._is_listed()))
 
 
 @contextlib.contextmanager
@@ -219,19 +216,22 @@ def current_xid() -> str | None:
 
 def outside() -> contextlib.AbstractContextManager[None]:
     """Returns a block whose HTTP calls and other connections belong to no transaction. It may contain `await`."""
+    if scope := current_scope():
+        scope._has_called = True
     return _using("outside")
 
 
 @contextlib.contextmanager
 def outgoing_call(
-    method: str, path: str, headers: MutableMapping[str, Any], *, is_diverted: bool = False, strict: bool = False
+    method: str, path: str, headers: MutableMapping[str, Any], *, is_diverted: bool = False, strict: bool = True
 ) -> Iterator[Callable[[int, Mapping[str, str]], None]]:
     """Surrounds one request of an HTTP client, and adds to its `headers`. Raises NoTransaction instead of sending it.
 
     It yields a function: call it with the status and the headers of the response. Both mappings must ignore case.
     `is_diverted` says that a redirect has led to another origin, which must not see the transaction.
-    With `strict`, GET and HEAD need a running transaction too.
+    `strict` has no effect, and False raises ValueError.
     """
+    check_switch(strict)
     scope, needs_receipt = current_scope(), method.upper() not in READS
     call, responses = f"{method} {path.partition('?')[0]}", [(0, "", "")]
     for copied in [name for name in headers if name.lower() in _NOT_COPIED]:
@@ -249,13 +249,14 @@ def outgoing_call(
         if needs_receipt:
             scope.fail(reason)
             raise NoTransaction(reason)
-        scope._work.doubt("no-receipt", reason, is_fatal=strict)
-    elif (needs_receipt or strict) and not (
-        context.calls_freely(strict) if isinstance(context, _PlainRequest) else context == "outside"
-    ):
+        scope._work.doubt("no-receipt", reason)
+    is_free = not context.transactions if isinstance(context, _PlainRequest) else context == "outside"
+    is_in_handler = scope is None and work_state.current.get() is not None
+    if not (is_free or (is_in_handler and not needs_receipt)):
+        harm = "commit by itself" if needs_receipt else "miss the writes of a transaction"
         raise NoTransaction(
-            f"{call} would commit by itself, because no transaction is running in this context: open one, "
-            "give the thread contextvars.copy_context(), or use concordat_sdk.outside()"
+            f"{call} would {harm}, because no joined transaction is running in this context: put the call into "
+            "concordat_sdk.outside(), or if it belongs to one, give the thread contextvars.copy_context()"
         )
     yield lambda _status, _received: None
 

@@ -10,7 +10,7 @@ from typing import Any, cast
 from concordat_sdk._internal import silence
 from concordat_sdk._internal.gate import Gate
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
-from concordat_sdk._internal.inner.bystander import Bystander, is_watching
+from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor, Transparent, WatchedConnection
 from concordat_sdk._internal.mysql.driver import DriverLink
 from concordat_sdk._internal.mysql.gate import MysqlGate
@@ -38,14 +38,10 @@ class MySQLStore:
             raise TypeError(NOT_NEW)
         self._connect = connect
         self._pool = Pool(self._open, pool_size, pool_timeout)
-        self._is_strict = False
-
-    def _watch_all(self) -> None:
-        self._is_strict = True
 
     def transaction(self) -> AbstractContextManager[Any]:
         """Lends a connection. Commits at the end of the block, or rolls back after an error."""
-        return _watched(self._pool) if self._is_strict or is_watching() else self._pool.transaction()
+        return _watched(self._pool)
 
     def _concordat_begin(
         self, begin: Callable[[DriverLink], None], is_clean: Callable[[], bool]

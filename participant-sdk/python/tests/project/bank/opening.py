@@ -4,7 +4,7 @@ from concordat_sdk.requests import instrument
 
 from bank.models import Account
 
-http = instrument(requests.Session(), strict=True)
+http = instrument(requests.Session())
 
 
 def open_account(name, bonus_url):

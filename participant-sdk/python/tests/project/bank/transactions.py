@@ -10,7 +10,7 @@ from bank.models import Account
 from bank.notifications import notify
 
 service = Participants(DjangoStore(), **settings.CONCORDAT)
-client = Client(settings.CONCORDAT["coordinators"], reserve_retry_xids=True, strict=True)
+client = Client(settings.CONCORDAT["coordinators"], reserve_retry_xids=True)
 
 
 @dataclass

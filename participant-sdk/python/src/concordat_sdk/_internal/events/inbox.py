@@ -46,12 +46,11 @@ _by_store: weakref.WeakKeyDictionary[object, _Known] = weakref.WeakKeyDictionary
 class Inbox:
     """Any thread may call it."""
 
-    def __init__(self, store: Adapter, counts: metrics.Metrics, keep_days: int, *, strict: bool) -> None:
+    def __init__(self, store: Adapter, counts: metrics.Metrics, keep_days: int) -> None:
         self.store = store
         self.metrics = counts
         self._keep_days = keep_days
-        self._is_strict = strict
-        self.doubts = Doubts(strict, counts)
+        self.doubts = Doubts(counts)
         self._known = _Known()
         with contextlib.suppress(TypeError):  # a store may be unhashable
             self._known = _by_store.setdefault(store._store, self._known)
@@ -134,7 +133,7 @@ class Inbox:
             raise
 
     async def process(self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:
-        """Runs the effect of a new record in `tx`, and returns one of RESULTS."""
+        """Runs the effect of a new record in `tx`, and returns handled or duplicate. Raises UnknownRecord."""
         store, savepoint = self.store, f"concordat_inbox_{next(_savepoints)}"
         result = await self._receive(tx, consumer, record)
         if result == "handled":
@@ -149,9 +148,8 @@ class Inbox:
                 f"{record.topic}[{record.partition}]: run `concordat inbox settle "
                 "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`"
             )
-            problem = self.doubts.note("unknown-record", problem, f"{consumer} at {record.topic}[{record.partition}]")
-            if self._is_strict:
-                raise UnknownRecord(problem)
+            place = f"{consumer} at {record.topic}[{record.partition}]"
+            raise UnknownRecord(self.doubts.note("unknown-record", problem, place))
         return result
 
     async def _receive(self, tx: Any, consumer: str, record: Record) -> str:

@@ -8,18 +8,15 @@ import uuid
 from collections.abc import Mapping
 from typing import Any
 
-from concordat_sdk import sql
 from concordat_sdk._internal import codec, tracing
 from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.doubts import Doubts
-from concordat_sdk._internal.events.checks import has_transaction, warn_once
-from concordat_sdk._internal.mysql import events as mysql
+from concordat_sdk._internal.events.checks import has_transaction
+from concordat_sdk._internal.mysql.events import TOPIC
 from concordat_sdk.payloads import Payload
-from concordat_sdk.store import Adapter, Value
+from concordat_sdk.store import Adapter
 
 MAX_PAYLOAD = 900_000
-MAX_RECORD = 1_000_000  # of a relay with default settings
-ENVELOPE = 500  # what the relay and Kafka add to a record
 RESERVED = ("id", "ce_id", "outbox-created-at")
 BYTES = (bytes, bytearray, memoryview)
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -42,14 +39,10 @@ class Event:
         headers: Mapping[str, str] | None,
         call: Mapping[str, str],
         id: uuid.UUID | str | None = None,
-        *,
-        doubts: Doubts | None = None,
     ) -> None:
-        self._doubts = doubts or Doubts()
-        self._is_strict = self._doubts.is_strict or isinstance(payload, Payload)
         if not isinstance(payload, Payload):
             payload = Payload.bytes(payload) if isinstance(payload, BYTES) else Payload.text(codec.encode(payload))
-        if key is not None and not isinstance(key, BYTES if self._is_strict else bytes):
+        if key is not None and not isinstance(key, BYTES):
             key = str(key).encode()
         given = dict(headers or {})
         sent = given if "traceparent" in given else tracing.trace_headers(call) | given
@@ -60,50 +53,36 @@ class Event:
         self._headers = json.dumps(sent) if sent else None
         self._reserved = [name for name in RESERVED if name in given]
         self._id = None if id is None else str(id).lower()
-        self._needs_insert = self._is_strict or id is not None or not (_is_text(self._payload) and _is_text(self._key))
 
     def check(self, max_payload_bytes: int | None) -> None:
-        """Raises ValueError for an event that cannot arrive as it is. Warns where released programs must go on."""
-        size, limit = len(self._payload or b""), MAX_PAYLOAD if max_payload_bytes is None else max_payload_bytes
-        if size > limit:
-            problem = f"a payload has more than {limit} bytes: if relay and topic allow that, raise max_payload_bytes"
-            record = size + len(self._key or b"") + len(self._type.encode()) + len(self._headers or "") + ENVELOPE
-            self._object(problem, is_fatal=record > MAX_RECORD or max_payload_bytes is not None)
-        for name in self._reserved:
-            self._object(f"the relay drops the reserved header {name}: rename it, or pass the argument `id`")
-        if not self._needs_insert:
-            return
-        if not mysql.TOPIC.fullmatch(self._topic):
-            raise ValueError(f"the topic {self._topic!r} does not match {mysql.TOPIC.pattern}")
+        """Raises ValueError for an event that cannot arrive as it is."""
+        limit = MAX_PAYLOAD if max_payload_bytes is None else max_payload_bytes
+        if len(self._payload or b"") > limit:
+            raise ValueError(
+                f"a payload has more than {limit} bytes: if relay and topic allow that, raise max_payload_bytes"
+            )
+        if self._reserved:
+            raise ValueError(
+                f"the relay drops the reserved header {self._reserved[0]}: rename it, or pass the argument `id`"
+            )
+        if not TOPIC.fullmatch(self._topic):
+            raise ValueError(f"the topic {self._topic!r} does not match {TOPIC.pattern}")
         if self._id is not None and not UUID.fullmatch(self._id):
             raise ValueError("the id of an event must be a UUID")
         if len(self._key or b"") > 4096 or len(self._type.encode()) > 255 or len(self._headers or "") > 8192:
             raise ValueError("the key of an event may have 4096 bytes, its type 255, and its headers 8192")
 
-    def as_text(self) -> list[Value]:
-        """Returns the arguments of concordat_publish()."""
-        payload, key = (None if one is None else one.decode() for one in (self._payload, self._key))
-        return [self._topic, payload, key, self._type, self._headers]
-
-    async def write(self, store: Adapter, tx: Any) -> str:
+    async def write(self, store: Adapter, tx: Any, doubts: Doubts) -> str:
         """Writes the event in a transaction of the application, and returns its id."""
         if tx is None:
             raise TypeError("publish() needs the connection or the session of the open transaction")
         if await store.has_autocommit(tx) and not await has_transaction(store, tx):
-            problem = self._doubts.note("autocommit", AUTOCOMMIT)
-            if self._is_strict:
-                raise ValueError(problem)
-        if self._needs_insert:
-            return await self._insert(store, tx, "")
-        if store.is_mysql():
-            return await mysql.publish(store, tx, self.as_text())
-        return str(await store.query(sql.PUBLISH.format(""), self.as_text(), tx))
+            raise ValueError(doubts.note("autocommit", AUTOCOMMIT))
+        return await self._insert(store, tx, "")
 
     async def write_in_branch(self, database: Database, tx: Any) -> str:
         """Writes the event in the transaction of a branch, and returns its id."""
-        if self._needs_insert:
-            return await self._insert(database.store, tx, f"{(await database.schema_info()).schema}.")
-        return await database.publish(tx, self.as_text())
+        return await self._insert(database.store, tx, f"{(await database.schema_info()).schema}.")
 
     async def _insert(self, store: Adapter, tx: Any, schema: str) -> str:
         event_id = self._id or str(uuid.uuid4())
@@ -111,15 +90,3 @@ class Event:
         statement = MYSQL_INSERT if store.is_mysql() else INSERT.format(schema)
         await store.query(statement, (event_id, self._topic, payload, key, self._type, self._headers), tx)
         return event_id
-
-    def _object(self, problem: str, *, is_fatal: bool = False) -> None:
-        if self._is_strict or is_fatal:
-            raise ValueError(problem)
-        warn_once(problem)
-
-
-def _is_text(data: bytes | None) -> bool:
-    try:
-        return data is None or "\0" not in data.decode()
-    except UnicodeDecodeError:
-        return False

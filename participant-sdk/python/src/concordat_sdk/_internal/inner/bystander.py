@@ -26,17 +26,21 @@ def is_watching() -> bool:
 
 
 class Bystander:
-    """A write during the work is the doubt `bypass`. With `strict` the database rejects those of stored functions.
+    """A write during the work is the violation `bypass`. The database rejects those of stored functions.
 
     `vendor` is postgresql, mysql or any other name. `is_bare` tells whether a statement would commit at once.
     `database` equals that of the work's InnerTransactions if both connections lead to the same one.
+    `remedy` ends the messages with a further way out.
     """
 
-    def __init__(self, vendor: str, query: Query, is_bare: Callable[[], bool], database: object) -> None:
+    def __init__(
+        self, vendor: str, query: Query, is_bare: Callable[[], bool], database: object, remedy: str = ""
+    ) -> None:
         self._vendor = "mysql" if vendor == "mariadb" else vendor
         self._query = query
         self._is_bare = is_bare
         self._database = database
+        self._remedy = remedy
         self.is_copying = False
 
     def alone(self) -> contextlib.AbstractAsyncContextManager[None]:
@@ -58,22 +62,22 @@ class Bystander:
     @contextlib.asynccontextmanager
     async def _beside(self, work: WorkState, statement: Statement, opens_cursor: bool) -> AsyncIterator[None]:
         if statement.effect is Effect.WRITES:
-            work.doubt("bypass", messages.BYPASS)
+            work.doubt("bypass", messages.BYPASS + self._remedy)
         inner = next((one for one in (work.inner, *work.others[::-1]) if one and one.database == self._database), None)
         if inner and statement.unlocks and await inner.has_committed_writes():
             work.note_doubt("early-unlock", messages.SESSION_LOCK)  # the statement must run, or the lock would stay
         is_read = statement.effect is not Effect.WRITES and not statement.unlocks
         is_blind = inner is not None and is_read and await inner.hides_writes()
-        is_guarded = work.is_strict and self._vendor in WATCHED_VENDORS
+        is_guarded = self._vendor in WATCHED_VENDORS
         try:
             async with self._read_only(work, opens_cursor) if is_guarded else contextlib.nullcontext():
                 yield
         except BaseException as error:
             if is_blind and not isinstance(error, Doubt):
-                work.note_doubt("unseen-write", messages.UNSEEN)
+                work.note_doubt("unseen-write", messages.UNSEEN + self._remedy)
             raise
         if is_blind:  # only now is it clear that the statement was no write
-            work.doubt("unseen-write", messages.UNSEEN)
+            work.doubt("unseen-write", messages.UNSEEN + self._remedy)
 
     @contextlib.asynccontextmanager
     async def _read_only(self, work: WorkState, opens_cursor: bool) -> AsyncIterator[None]:
@@ -83,10 +87,10 @@ class Bystander:
         except Exception as error:
             if error_code(error) not in IS_READ_ONLY:
                 raise
-            doubt = work.note_doubt("bypass", messages.BYPASS)
+            doubt = work.note_doubt("bypass", messages.BYPASS + self._remedy)
             if ending == RELEASE:  # an older transaction keeps its writes
                 await self._query("ROLLBACK TO concordat_bypass")
-            raise doubt or error from None
+            raise doubt from None
         finally:
             if ending:
                 with contextlib.suppress(Exception):  # the application's rollback ends a failed transaction
@@ -96,7 +100,7 @@ class Bystander:
         """Returns the statement that allows them again. It must come after the query of a cursor has run."""
         is_bare = self._is_bare()
         if opens_cursor and is_bare == (self._vendor == "mysql"):
-            work.doubt("bypass", messages.UNGUARDED)
+            work.doubt("bypass", messages.UNGUARDED + self._remedy)
         if self._vendor == "postgresql":
             await self._query("BEGIN READ ONLY" if is_bare else "SAVEPOINT concordat_bypass")
             if not is_bare:
@@ -111,7 +115,7 @@ class Bystander:
             await self._query("START TRANSACTION")
             return "COMMIT" if is_bare else None
         if not await self._is_read_only():  # MySQL cannot change an open transaction
-            work.doubt("bypass", messages.UNGUARDED)
+            work.doubt("bypass", messages.UNGUARDED + self._remedy)
         return None
 
     async def _is_read_only(self) -> bool:

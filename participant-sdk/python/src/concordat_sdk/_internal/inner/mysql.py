@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 from typing import TYPE_CHECKING, Any
 
+from concordat_sdk._internal.inner import messages
 from concordat_sdk._internal.inner.server import AlreadyJoined, Server
 from concordat_sdk._internal.inner.statements import Effect, Statement
 from concordat_sdk._internal.inner.transaction import Transaction
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.errors import error_number
-from concordat_sdk.store import resolved
+from concordat_sdk.store import Adapter, resolved
 
 if TYPE_CHECKING:
     from concordat_sdk._internal.mysql.driver import Link
@@ -22,6 +24,14 @@ COUNTERS = (
     "'Com_delete', 'Com_delete_multi', 'Com_replace', 'Com_replace_select', 'Com_load')"
 )
 LEVEL = "SHOW SESSION VARIABLES WHERE Variable_name IN ('transaction_isolation', 'tx_isolation')"
+
+
+async def warn_of_level(store: Adapter) -> None:
+    """Logs a warning if the application's connections run above READ COMMITTED."""
+    with contextlib.suppress(Exception):  # readiness reports the problems of the database
+        async with store.transaction() as tx:
+            if not (level := await store.query("SELECT @@transaction_isolation", (), tx)).startswith("READ"):
+                logging.getLogger("concordat").warning(messages.HIGH_LEVEL, level)
 
 
 class MysqlServer(Server):
@@ -50,12 +60,16 @@ class MysqlServer(Server):
         if tx.savepoint:
             await self.query(f"SAVEPOINT {tx.savepoint}")
 
-    async def observe(self, tx: Transaction, statement: Statement, work: WorkState, *, is_asked: bool) -> None:
+    async def observe(self, tx: Transaction, statement: Statement, *, is_asked: bool) -> None:
         # A lock makes a part take a step anyway, unless the part is a reader.
         is_unclear = statement.effect is Effect.UNKNOWN or (statement.effect is Effect.LOCKS and self.is_reader)
         if is_asked and is_unclear and not tx.has_written:
             tx.counter = await self._count() if tx.counter is None else tx.counter
             self._first_counter = tx.counter if self._first_counter is None else self._first_counter
+
+    async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
+        if self.hides_setting:
+            work.doubt("unclear-setting", messages.SESSION_VARIABLES)
 
     async def has_written(self, tx: Transaction) -> bool:
         if tx.counter is None:

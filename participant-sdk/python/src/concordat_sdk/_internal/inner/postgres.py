@@ -30,7 +30,10 @@ HAS_WRITTEN_AFTER_CLAIM = (
 )
 REQUIRE_NO_WRITE = "SELECT 1 / (pg_catalog.pg_current_xact_id_if_assigned() IS NULL)::integer"
 UNSEEN_WRITE = "the work has written past the library, on the driver's own connection: use the handle or the ORM"
-UNCLEAR = "may be local, and would outlive its transaction: name it in SET LOCAL or set_config(name, value, true)"
+UNCLEAR = (
+    "may be local, and would outlive its transaction: "
+    "name it in SET LOCAL or set_config(name, value, true), outside any pipeline"
+)
 PLAIN = re.compile(r"[A-Za-z0-9._-]*")
 
 
@@ -95,16 +98,13 @@ class PostgresServer(Server):
         self._handle_sets_constraints |= statement.sets_constraints
         self._handle_has_written |= statement.effect is Effect.WRITES
 
-    async def observe(self, tx: Transaction, statement: Statement, work: WorkState, *, is_asked: bool) -> None:
+    async def observe(self, tx: Transaction, statement: Statement, *, is_asked: bool) -> None:
         tx.has_settings |= statement.has_set or bool(statement.local or statement.calls)
         if self._opened:
             names = [name for name in statement.session if name not in self._session]
             self._session |= {name: tx.restored.get(name, value) for name, value in (await self._values(names)).items()}
         if self.may_stay_open:
             await self.remember_originals(statement)
-        if tx.is_bare and not work.is_strict:
-            tx.keeps_real |= bool(statement.local)
-            return
         local, unclear = [*statement.local], [*statement.unclear]
         if statement.effect and not tx.has_read_catalog:
             catalog, tx.has_read_catalog = await self._catalog.get(), True

@@ -51,7 +51,7 @@ class Server(ABC):
         """Sets the savepoint of a transaction if it has one, and its settings if it has stepped aside."""
 
     @abstractmethod
-    async def observe(self, tx: Transaction, statement: Statement, work: WorkState, *, is_asked: bool) -> None:
+    async def observe(self, tx: Transaction, statement: Statement, *, is_asked: bool) -> None:
         """Reads what a statement is about to change. `is_asked` says that `has_written` may follow."""
 
     @abstractmethod

@@ -56,7 +56,6 @@ class Statement:
     session: list[str] = field(default_factory=list)
     unclear: list[str] = field(default_factory=list)  # settings that may be either
     hides_setting: bool = False  # it computes the name of a setting that may be local
-    builds_setting: bool = False  # the same in a form that version 0.6.0 has accepted, so it only causes a warning
     has_set: bool = False  # it has a SET or RESET that a rollback undoes
     sets_constraints: bool = False
     unlocks: bool = False
@@ -182,9 +181,7 @@ def _read_set(statement: Statement, tokens: list[Token], words: str, is_mysql: b
         names = statement.local if scope == "local" else statement.session
         if " session authorization " in words:
             names += ["session_authorization", "role"]
-        elif not name:  # EXECUTE 'SET LOCAL ' || name
-            statement.builds_setting |= scope == "local"
-        elif not _SETTING.fullmatch(name):
+        elif not _SETTING.fullmatch(name):  # as in EXECUTE 'SET LOCAL ' || name
             statement.hides_setting |= scope == "local"
         elif name not in _NOT_RESTORED:
             names += _ALIASES.get(name, [name])
@@ -226,8 +223,7 @@ def _read_dynamic(statement: Statement, text: str) -> None:
     named = _with_parameters(dynamic, None)
     statement.local += named.local + named.unclear
     if text.lower().startswith("set local "):
-        statement.hides_setting |= dynamic.hides_setting
-        statement.builds_setting |= dynamic.builds_setting or named.hides_setting
+        statement.hides_setting |= named.hides_setting
 
 
 def _read_calls(statement: Statement, tokens: list[Token]) -> None:

@@ -30,7 +30,6 @@ class Transaction:
 
     has_stepped_aside: bool = False
     is_undone: bool = False  # it had failed when it stepped aside
-    is_weakened: bool = False  # it runs below its level
     has_guests: bool = False  # its rollback would undo their statements
     hosts: set[Transaction] = field(default_factory=set)  # that it no longer waits for
     writes_of_guests: int = 0

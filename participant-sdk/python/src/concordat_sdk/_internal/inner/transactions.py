@@ -46,7 +46,8 @@ class InnerTransactions:
         self.block: Callable[[bool], Any]  # returns the store's context manager for a transaction that may admit guests
         self.gate: Gate
         self.database: object = None  # see Bystander
-        self._has_unclear_commit = False  # with `strict`: a committed transaction may have written in a stored function
+        self.alias: str | None = None  # of that database in Django
+        self._has_unclear_commit = False  # a committed transaction may have written in a stored function
         self._is_function = is_function
         self._is_whole = self._is_held = is_function
         self._is_used = False  # an inner transaction has ended in the real one, which is not held
@@ -89,7 +90,7 @@ class InnerTransactions:
         return not self.has_handle and await self.has_committed_writes()
 
     async def has_committed_writes(self) -> bool:
-        """Only with `strict` it asks about stored functions. A row lock may then count as a write."""
+        """It also asks about stored functions. A row lock may then count as a write."""
         if self._has_unclear_commit and not (self.has_written or self.is_sending):
             async with self._turns.taken():
                 await self._ask_about_commits()
@@ -215,8 +216,7 @@ class InnerTransactions:
         while self._open and (top := self._open[-1]) is not tx and top not in tx.hosts:
             with Gate.statement(self.gate):
                 if await self._is_idle_reader(top):
-                    has_snapshot = top.has_read and await self.server.level() in LEVELS[2:]
-                    await self._step_aside(top, keeps_real=has_snapshot and not self.work.is_strict or tx is self.root)
+                    await self._step_aside(top, keeps_real=tx is self.root)
                     top.has_stepped_aside = tx is not self.root
                     continue
             is_nested = top.user is _caller()
@@ -265,7 +265,7 @@ class InnerTransactions:
             await self._check(tx, statement)
             is_asked = bool(tx.savepoint or tx.is_read_only or self.watchers) or self._needs_first_write
             with self._own_statements():
-                await self.server.observe(tx, statement, self.work, is_asked=is_asked)
+                await self.server.observe(tx, statement, is_asked=is_asked)
 
     async def _prepare_for_handle(self, statement: Statement) -> None:
         # The release of an outer savepoint is the last statement of many functions.
@@ -277,7 +277,7 @@ class InnerTransactions:
                 await self.server.remember_originals(statement)
         if self.server.is_mysql:
             with self._own_statements():
-                await self.server.observe(self.root, statement, self.work, is_asked=self._needs_first_write)
+                await self.server.observe(self.root, statement, is_asked=self._needs_first_write)
 
     @property
     def _needs_first_write(self) -> bool:
@@ -313,8 +313,6 @@ class InnerTransactions:
         """Tells whether a bare statement can do without the end of the one before."""
         if self.watchers or earlier.savepoint or earlier.level != tx.level:
             return False
-        if not self.work.is_strict:
-            return True
         if earlier.restored or earlier.compared or earlier.hides_setting:
             return False
         is_deferred = earlier.has_written and await self.server.has_deferred_constraints()
@@ -339,17 +337,15 @@ class InnerTransactions:
 
     async def _check(self, tx: Transaction, statement: Statement) -> None:
         """Raises the doubts of a statement before it is sent."""
-        writes = statement.effect is Effect.WRITES
-        if tx.is_read_only and writes:
-            self.work.doubt("read-only", messages.READ_ONLY, is_fatal=True)
+        if tx.is_read_only and statement.effect is Effect.WRITES:
+            self.work.doubt("read-only", messages.READ_ONLY)
         wanted = tx.level or self._declared or (None if self._is_whole else self.server.default_level)
         if wanted is None or not statement.effect:
             return
         with self._own_statements():
             level = await self.server.level()
-        if LEVELS.index(wanted) > LEVELS.index(level) and (writes or not tx.is_weakened):
-            tx.is_weakened = True  # no version has let such a transaction write
-            self.work.doubt("stronger-level", messages.STRONGER.format(wanted, level), is_fatal=writes)
+        if LEVELS.index(wanted) > LEVELS.index(level):
+            self.work.doubt("stronger-level", messages.STRONGER.format(wanted, level))
         if self._is_whole or statement.is_own or not self._reads(statement) or level in LEVELS[:2]:
             return
         is_shared = level == REPEATABLE_READ or not (self.server.is_mysql or wanted == SERIALIZABLE)
@@ -370,8 +366,6 @@ class InnerTransactions:
         tx.may_have_written |= bool(statement.effect)
         tx.keeps_real |= statement.opens_cursor
         self.has_notified |= statement.notifies
-        if statement.builds_setting:
-            self.work.doubts.note("unclear-setting", messages.BUILT_SETTING)
         if self._reads(statement):
             tx.has_read, self._first_reader = True, self._first_reader or tx
         if statement.unlocks and (self.has_written or self._has_unclear_commit):  # it had to run, or the lock stays
@@ -410,7 +404,7 @@ class InnerTransactions:
             self.lose(WorkEnded(messages.INTERRUPTED))
         elif is_fatal and not is_real and (is_mysql or (tx.is_bare and not tx.savepoint)):
             self.lose(error if is_mysql and isinstance(error, Exception) else _failure(messages.BARE_FAILED, error))
-        elif not is_real and (sqlstate(error) == "40001" or (sqlstate(error) == "40P01" and self.work.is_strict)):
+        elif not is_real and sqlstate(error) in ("40001", "40P01"):
             self.work.fail(_failure(messages.CONFLICT, error))
         if tx is self.root:
             self.has_written |= tx.counts_as_written
@@ -432,15 +426,15 @@ class InnerTransactions:
             with self._own_statements():
                 tx.has_written, tx.may_have_written = await self.server.has_written(tx), False
         if tx.is_read_only and tx.has_written:
-            self.work.doubt("read-only", messages.READ_ONLY, is_fatal=True)
-        is_checked = self.work.is_strict and not tx.is_bare and (tx.is_dirty or tx.may_have_written)
+            self.work.doubt("read-only", messages.READ_ONLY)
+        is_checked = not (self.has_handle or tx.is_bare) and (tx.is_dirty or tx.may_have_written)
         is_checked = is_checked and await self.server.has_deferred_constraints()
         self._remove(tx)
         if is_top:
             self._ended = tx
         if is_checked:
             await self._send_end()
-        self._has_unclear_commit |= self.work.is_strict and tx.may_have_written
+        self._has_unclear_commit |= tx.may_have_written
         self._count(tx.has_written or tx.counts_as_written, tx.has_locked)
 
     def _count(self, has_written: bool, has_locked: bool) -> None:
@@ -449,7 +443,7 @@ class InnerTransactions:
         self.commits += has_written
 
     async def _send_end(self) -> None:
-        """Sends the end of the transaction that has committed last. Raises its violation under `strict`."""
+        """Sends the end of the transaction that has committed last. Only in an endpoint it raises a violation."""
         tx, self._ended = self._ended, None
         if tx is None:
             return
@@ -459,8 +453,9 @@ class InnerTransactions:
                     self._is_used = True
                     return
                 self.has_written = True
-            checks = (tx.is_dirty or tx.may_have_written) and not self._open and (self.work.is_strict or not tx.is_bare)
-            violation = await self.server.commit(tx, self.work, checks=checks, raises=self.work.is_strict)
+            checks = (tx.is_dirty or tx.may_have_written) and not self._open
+            # A handler or a caller's block is one transaction, so it may satisfy a deferred constraint later.
+            violation = await self.server.commit(tx, self.work, checks=checks, raises=not self.has_handle)
         if violation is None:
             self._is_held = True
             return

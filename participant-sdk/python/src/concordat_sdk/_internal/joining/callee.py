@@ -162,15 +162,14 @@ class Callee:
         except CannotPrepare as failure:
             self._warn_once(str(failure))
             return _document(failure)
-        except PartFailed as failure:
-            return problem(failure)
         except Exception as error:
-            if part and isinstance(doubt := part.scope._work.failure, Doubt):
-                return problem(PartFailed("part-failed", str(doubt)))
+            if part and isinstance(doubt := part.scope._work.failure, Doubt):  # it is logged once for its place
+                return _document(PartFailed("part-failed", str(doubt)))
+            if isinstance(error, PartFailed):
+                return problem(error)
             if isinstance(error, _HandlerFailed):
                 return response
             raise
-        self._check_handle(request, part.scope)
         # A redirect without work leads to a login page or the like, so the caller must not take it for a success.
         if part.scope.receipts or response.status not in REDIRECTS:
             _add_receipts(response, part.scope)
@@ -227,11 +226,6 @@ class Callee:
             if not environ.get("wsgi.multiprocess"):
                 raise PartFailed("unavailable", NEEDS_THREADS)
             self._warn_once(f"all workers can wait for each other, because {NEEDS_THREADS}")
-
-    def _check_handle(self, request: Request, scope: Scope) -> None:
-        if request.endpoint and request.method not in READS and scope.owner and not scope.is_handle_used:
-            remedy = "writes on other connections commit by themselves"
-            self._warn_once(f"{request.endpoint.route} joins, but has not used local_transaction(): {remedy}")
 
     def _warn_once(self, text: str) -> None:
         if text not in self._warnings:
@@ -291,6 +285,7 @@ async def _handle(handler: Handler, response: HeldResponse, part: Part, is_read:
             _add_receipts(response, part.scope)
     if response.has_failed or response.status >= 400 or (response.status in REDIRECTS and part._may_lead_to_login()):
         raise _HandlerFailed
+    part.must_be_used = not is_read and response.status not in REDIRECTS
 
 
 def _entry_of(request: Request) -> Entry:

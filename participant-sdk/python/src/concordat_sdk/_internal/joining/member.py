@@ -21,7 +21,7 @@ from concordat_sdk._internal.private_context import InPrivateContext
 from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import uninterrupted
-from concordat_sdk.exchange import Exchange
+from concordat_sdk.exchange import Exchange, _check_outside
 from concordat_sdk.group_list import Group, new_joined_xid
 from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope, outside
 from concordat_sdk.results import Aborted, NotBegun, OutcomeUnknown, read_status, result_of
@@ -107,7 +107,7 @@ class Member:
             async with self._nested(scope, isolation) as handle:
                 yield handle
             return
-        xid = new_joined_xid(self._groups)
+        _check_outside(xid := new_joined_xid(self._groups))
         try:
             part, transaction = (
                 self.part(Entry(xid, function, isolation=isolation, is_caller=True, _tickets=Tickets())),
@@ -154,7 +154,6 @@ class Member:
         call, steps, opened = f"a block of {self.name or 'another service'}", "-", ""
         if not scope.begin_call(call, True):
             raise errors.NoTransaction("the transaction of this context has ended: use concordat_sdk.outside()")
-        scope.is_handle_used = True
         known = scope._tickets.of(self.name) if scope._tickets else None
         tickets = scope._tickets and Tickets([known] if known else [])
         entry = replace(scope._entry, callers=scope._chain[:_MAX_CALLERS], isolation=None, is_caller=False)
@@ -165,7 +164,6 @@ class Member:
                 scope._rehearsal._include(self)
             with outside(), own_rows.unlimited():
                 part = self.part(replace(entry, _tickets=tickets, _is_second=True))
-                part.scope._work.is_strict |= scope._work.is_strict
                 async with part.running():
                     scope._work.others += filter(None, [part.scope._work.inner])
                     scope._seconds.append(part.scope)

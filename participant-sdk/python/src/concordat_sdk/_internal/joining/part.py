@@ -13,6 +13,7 @@ from concordat_sdk import errors, metrics
 from concordat_sdk._internal import codec, outages, tracing
 from concordat_sdk._internal.commit_wait import CommitWait
 from concordat_sdk._internal.database import Attempt
+from concordat_sdk._internal.inner.messages import UNUSED
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -35,10 +36,7 @@ ALREADY_JOINED = (
     "already takes part in this transaction: set its option instance_url, or make one call that writes, after all reads"
 )
 NO_VOTE = "a vote needs a free thread of the server, and /v1/branches at the service's url"
-_SESSION_VARIABLES = (
-    "on MySQL, the variables that a listener for `after_begin` sets reach the transaction's next request, because the "
-    "connection does not return to the pool in between: let the listener set each of them every time, if only to NULL"
-)
+_NOTIFIED = ": publish an event, or send NOTIFY in a commit hook"
 _UNSEEN_WRITE = (
     "an independent request of this transaction has written here, and this request cannot see its rows: "
     "return what the caller needs from that request"
@@ -65,6 +63,7 @@ class Part:
     """The part of a service without a database. It only collects the receipts of its calls."""
 
     always_takes_step = False  # even if its work has written nothing
+    must_be_used = False  # the endpoint may have written, and has reported a success
 
     def __init__(self, entry: Entry, name: str | None) -> None:
         self.scope = Scope(entry.xid, [*entry.callers, name] if name else entry.callers, entry.headers)
@@ -237,6 +236,10 @@ class DatabasePart(Part):
         if isinstance(state._work.failure, AlreadyJoined):
             raise state._work.failure
         scope.require_success()
+        if self.must_be_used and not (
+            scope.is_handle_used or scope._has_called or state._is_used or state.needs_outcome
+        ):
+            state._work.doubt("bypass", UNUSED, place=self._entry.endpoint)
         if state.unwritten and state._work.inner:
             await state._work.inner.hold_for_writes()
         await state.write_remaining(tx)
@@ -250,7 +253,7 @@ class DatabasePart(Part):
             self._inner.has_handle, server.may_stay_open = entry.is_caller, self._may_stay_open
             if server.may_stay_open and self._database.store.optional("_has_begin_listener", tx):
                 if server.is_mysql:
-                    work.doubts.note("unclear-setting", _SESSION_VARIABLES, self._name)
+                    server.hides_setting = True
                 else:  # What it has set would outlive this request. It runs again for each transaction of the work.
                     await server.restart(await server.level(), commits=False)
             if server.misses_write:
@@ -265,7 +268,7 @@ class DatabasePart(Part):
         self.always_takes_step = self._entry.access != "read" and not self._database.sees_writes
         if self._inner and not self._database.sees_writes:
             self._inner.has_written = self.always_takes_step
-            await self._inner.server.observe(self._inner.root, OPAQUE, self._state._work, is_asked=True)
+            await self._inner.server.observe(self._inner.root, OPAQUE, is_asked=True)
 
     async def _needs_step(self) -> bool:
         entry, has_hooks = self._entry, self._state.needs_outcome
@@ -380,7 +383,8 @@ class DatabasePart(Part):
             return PartFailed("part-failed", str(error))
         has_no_session = not self._has_begun or self._attempt.is_broken
         is_unavailable = has_no_session or errors.is_unavailable(error) or self._database.store.is_lost(error)
-        failure = PartFailed("unavailable" if is_unavailable else "part-failed", errors.describe(error))
+        remedy = _NOTIFIED if self._inner and self._inner.has_notified and errors.sqlstate(error) == "0A000" else ""
+        failure = PartFailed("unavailable" if is_unavailable else "part-failed", errors.describe(error) + remedy)
         failure.__cause__ = error
         return failure
 

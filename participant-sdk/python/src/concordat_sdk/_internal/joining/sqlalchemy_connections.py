@@ -164,7 +164,7 @@ def _has_awaited_commit(shared: SharedConnection) -> bool:
 
 
 def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:
-    """Unlike a Bystander, it refuses without `strict`, and also refuses CALL and DO, whose text shows no write."""
+    """Unlike a Bystander, it also refuses CALL and DO, whose text shows no write."""
     if current_scope() is None or rest[-1] is None:
         return
     connection = rest[-1].root_connection  # the last argument is the execution context
@@ -172,7 +172,7 @@ def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:
     if shared is None or connection is shared.connection or connection in shared.borrowers:
         return
     if _may_write(statement) and not _has_awaited_commit(shared):
-        shared.scope._work.doubt("bypass", BYPASS, is_fatal=True)
+        shared.scope._work.doubt("bypass", BYPASS)
 
 
 def _may_write(statement: str) -> bool:

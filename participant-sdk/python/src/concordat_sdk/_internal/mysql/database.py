@@ -11,7 +11,6 @@ from typing import Any
 from concordat_sdk._internal import numbers, schema_floor
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.database import Attempt, Database, SchemaInfo
-from concordat_sdk._internal.mysql import events
 from concordat_sdk._internal.mysql.attempt import MysqlAttempt, _xa_id_of
 from concordat_sdk._internal.mysql.driver import Link
 from concordat_sdk._internal.mysql_commits import commit_at_once
@@ -93,9 +92,6 @@ class Mysql(Database):
         ids = [(data[: int(length)], data[int(length) :]) for form, length, _, data in rows if int(form) == 1]
         own = frozenset(xid for xid, rest in ids if rest.startswith(f"{info.prefix}:") or _OF_PART.fullmatch(rest))
         return Answer(prepared=own, is_known=True)
-
-    async def publish(self, tx: Any, values: Sequence[Value]) -> str:
-        return await events.publish(self.store, tx, values)
 
     async def fence(self, tx: Any, lock: str, token: int) -> None:
         values = (lock, token)

@@ -24,7 +24,6 @@ class FurtherPart(DatabasePart):
         self._count = count
         self._attempt, self._has_begun = first._attempt, True
         self._state.hooks = first._state.hooks
-        self._state._work.is_strict = True
 
     @contextlib.asynccontextmanager
     async def _connection(self) -> AsyncIterator[Any]:
