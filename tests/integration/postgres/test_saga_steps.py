@@ -83,10 +83,18 @@ def test_an_undo_is_written_down_with_the_step(database):
     assert (again.outcome, again.reason, database.count()) == ("aborted", "undone", 0)
 
 
+def test_an_undo_that_is_reserved_first(database):
+    """It takes effect when it is confirmed, and so does the word about its step."""
+    service = database.service(style="reservation")
+    act(service, "x", ADD)
+    assert undo(service, "x", result="7").outcome == "committed"
+    assert act(service, "x", ADD).reason == "undone"
+
+
 @pytest.mark.parametrize("style", ["prepared", "reservation"])
 def test_a_service_refuses_an_undo_until_it_has_the_function(database, style):
     """The work would do the step once more. A reservation's undo is not confirmed."""
-    service = database.service(style=style)
+    service = database.service(style=style, undo="none")
     act(service, "x", ADD)
     assert undo(service, "x", ADD).reason == "this service has no undo: give it an undo handler"
     assert database.count() == 1

@@ -13,7 +13,8 @@
 // names a connection of its own, which runs the SQL in "first".
 // It throws what publish() says. In the
 // reservation style `confirm` and `release` hold the steps of the second phase. `result` is what a
-// step of a saga gives; with --undo its undo has a function of its own, which notes it as an item.
+// step of a saga gives; the work is also its undo. With `--undo true` the undo has a function of
+// its own, which notes it as an item, and with `--undo none` there is none.
 // {"later": ms} throws TryLater. {"hooks": "name"} adds hooks that print a line, and one that
 // throws. {"stream": "table", "pause_ms": N} reads a table of one text column, and pauses after
 // each row.
@@ -176,8 +177,7 @@ void run_steps(const Json& payload, const char* name, concordat::PostgresBranch&
 }
 
 concordat::VoteCast work(concordat::PostgresBranch& branch) {
-    const Json order = Json::parse(branch.payload());
-    const Json& payload = order.contains("compensates") ? order["payload"] : order;
+    const Json payload = Json::parse(branch.payload());
     run_steps(payload, "steps", branch);
     const auto vote = payload.value("vote", "yes");
     return vote == "no"                 ? concordat::vote_no(payload.value("reason", "told to"))
@@ -191,6 +191,13 @@ concordat::VoteCast undo(concordat::PostgresBranch& branch) {
     branch.transaction().exec("INSERT INTO item VALUES ('undone', " + std::string(branch.result()) +
                               ")");
     return concordat::vote_yes();
+}
+
+concordat::PostgresWork undo_for(const std::string& option) {
+    if (option == "none") {
+        return {};
+    }
+    return option.empty() ? work : undo;
 }
 
 int try_work(const std::string& database, const std::string& payload) {
@@ -213,7 +220,7 @@ struct Arguments {
     std::string schema = "made"; ///< or "there"
     std::string prefix = "concordat";
     std::string release_when_begun; ///< "true", or nothing
-    std::string undo;               ///< the same
+    std::string undo;
     std::uint16_t port = 0;
     std::int64_t interval_ms = 100'000;
     std::int64_t grace_ms = 100'000;
@@ -285,10 +292,9 @@ open_resource(const Arguments& arguments) {
                               run_steps(Json::parse(branch.payload()), "release", branch);
                           },
                       .release_when_begun = !arguments.release_when_begun.empty(),
-                      .undo = arguments.undo.empty() ? concordat::PostgresWork() : undo});
+                      .undo = undo_for(arguments.undo)});
     }
-    return arguments.undo.empty() ? concordat::PostgresResource::open(options, work)
-                                  : concordat::PostgresResource::open(options, work, undo);
+    return concordat::PostgresResource::open(options, work, undo_for(arguments.undo));
 }
 
 } // namespace
