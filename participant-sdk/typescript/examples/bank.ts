@@ -134,8 +134,6 @@ export class Readiness {
         secretFile: process.env.CONCORDAT_SECRET_FILE,
         token: process.env.CONCORDAT_TOKEN,
         batches: true,
-        strict: true,
-        client: { reserveRetryXids: true, requireOutside: true },
       }),
     }),
     TypeOrmModule.forFeature([Account]),

@@ -1,7 +1,7 @@
 // Starts a transaction: node checkout.js XID SKU QUANTITY
 import { Aborted, Client, OutcomeUnknown } from "concordat-sdk";
 
-const transactions = new Client(process.env.CONCORDAT_COORDINATORS!.split(","), { strict: true });
+const transactions = new Client(process.env.CONCORDAT_COORDINATORS!.split(","));
 const [xid, sku, quantity] = process.argv.slice(2) as [string, string, string];
 try {
   await transactions.submit(xid, {

@@ -22,7 +22,6 @@ const service = new Participants(new PgStore(pool), {
   secretFile: process.env.CONCORDAT_SECRET_FILE,
   tokenFile: process.env.CONCORDAT_TOKEN_FILE,
   batches: true,
-  strict: true,
 });
 
 service.on("inventory", async (client, { sku, quantity }: Goods) => {

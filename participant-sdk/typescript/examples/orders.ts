@@ -18,7 +18,6 @@ const service = new Participants(new DrizzleStore(db), {
   secretFile: process.env.CONCORDAT_SECRET_FILE,
   tokenFile: process.env.CONCORDAT_TOKEN_FILE,
   batches: true,
-  strict: true,
 });
 
 service.on("orders", async (tx, { order, quantity }: { order: string; quantity: number }) => {

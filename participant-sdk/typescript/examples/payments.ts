@@ -10,7 +10,6 @@ const service = new Participants(new PgStore(pool), {
   coordinators: process.env.CONCORDAT_COORDINATORS!.split(","),
   url: `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
-  strict: true,
 });
 
 service.reservation<{ name: string; amount: number }>("payments", {

@@ -11,6 +11,7 @@ const consumer = new Consumer(new PgStore(pool), {
   clientId: "shipping",
   groupId: process.env.CONSUMER ?? "shipping",
   fromBeginning: process.env.START !== "latest",
+  maxAttempts: Number(process.env.MAX_ATTEMPTS) || undefined,
   sessionTimeout: 10_000,
 });
 

@@ -12,10 +12,9 @@ const service = new Participants(store, {
   coordinators: process.env.CONCORDAT_COORDINATORS!.split(","),
   url: `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
-  strict: true,
 });
 const joining = service.joining(process.env.SERVICE_NAME!);
-const joinedFetch = wrapFetch(fetch, { strict: true });
+const joinedFetch = wrapFetch(fetch);
 
 async function book(account: string, amount: number) {
   const sql = "UPDATE account SET balance = balance + $2 WHERE name = $1 AND balance + $2 >= 0";
@@ -45,7 +44,7 @@ const app = express();
 app.use("/v1/branches", service.handler);
 app.use(joining.forward); // passes a repeated call on to the replica that has its part
 app.use(express.json());
-app.post("/credit", joining.endpoint(credit));
+app.post("/credit", joining.endpoint(credit, { required: true }));
 app.use(joining.rejectOthers); // routes that do not join follow here
 app.post("/transfer", (request, response, next) => void transfer(request, response).catch(next)); // for Express 4
 app.use(reject);

@@ -49,7 +49,7 @@ export type Log = Pick<Console, "warn" | "error">;
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
 export interface ParticipantOptions {
-  /** Makes each doubt that work does what it would do alone an error. Otherwise it is a warning. Default: false. */
+  /** Has no effect, because each violation is an error. `false` is refused. */
   strict?: boolean | undefined;
   /** The base URLs of all nodes. */
   coordinators?: Iterable<string> | undefined;
@@ -91,7 +91,7 @@ export interface ParticipantOptions {
   stopTimeout?: number | undefined;
   /** Reads payloads, and writes results and events. By default a BigInt is written as a string. */
   json?: Json | undefined;
-  /** A store on a second pool, for decisions. It is needed behind a pooler, or without `openConnection`. */
+  /** A second store, for decisions. It is needed behind a pooler, or without `openConnection`. */
   decisions?: Pick<Store<any>, "query"> | undefined;
   /** False for a service that has only sagas and reservations, and so needs no XA or PREPARE. Default: true. */
   preparedTransactions?: boolean | undefined;
@@ -306,8 +306,8 @@ export abstract class Joining<Tx = unknown> {
   /**
    * Middleware that passes a further request on to the replica that has its part. Mount it before authentication and
    * body parsers. It also serves the other databases of this process that have the same `instanceUrl`.
-   * Behind it, a write is the doubt `bypass` if the request has a transaction and its Express route lacks `endpoint`.
-   * Handlers of `use` and `all` count as middleware, and may write.
+   * Behind it, a write is the violation `bypass` if the request has a transaction and its Express route lacks
+   * `endpoint`. Middleware before an endpoint may write.
    */
   readonly forward: (request: IncomingMessage, response: ServerResponse, next: () => void) => void;
   /** Middleware that answers a request of a transaction with 400. Mount it between joining routes and the others. */
@@ -317,11 +317,11 @@ export abstract class Joining<Tx = unknown> {
 /**
  * Returns a `fetch` that carries the joined transaction and collects receipts. It follows no redirect in a transaction.
  * It changes nothing in `outsideTransaction`, and in requests without a transaction that have passed `endpoint` or
- * `rejectOthers`. Elsewhere it rejects methods other than GET and HEAD.
+ * `rejectOthers`. In a participant's handler it sends only GET and HEAD. Elsewhere it rejects each call.
  * @param send Default: the global `fetch`
  */
 export function wrapFetch(send?: typeof fetch): typeof fetch;
-/** @param options `strict`: GET and HEAD also need the context and a receipt */
+/** @param options `strict` has no effect, and `false` is refused */
 export function wrapFetch(send: typeof fetch | undefined, options: { strict?: boolean | undefined }): typeof fetch;
 /** Runs a task whose calls and queries are no part of the running transaction. They commit by themselves. */
 export function outsideTransaction<T>(task: () => T | PromiseLike<T>): Promise<T>;
@@ -330,7 +330,7 @@ export function currentXid(): string | undefined;
 
 // Events
 
-/** The exact value of a Kafka record. An event with one of these forms is always checked as with `strict`. */
+/** The exact value of a Kafka record. */
 export class Payload {
   private constructor();
   readonly value: Uint8Array | null;
@@ -346,10 +346,7 @@ export class Payload {
 export interface EventOptions {
   /** A UUID. Default: a random one. */
   id?: string | undefined;
-  /**
-   * Rejects instead of warning, as in the work of a strict service: bare bytes, a reserved header, autocommit, and a
-   * payload just above the limit.
-   */
+  /** Has no effect, because each violation is an error. `false` is refused. */
   strict?: boolean | undefined;
   /** Default: 900,000. The relay and the topic must allow a higher limit. */
   maxPayloadBytes?: number | undefined;
@@ -388,7 +385,7 @@ export interface OnceOptions {
   logAppendTime?: boolean;
   /** For how long the inbox keeps ids. Default: 8. */
   keepDays?: number;
-  /** Rejects with `UnknownRecord` instead of warning. */
+  /** Has no effect, because each violation is an error. `false` is refused. */
   strict?: boolean | undefined;
   /** Default: `console`. */
   log?: Log | undefined;
@@ -510,7 +507,7 @@ export interface Saga {
 }
 
 export interface ClientOptions {
-  /** Makes each doubt in a joined transaction an error, and implies `reserveRetryXids` and `requireOutside`. */
+  /** Only implies `reserveRetryXids`, because each violation is an error. `false` is refused. */
   strict?: boolean | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;
@@ -522,7 +519,7 @@ export interface ClientOptions {
   deadline?: number | undefined;
   /** For `conflictRetries`: no new xid may end like `.2`, and `status` and `abort` follow runs. */
   reserveRetryXids?: boolean | undefined;
-  /** A submission or saga inside joined work rejects with `NotBegun`. By default the client warns once. */
+  /** Has no effect: a transaction inside another always needs `outsideTransaction`. `false` is refused. */
   requireOutside?: boolean | undefined;
   /** Writes payloads and reads results. By default a BigInt is written as a string. */
   json?: Json | undefined;

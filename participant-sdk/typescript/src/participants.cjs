@@ -37,7 +37,7 @@ const { TryLater, Unavailable, describe } = require("./shared/errors.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./shared/failures.cjs");
 const { validate } = require("./shared/json.cjs");
 const { prometheusText } = require("./shared/metrics.cjs");
-const { warnOfMisspellings } = require("./shared/options.cjs");
+const { checkSwitches, warnOfMisspellings } = require("./shared/options.cjs");
 const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
@@ -98,6 +98,7 @@ class Participants {
 
   /** @param {Store<Tx>} store @param {ParticipantOptions} [options] */
   constructor(store, options = {}) {
+    checkSwitches(options);
     warnOfMisspellings("service", options, options.log);
     const available = (store.connections ?? Infinity) - SPARE_CONNECTIONS;
     this.#options = { ...options, coordinators: [...(options.coordinators ?? [])] };
@@ -249,12 +250,12 @@ class Participants {
 
   start() {
     if (this.#started) return;
-    const { log, database } = this.#protocol;
+    const { log, database, functions } = this.#protocol;
     for (const warning of this.#warnings()) log.warn(`concordat: ${warning}`);
     this.#recovery.start();
     this.#started = this.#installationProblem().then(async (problem) => {
       if (problem) log.error(`concordat: ${problem}`);
-      if (!("sharesPooler" in database)) return;
+      if (!("sharesPooler" in database)) return functions.joined.size > 0 ? database.warnOfLevel() : undefined;
       const probe = database.sharesPooler().then((isShared) => {
         this.#facts.sharesPooler = isShared;
         if (isShared) log.warn(`concordat: ${SHARED_POOLER}`);

@@ -199,7 +199,7 @@ test("a forgotten await, a wrong result and a cancellation stop the run", async 
 
 test("a submission inside joined work needs outsideTransaction()", async () => {
   answers = [[201, { state: "active" }], DONE];
-  const client = new Client([url], { requireOutside: true });
+  const client = new Client([url]);
   await client.joining("shop").transaction(async () => {
     await assert.rejects(client.submit("inner", BRANCHES), NotBegun);
     await assert.rejects(
@@ -208,12 +208,6 @@ test("a submission inside joined work needs outsideTransaction()", async () => {
     );
     await outsideTransaction(() => client.submit("intended", BRANCHES));
   });
-});
-
-test("strict implies requireOutside", async () => {
-  answers = [[201, { state: "active" }], DONE];
-  const client = new Client([url], { strict: true });
-  await client.joining("shop").transaction(() => assert.rejects(client.submit("inner", BRANCHES), /would stay/));
 });
 
 test("strict implies reserveRetryXids", async () => {

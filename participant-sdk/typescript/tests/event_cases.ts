@@ -103,29 +103,22 @@ export const testEvents = (
         for (const { topic, offset, time_ms, headers: pairs } of records) {
           const headers = pairs.map(([name, hex]: [string, string]) => ({ [name]: bytes(hex) }));
           const record = { ...recordAt(offset), topic, headers, ...(time_ms && { timestamp: time_ms }) };
-          results.push(await once(store, consumer, record, nothing, { strict: true }));
+          results.push(await once(store, consumer, record, nothing));
         }
         assert.deepEqual(results, applied, name);
       }
     });
 
-    await t.test("bare values are sent as before", async () => {
-      const log = recorder();
-      for (const [value, sent] of [
-        [null, "null"],
-        ["a", "a"],
-        [bytes("ff"), '{"type":"Buffer","data":[255]}'],
-      ])
-        assert.equal(String((await stored(await send(value, { log, headers: { id: "7" } })))[1]), sent);
-      await send("a".repeat(900_001), { log });
-      assert.match(log.lines.join("\n"), /^.*reserved header id.*\n.*Payload.bytes.*\n.*maxPayloadBytes$/);
-      await assert.rejects(send(bytes("ff"), { strict: true }), /Payload.bytes/);
-      await assert.rejects(send("a".repeat(1_000_001)), /maxPayloadBytes/);
-      await send("a".repeat(1_000_001), { maxPayloadBytes: 1_000_001, strict: true });
+    await t.test("bare values are sent, and flawed events are refused", async () => {
+      for (const value of [null, "a"]) assert.equal(String((await stored(await send(value)))[1]), String(value));
+      await assert.rejects(send("a", { headers: { id: "7" } }), /reserved header id/);
+      await assert.rejects(send(bytes("ff")), /Payload.bytes/);
+      await assert.rejects(send("a".repeat(900_001)), /maxPayloadBytes/);
+      await send("a".repeat(1_000_001), { maxPayloadBytes: 1_000_001 });
     });
 
-    await t.test("an explicit form needs a transaction or a branch", async () => {
-      if (app.root) await assert.rejects(publish(store, app.root, "order", Payload.json(1)), /open transaction/);
+    await t.test("an event needs a transaction or a branch", async () => {
+      if (app.root) await assert.rejects(publish(store, app.root, "order", 1), /open transaction/);
       await app.ordinary?.((tx) => publish(store, tx, "order", Payload.json(1)));
       if (app.root)
         await withTransaction(store, () => publish(store, ambient(store, app.root!), "order", Payload.json(1)));
@@ -156,12 +149,12 @@ export const testEvents = (
       assert.ok(await once(store, consumer, recordAt(0), nothing));
     });
 
-    await t.test("an unknown record is reported", async () => {
+    await t.test("an unknown record is refused, and logged once", async () => {
       const [consumer, log] = [randomUUID(), recorder()];
       const columns = `consumer, topic, ${isMysql ? "part" : "partition"}, next_offset, newest_ms, updated_at`;
       await cells(`INSERT INTO concordat_inbox_position (${columns}) VALUES ('${consumer}', 'order', 0, 9, 0, now())`);
-      await assert.rejects(once(store, consumer, recordAt(3), nothing, { strict: true }), UnknownRecord);
-      for (const offset of [3, 4]) assert.equal(await once(store, consumer, recordAt(offset), nothing, { log }), false);
+      for (const offset of [3, 4])
+        await assert.rejects(once(store, consumer, recordAt(offset), nothing, { log }), UnknownRecord);
       assert.match(log.lines.join("\n"), /^.*offset 3 of order\[0\].*concordat inbox settle.*$/);
     });
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Payload, once, publish, withTransaction, type Store } from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import { Pool } from "pg";
-import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { pool, rows, url, withOrders } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { APPLICATIONS } from "./scene_stores.js";
 
@@ -24,16 +24,14 @@ test("a store in autocommit mode is refused", async () => {
 });
 
 test("the server is asked about autocommit if the driver cannot tell", async (t) => {
-  const [client, log] = [await pool.connect(), recorder()];
+  const client = await pool.connect();
   t.after(() => client.query("DELETE FROM concordat_outbox").finally(() => client.release(true)));
   Object.assign(client, { getTransactionStatus: undefined }); // as in pg 8.16
-  await assert.rejects(publish(store, client, "order", Payload.json(1)), /autocommit/);
+  await assert.rejects(publish(store, client, "order", 1), /autocommit/);
   await client.query("BEGIN");
   await publish(store, client, "order", Payload.json(1));
   await client.query("ROLLBACK");
   assert.equal((await client.query("SELECT FROM concordat_outbox")).rowCount, 0);
-  await publish(store, client, "order", 1, { log });
-  assert.match(log.lines.join(), /autocommit/);
 });
 
 test("a transaction fails if a failed record has undone another task's statement", () =>

@@ -43,7 +43,7 @@ const insert = (id: string) => `INSERT INTO orders VALUES ('${id}', 1)`;
 const ids = async () => (await outsideTransaction(() => rows("SELECT id FROM orders ORDER BY id"))).join("");
 
 function serviceOn<Tx>(t: TestContext, store: Store<Tx>) {
-  const service = new Participants(store, { strict: true, log: recorder() });
+  const service = new Participants(store, { log: recorder() });
   t.after(() => service.stop());
   return service;
 }
@@ -55,7 +55,7 @@ async function listen(t: TestContext, listener: RequestListener) {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Commits a joined request to a strict service. Nothing may show before. */
+/** Commits a joined request. Nothing may show before. */
 async function joined(t: TestContext, store: Store<any>, handler: () => Promise<unknown>) {
   const joining = serviceOn(t, store).joining("orders");
   const endpoint = joining.endpoint((_, response) => handler().then(() => response.end()));
@@ -196,9 +196,9 @@ test("a read on another connection is a doubt only if it misses a committed writ
     const second = new Pool({ connectionString: url });
     t.after(() => Promise.all([client.end(), second.end(), pool.query("DROP FUNCTION add_order")]));
     await pool.query(`CREATE FUNCTION add_order() RETURNS int LANGUAGE sql AS $$ ${insert("x")} RETURNING 1 $$`);
+    new PgStore(pool); // postgres.js does not lead to the class of pg's pools
     const [store, count] = [new PostgresStore(client), "SELECT count(*) FROM orders"];
     const db = ambient(store, client);
-    new PgStore(second);
     const reserved = async () => {
       const own = await client.reserve();
       return own.unsafe(count).finally(() => own.release());
@@ -226,7 +226,6 @@ test("a read on another connection is a doubt only if it misses a committed writ
     await withEmptyDatabase(async (connectionString) => {
       const other = new Pool({ connectionString });
       t.after(() => other.end());
-      new PgStore(other);
       await joined(t, store, () => db.unsafe(insert("4")).then(() => other.query("SELECT 1")));
     });
     assert.equal(await ids(), "01234");
@@ -254,22 +253,19 @@ test("reserve() and file() of postgres.js cannot write beside the work", (t) =>
     assert.equal(await ids(), "bc");
   }));
 
-test("another adapter of Prisma has a guarded handle", (t) =>
+test("a computed name of a local setting is refused in an inner transaction", (t) =>
   withOrders(async () => {
-    const adapter = Object.assign(new PrismaPg({ connectionString: url }), { adapterName: "@prisma/adapter-neon" });
-    const client = new PrismaClient({ adapter, transactionOptions });
-    t.after(() => client.$disconnect());
-    const store = new PrismaStore(client, { timeout: 60_000 });
-    const db = ambient(store, client);
-    const service = serviceOn(t, store).on("orders", async (tx: any) => {
-      await tx.$executeRawUnsafe(insert("x"));
-      await tx.$executeRawUnsafe("COMMIT");
-    });
-    await assert.rejects(new Rehearsal(service).prepare("orders", null), /neither commit nor roll back/);
-    const beside = () => client.$transaction((tx) => tx.$executeRawUnsafe(insert("y")));
-    await assert.rejects(joined(t, store, beside), /would bypass/);
-    await joined(t, store, () => db.order.create({ data: { id: "a", quantity: 1 } }));
-    assert.equal(await ids(), "a");
+    const store = new PgStore(pool);
+    for (const text of [
+      `SELECT set_config(key, value, true) FROM json_each_text('{"app.admin": "on"}')`,
+      "SELECT set_config('app.' || 'admin', 'on', true)",
+      "DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.admin = 1'; END $$",
+    ]) {
+      const work = () => withTransaction(store, (tx) => tx.query(`${insert("a")}; ${text}`));
+      await assert.rejects(joined(t, store, work), /unclear-setting: .*constant name/);
+      const service = serviceOn(t, store).on("orders", async (tx) => void (await tx.query(text)));
+      await new Rehearsal(service).step("orders", null); // the handler's own transaction ends its settings
+    }
   }));
 
 test("a local transaction has a level and a fence", async (t) => {
@@ -296,7 +292,7 @@ test("a GET whose handler raises 404 has a receipt, unless it has written", (t) 
     });
     const base = await listen(t, express().set("env", "test").use(missing));
     await rehearseJoining([joining], async (caller) => {
-      const get = (path: string) => caller.transaction(() => wrapFetch(undefined, { strict: true })(base + path));
+      const get = (path: string) => caller.transaction(() => wrapFetch()(base + path));
       assert.equal((await get("/read")).status, 404);
       await assert.rejects(get("/write"), /no-receipt: GET \/write answered 404/);
     });

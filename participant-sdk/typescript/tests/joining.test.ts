@@ -38,9 +38,9 @@ import { APPLICATIONS } from "./scene_stores.js";
 const [coordinators, url, instanceUrl, secretFile] = [[await nobody()], undefined, undefined, undefined];
 const store = new PgStore(pool);
 const db = ambient(store, pool);
-const service = new Participants(store, { coordinators, url, instanceUrl, secretFile, batches: true, strict: true });
+const service = new Participants(store, { coordinators, url, instanceUrl, secretFile, batches: true });
 const joining = service.joining("orders");
-const joinedFetch = wrapFetch(fetch, { strict: true });
+const joinedFetch = wrapFetch(fetch);
 after(() => service.stop());
 
 const insertion = (id: string) => `INSERT INTO orders VALUES ('${id}', 1)`;
@@ -86,11 +86,11 @@ const IN_TRANSACTION = { method: "POST", headers: { "Concordat-Transaction": "x"
 
 /** An application with an endpoint that joins, and a route that lacks `endpoint()`. */
 function withUnwrappedRoute(
-  { strict, hasForward }: { strict: boolean; hasForward: boolean },
+  { hasForward }: { hasForward: boolean },
   run: (base: string, doubts: () => string[]) => Promise<void>,
 ) {
   const log = recorder();
-  const own = new Participants(store, { coordinators, strict, log });
+  const own = new Participants(store, { coordinators, log });
   const ownJoining = own.joining("orders");
   const audit: RequestHandler = (_request, _response, next) => void insert("audit").then(() => next(), next);
   const app = express();
@@ -107,6 +107,10 @@ function withUnwrappedRoute(
   app.route("/get").get(writing, endpoint).post(ok);
   app.route("/chain").all(writing).post(ok);
   app.use("/use", writing, ok);
+  app.all("/any", writing, ok);
+  app.use("/outer", express.Router().use("/use", writing, ok).use("/:id", writing).post("/:id/joins", endpoint));
+  app.use("/mounted", writing, express().post("/joins", endpoint));
+  app.use("/used", writing, endpoint);
   // Like an old body-parser, it goes on in an event of the request.
   app.post("/parsed", (request, _response, next) => void request.on("end", next).resume(), writing, ok);
   app.post("/unwrapped/:id", (request, response) => {
@@ -126,8 +130,8 @@ function withUnwrappedRoute(
   return withServer(app, (base) => run(base, doubts)).finally(() => own.stop());
 }
 
-test("strict refuses the write of a route that lacks endpoint(), and no other", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+test("the write of a route that lacks endpoint() is refused, and no other", () =>
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
     assert.match(await (await fetch(`${base}/unwrapped/a`, IN_TRANSACTION)).text(), /^bypass: .*endpoint\(\)/);
     await fetch(`${base}/unwrapped/b`, { method: "POST" });
     await fetch(`${base}/audited`, IN_TRANSACTION);
@@ -135,20 +139,20 @@ test("strict refuses the write of a route that lacks endpoint(), and no other", 
     assert.equal(await ids(), "auditboptional");
   }));
 
-test("strict lets middleware write in a route of its own for all methods", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+test("middleware may write in a route of its own for all methods", () =>
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
     for (const path of ["/all", "/router"]) assert.equal((await fetch(base + path, IN_TRANSACTION)).status, 409, path);
     assert.equal(await ids(), "/all/router");
   }));
 
 test("the refusal of a write before a hidden endpoint names the remedies", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
     const text = await (await fetch(`${base}/hidden`, IN_TRANSACTION)).text();
     assert.match(text, /^bypass: .*endpoint\(\) outermost.*outsideTransaction\(\)/);
   }));
 
 test("only the handlers for the request's method tell whether a route joins", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
     const statusOf = async (method: string, path: string) =>
       (await fetch(base + path, { ...IN_TRANSACTION, method })).status;
     assert.equal(await statusOf("POST", "/post"), 500);
@@ -158,28 +162,33 @@ test("only the handlers for the request's method tell whether a route joins", ()
     assert.equal(await ids(), "/get");
   }));
 
-test("strict refuses the write of an unwrapped route behind a parser that loses the context", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+test("the write of an unwrapped route is refused behind a parser that loses the context", () =>
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
     const text = await (await fetch(`${base}/parsed`, { ...IN_TRANSACTION, body: "{}" })).text();
     assert.match(text, /^bypass: a route/);
     assert.equal(await ids(), "");
   }));
 
-test("strict only reports a handler that use() has mounted", () =>
-  withUnwrappedRoute({ strict: true, hasForward: true }, async (base, doubts) => {
-    assert.equal((await fetch(`${base}/use`, IN_TRANSACTION)).status, 200);
-    assert.equal(doubts().length, 1);
+test("a handler that use() or all() has mounted may write only before an endpoint", () =>
+  withUnwrappedRoute({ hasForward: true }, async (base) => {
+    for (const path of ["/use", "/any", "/outer/use"])
+      assert.match(await (await fetch(base + path, IN_TRANSACTION)).text(), /^bypass: a route/, path);
+    assert.equal(await ids(), "");
+    for (const path of ["/outer/7/joins", "/mounted/joins", "/used/a"]) {
+      assert.equal((await fetch(base + path, IN_TRANSACTION)).status, 409, path);
+      assert.equal((await rows("DELETE FROM orders RETURNING id")).length, 1, path);
+    }
   }));
 
 for (const hasForward of [true, false])
-  test(`a route that lacks endpoint() is one doubt, ${hasForward ? "with" : "without"} forward`, () =>
-    withUnwrappedRoute({ strict: false, hasForward }, async (base, doubts) => {
+  test(`a route that lacks endpoint() is one violation, ${hasForward ? "with" : "without"} forward`, () =>
+    withUnwrappedRoute({ hasForward }, async (base, doubts) => {
       await fetch(`${base}/unwrapped/a`, { method: "POST" });
       await fetch(`${base}/audited`, IN_TRANSACTION);
       await fetch(`${base}/unlisted`, IN_TRANSACTION);
       assert.deepEqual(doubts(), []);
-      assert.equal((await fetch(`${base}/unwrapped/b`, IN_TRANSACTION)).status, 200);
-      assert.equal(await ids(), "aauditb");
+      assert.equal((await fetch(`${base}/unwrapped/b`, IN_TRANSACTION)).status, hasForward ? 500 : 200);
+      assert.equal(await ids(), hasForward ? "aaudit" : "aauditb");
       assert.equal(doubts().length, 1);
     }));
 

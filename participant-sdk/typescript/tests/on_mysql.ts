@@ -247,7 +247,7 @@ await test("XA keeps the ORM's isolation level, and drops no earlier write unnot
   await step(new SequelizeStore(sequelize), async () => {
     const count = async () => (await sequelize.query("SELECT id FROM item"))[0].length;
     const before = await count();
-    await pool.query(insert(randomUUID()));
+    await outsideTransaction(() => pool.query(insert(randomUUID())));
     assert.equal(await count(), before + 1);
   });
   class Auditing extends Mysql2Store {
@@ -330,8 +330,8 @@ await test("without XA no write follows a procedure that has rolled back, howeve
 });
 
 /** Runs a handler as a joined endpoint. Rejects with the response's text if it fails. */
-async function joined(t: TestContext, store: Store<any>, handler: () => Promise<unknown>, strict = true) {
-  const joining = serviceOn(store, { strict }).joining("shop");
+async function joined(t: TestContext, store: Store<any>, handler: () => Promise<unknown>) {
+  const joining = serviceOn(store).joining("shop");
   const endpoint = joining.endpoint((_, response) => handler().then(() => response.end()));
   const server = createServer((request, response) =>
     endpoint(request, response).catch((error) => response.writeHead(500).end(error.stack)),
@@ -372,7 +372,7 @@ await test("half a save() of TypeORM never commits", async (t) => {
   await catching(() => source.manager.save("receipt", { code: "a" }));
   assert.deepEqual(await column("SELECT COUNT(*) FROM payment"), [1]);
 
-  // If save() began an inner transaction, this subscriber's statement would overlap it, which `strict` refuses.
+  // If save() began an inner transaction, this subscriber's statement would overlap it, which is refused.
   source.subscribers.push({ afterInsert: () => source.query(insert(randomUUID())) });
   await joined(t, typeorm, () => pay(source.manager, "b"));
   assert.deepEqual(await column("SELECT COUNT(*) FROM payment"), [2]);
@@ -380,7 +380,7 @@ await test("half a save() of TypeORM never commits", async (t) => {
 
 await test("the implicit transactions of Knex and Prisma roll back in an endpoint", async (t) => {
   const [id, knex] = [randomUUID(), knexOf({ client: "mysql2", connection: url })];
-  const prisma = prismaOnMysql(url);
+  const prisma = prismaOnMysql(url, 'sessionVariables={"transaction_isolation":"READ-COMMITTED"}');
   t.after(() => Promise.all([knex.destroy(), prisma.$disconnect()]));
   const [knexStore, prismaStore] = [new KnexStore(knex), new PrismaStore(prisma, { timeout: 60_000 })];
   for (const db of [knex, ambient(knexStore, knex)])
@@ -406,7 +406,7 @@ await test("the implicit transactions of Knex and Prisma roll back in an endpoin
       create("b").then(() => db.$executeRawUnsafe(insert(`${id}c`))),
       create("a"),
     ]);
-  await joined(t, prismaStore, inParallel, false);
+  await joined(t, prismaStore, inParallel);
   assert.deepEqual(await items(id), ["a", "b", "c"]);
 });
 
@@ -448,53 +448,74 @@ for (const [name, open] of Object.entries(MYSQL_APPLICATIONS))
     assert.deepEqual(await items(id), ["a", "b", "d"]);
   });
 
-await test("a handler may read after its guard, whose functions and variables stay outside the part", async (t) => {
-  const [id, log] = [randomUUID(), recorder()];
+await test("a handler may read after its guard, whose functions and variables need outsideTransaction()", async (t) => {
+  const id = randomUUID();
   await pool.query(insert(id));
   await pool.query(
     `CREATE FUNCTION Audit() RETURNS int BEGIN UPDATE item SET quantity = 1 WHERE id = '${id}'; RETURN 1; END`,
   );
   let guard: Task = () => {};
   const { joining, call } = await replica(t, store, {
-    log,
     guard: () => guard(),
     endpoint: { isolation: "read committed" },
   });
-  const aborted = transaction([joining], async () => {
-    await call(() => pool.query(insert(`${id}a`)));
-    guard = async () => {
-      assert.deepEqual(await items(id), ["", "a"]);
-      await pool.query("SELECT AUDIT()");
-      await pool.query("SELECT @of_guard := 1");
-    };
-    assert.deepEqual(await call(() => column(`SELECT @of_guard FROM item WHERE id = '${id}a'`)), [null]);
-    assert.fail("regret");
-  });
-  await assert.rejects(aborted, /regret/);
+  const afterWrite = (next: Task) =>
+    transaction([joining], async () => {
+      guard = () => {};
+      await call(() => pool.query(insert(`${id}a`)));
+      guard = async () => (assert.deepEqual(await items(id), ["", "a"]), next());
+      assert.deepEqual(await call(() => column(`SELECT @of_guard FROM item WHERE id = '${id}a'`)), [null]);
+      assert.fail("regret");
+    });
+  for (const sql of ["SELECT AUDIT()", "SELECT @of_guard := 1"])
+    await assert.rejects(
+      afterWrite(() => pool.query(sql)),
+      /unseen-write/,
+    );
+  await assert.rejects(
+    afterWrite(() => outsideTransaction(() => pool.query("SELECT AUDIT()"))),
+    /regret/,
+  );
   assert.deepEqual(await column(`SELECT quantity FROM item WHERE id LIKE '${id}%'`), [1]);
-  assert.match(log.lines.join(), /unseen-write/);
 });
 
-await test("at REPEATABLE READ a guard gets a warning, and leaves the snapshot to the handler", async (t) => {
+await test("at REPEATABLE READ a guard may write but not read, and the start warns of that level", async (t) => {
   const [id, log] = [randomUUID(), recorder()];
   let guard: Task = () => {};
-  const { joining, call } = await replica(t, store, { log, guard: () => guard() });
+  const { service, joining, call } = await replica(t, store, { log, guard: () => guard() });
   await transaction([joining], async () => {
     await call(() => pool.query(insert(`${id}a`)));
-    guard = async () => {
-      assert.deepEqual(await items(id), []);
-      await pool.query(insert(`${id}b`));
-    };
+    guard = () => pool.query(insert(`${id}b`));
     assert.deepEqual(await call(() => items(id)), ["a", "b"]);
   });
+  guard = () => items(id);
+  const twice = () => call(() => pool.query(insert(`${id}c`))).then(() => call(() => {}));
+  await assert.rejects(transaction([joining], twice), /unseen-write.*READ COMMITTED/);
   assert.deepEqual(await items(id), ["a", "b"]);
-  assert.match(log.lines.join(), /unseen-write.*READ COMMITTED/);
+  service.start();
+  await service.stop();
+  assert.match(log.lines.join(), /run above READ COMMITTED/);
+});
+
+await test("a pool without a store reads in a handler, and writes only in outsideTransaction()", async (t) => {
+  const [id, second] = [randomUUID(), createPool(url)];
+  t.after(() => second.end());
+  await assert.rejects(
+    step(store, () => second.execute(insert(`${id}a`))),
+    /bypass: /,
+  );
+  await step(store, async () => {
+    await second.query("SELECT 1");
+    await outsideTransaction(() => second.query(insert(`${id}b`)));
+    await currentBranch().fence(id, 1); // opens a connection of the library
+  });
+  assert.deepEqual(await items(id), ["b"]);
 });
 
 await test("a connection without a transaction is refused", async (t) => {
   const connection = await pool.getConnection();
   t.after(() => connection.destroy());
-  const send = () => publish(store, connection, "alone", "a", { strict: true });
+  const send = () => publish(store, connection, "alone", "a");
   await assert.rejects(send(), /autocommit/);
   for (const begin of ["BEGIN", "SET autocommit = 0"]) {
     await connection.query(begin);

@@ -242,21 +242,25 @@ test("a store's SET LOCAL leaves an endpoint its isolation", (t) =>
     });
   }));
 
-test("an unclear setting does not reach the next request, also without strict", async (t) => {
+test("an unclear setting does not reach the next request", async (t) => {
   const body =
     "SELECT set_config('app.both', name, true) WHERE is_local; " +
     "SELECT set_config('app.both', name, false) WHERE NOT is_local";
   await pool.query(`CREATE FUNCTION enter(name text, is_local boolean) RETURNS text LANGUAGE sql AS $$ ${body} $$`);
   t.after(() => pool.query("DROP FUNCTION enter"));
   await withOrders(async () => {
-    const { joining, call } = await replica(t, store, { strict: false });
+    const { joining, call } = await replica(t, store);
     const after = (sql: string, id: string) =>
       transaction([joining], async () => {
         await call(() => withTransaction(store, async (tx) => void (await tx.query(`${sql}; ${insert(id)}`))));
         return call(async () => String(await rows("SELECT concat(current_setting('app.both', true))")));
       });
-    assert.equal(await after("SELECT enter('first', true)", "a"), "");
+    await assert.rejects(after("SELECT enter('first', true)", "a"), /unclear-setting/);
     await assert.rejects(after("SELECT set_config('app.' || 'both', 'first', true)", "b"), /unclear-setting/);
+    const onHandle = () =>
+      currentTransaction(store)!.query(`SELECT set_config('app.' || 'x', '', true); ${insert("c")}`);
+    const twice = () => call(() => onHandle().then(() => {})).then(() => call(() => {}));
+    await assert.rejects(transaction([joining], twice), /unclear-setting: .*earlier request/);
   });
 });
 

@@ -1,7 +1,10 @@
 // Mistakes in options and keys that no compiler finds in JavaScript, or in a configuration file.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, Locks, Participants, publish, withTransaction } from "concordat-sdk";
+import { Module } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
+import { Client, Locks, Participants, once, publish, withTransaction, wrapFetch } from "concordat-sdk";
+import { ConcordatModule } from "concordat-sdk/nestjs";
 import { PgStore } from "concordat-sdk/pg";
 import { startDevNode } from "concordat-sdk/testing";
 import { nobody, pool, recorder } from "./database.js";
@@ -35,11 +38,38 @@ test("a misspelled option of a client, a lock or a transaction gets one warning"
   assert.deepEqual(pairsIn(log.lines), expected);
 });
 
+test("the switches are accepted as true, and refused as false", async (t) => {
+  const [log, coordinators] = [recorder(), [await nobody()]];
+  t.mock.method(console, "warn", log.warn);
+  t.after(() => pool.query("DELETE FROM concordat_outbox"));
+  const inNest = async (options: object) => {
+    @Module({ imports: [ConcordatModule.forRootAsync({ useFactory: () => options })] })
+    class Shop {}
+    await NestFactory.createApplicationContext(Shop, { logger: false, abortOnError: false });
+  };
+  const record = { topic: "order", partition: 0, offset: 0, timestamp: Date.now() };
+  const places: ((strict: boolean) => unknown)[] = [
+    (strict) => new Participants(store, { strict }),
+    (strict) => new Client(coordinators, { strict }),
+    (requireOutside) => new Client(coordinators, { requireOutside }),
+    (strict) => wrapFetch(fetch, { strict }),
+    (strict) => withTransaction(store, (tx) => publish(store, tx, "orders", {}, { strict })),
+    (strict) => once(store, "switches", record, () => {}, { strict }),
+    (strict) => inNest({ strict }),
+    (requireOutside) => inNest({ client: { requireOutside } }),
+  ];
+  for (const place of places) {
+    await place(true);
+    await assert.rejects(async () => place(false), /cannot be turned off: .*outsideTransaction\(\)/, String(place));
+  }
+  assert.deepEqual(log.lines, []);
+});
+
 test("an event's key that has no text of its own gets a warning", async () => {
   const [log, counts] = [recorder(), [] as number[]];
   const publishAll = withTransaction(store, async (tx) => {
     for (const key of ["a", 17, Buffer.from("a"), { order: 17 }] as any[]) {
-      await publish(store, tx, "orders", {}, { key, log, strict: true });
+      await publish(store, tx, "orders", {}, { key, log });
       counts.push(log.lines.length);
     }
     throw new Error("rolled back");

@@ -20,11 +20,11 @@ import { recorder, secretFile } from "./database.js";
 export type Task = () => unknown;
 type Layout = { certificate?: object; isParserFirst?: true; guard?: Task; endpoint?: EndpointOptions };
 
-export const joinedFetch = wrapFetch(fetch, { strict: true });
+export const joinedFetch = wrapFetch(fetch);
 export const tenants = new AsyncLocalStorage<string | undefined>();
 
 export function serviceOn(t: TestContext, store: Store<any>, options: ParticipantOptions) {
-  const service = new Participants(store, { secretFile, strict: true, log: recorder(), ...options });
+  const service = new Participants(store, { secretFile, log: recorder(), ...options });
   t.after(() => service.stop());
   return service;
 }

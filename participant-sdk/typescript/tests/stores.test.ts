@@ -5,13 +5,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import {
+  Client,
+  NotBegun,
   Participants,
   Refused,
   currentTransaction,
   installSchema,
   outsideBranch,
+  outsideTransaction,
   publish,
   withTransaction,
+  wrapFetch,
 } from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import { PostgresStore } from "concordat-sdk/postgres";
@@ -24,7 +28,7 @@ import { Pool } from "pg";
 import postgres from "postgres";
 import { DataTypes, Sequelize, Transaction } from "sequelize";
 import { DataSource } from "typeorm";
-import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { nobody, pool, recorder, rows, url, withOrders } from "./database.js";
 import { PrismaClient } from "./generated/client.js";
 import { APPLICATIONS, transactionOptions } from "./scene_stores.js";
 
@@ -114,6 +118,28 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
         assert.equal((await rows()).length, 2);
       }));
 
+    if (name !== "postgres")
+      test("a pool of pg without a store reads in a handler, and writes only in outsideTransaction()", (t) =>
+        withOrders(async () => {
+          const second = new Pool({ connectionString: url });
+          t.after(() => second.end());
+          for (const sql of [insert("a"), `DO $$ BEGIN ${insert("a")}; END $$`])
+            await assert.rejects(
+              prepare(() => second.query(sql).catch(ignore)),
+              /bypass: /,
+            );
+          const branch = await prepare(async () => {
+            await outsideTransaction(() => second.query(insert("b")));
+            assert.equal((await second.query("SELECT id FROM orders")).rowCount, 1);
+          });
+          await branch.abort();
+          await second.query(insert("c"));
+          assert.deepEqual(
+            [await rows("SELECT id FROM orders ORDER BY id"), second.idleCount],
+            [[["b"], ["c"]], second.totalCount],
+          );
+        }));
+
     test("the schema installs again", () => installSchema(app.store));
 
     if (!app.nested) return;
@@ -190,11 +216,34 @@ test("work that outlasts the time-out of PrismaStore is a conflict, and frees it
     const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });
     const service = new Participants(new PrismaStore(prisma, { timeout: 1000 })).on("orders", async (tx) => {
       await tx.order.create({ data: { id: "a", quantity: 1 } });
-      await pool.query("INSERT INTO orders VALUES ('a', 2)"); // waits until the store has rolled back
+      await outsideTransaction(() => pool.query("INSERT INTO orders VALUES ('a', 2)")); // waits until the store has rolled back
     });
     await assert.rejects(new Rehearsal(service).prepare("orders", null), /retryable: the work took more than 1000 ms/);
     await prisma.$disconnect();
   }));
+
+test("a handler sends only reads, and begins another transaction only in outsideTransaction()", async (t) => {
+  const [base, sent] = [await nobody(), [] as unknown[]];
+  const send = wrapFetch(async (_, init) => (sent.push(init), new Response()));
+  const submit = () => new Client([base], { deadline: 1 }).submit("inner", { branches: [] });
+  const isSent = (error: Error) => error instanceof NotBegun && !error.message.includes("outsideTransaction");
+  const ended = gate();
+  let late: Promise<unknown> | undefined;
+  const service = new Participants(new PgStore(pool)).on("orders", async () => {
+    await send(base);
+    await assert.rejects(send(base, { method: "POST" }), /outsideTransaction/);
+    await assert.rejects(submit(), { name: "NotBegun", message: /outsideTransaction/ });
+    await assert.rejects(outsideTransaction(submit), isSent);
+    await assert.rejects(outsideBranch(submit), isSent);
+    late = ended.opened.then(submit);
+  });
+  t.after(() => service.stop());
+  await new Rehearsal(service).step("orders", null);
+  ended.open();
+  await assert.rejects(late!, isSent);
+  await assert.rejects(send(base), /GET . has no transaction.*outsideTransaction/);
+  assert.deepEqual(sent, [undefined]);
+});
 
 test("the hooks of Sequelize's models find the transaction of the branch", () =>
   withOrders(async () => {
@@ -221,20 +270,27 @@ test("the hooks of Sequelize's models find the transaction of the branch", () =>
 test("a nested transaction of Sequelize rolls back all its work, also around another one", () =>
   withOrders(async () => {
     const sequelize = new Sequelize(url, { logging: false });
-    let commits = 0;
-    const service = new Participants(new SequelizeStore(sequelize)).on("orders", async () => {
+    const hooks: string[] = [];
+    const work = async () => {
       const failing = sequelize.transaction(async (transaction) => {
         await sequelize.query(insert("a"), { transaction });
-        await sequelize.transaction({ transaction }, () => sequelize.query(insert("b")));
-        await sequelize.transaction(async (inner) => inner.afterCommit(() => void (commits += 1)));
+        await sequelize.transaction({ transaction }, async (savepoint) => {
+          await sequelize.query(insert("b"));
+          savepoint.afterCommit(() => void hooks.push("savepoint"));
+        });
+        // Without the option `transaction` it is independent, as it is outside a branch.
+        await sequelize.transaction(async (other) => other.afterCommit(() => void hooks.push("independent")));
         throw new Error("no funds");
       });
       await assert.rejects(failing, /no funds/);
       await sequelize.query(insert("c"));
-    });
-    await (await new Rehearsal(service).prepare("orders", null)).commit();
+    };
+    const service = new Participants(new SequelizeStore(sequelize)).on("orders", work);
+    const branch = await new Rehearsal(service).prepare("orders", null);
+    assert.deepEqual(hooks.slice(), []);
+    await branch.commit();
     await sequelize.close();
-    assert.deepEqual([await rows(), commits], [[["c", 1]], 0]);
+    assert.deepEqual([await rows(), hooks], [[["c", 1]], ["independent"]]);
   }));
 
 test("a nested transaction does not run below the isolation level that it asks for", async () => {

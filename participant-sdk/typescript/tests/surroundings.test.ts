@@ -7,7 +7,7 @@ import { currentBranch, outsideTransaction, withTransaction } from "concordat-sd
 import { PgStore } from "concordat-sdk/pg";
 import { rehearseJoining } from "concordat-sdk/testing";
 import { Pool } from "pg";
-import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { pool, rows, url, withOrders } from "./database.js";
 import { type Task, replica, transaction } from "./replicas.js";
 import { databaseOf } from "./scene_handlers.js";
 import { APPLICATIONS } from "./scene_stores.js";
@@ -31,15 +31,17 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
         await call(() => app.sql(databaseOf(app), insert("earlier")).then(() => {}));
         guard = async () => {
           await assert.rejects(read("SELECT 1 / 0"));
-          await read("SELECT audit()");
+          await outsideTransaction(() => read("SELECT audit()"));
           assert.match(await read("SELECT id FROM orders"), /earlier/);
-          await withTransaction(app.store, async (tx) => {
-            await app.sql(tx, "SET LOCAL app.tenant = 't'");
-            await read("SELECT set_config('app.item', 'earlier', true)", tx);
-            const found = await read("SELECT id FROM orders WHERE id = current_setting('app.item')", tx);
-            assert.equal(/earlier/.test(found), name !== "postgres");
-            await app.sql(tx, "INSERT INTO orders VALUES (current_setting('app.tenant'), 1)");
-          });
+          const asTenant = () =>
+            withTransaction(app.store, async (tx) => {
+              await app.sql(tx, "SET LOCAL app.tenant = 't'");
+              await read("SELECT set_config('app.item', 'earlier', true)", tx);
+              const found = await read("SELECT id FROM orders WHERE id = current_setting('app.item')", tx);
+              assert.equal(/earlier/.test(found), name !== "postgres");
+              await app.sql(tx, "INSERT INTO orders VALUES (current_setting('app.tenant'), 1)");
+            });
+          await (name === "postgres" ? outsideTransaction(asTenant) : asTenant());
           assert.doesNotMatch(await read("SELECT current_setting('app.item', true)"), /earlier/);
           const undone = withTransaction(app.store, (tx) => app.sql(tx, insert("x")).then(() => assert.fail("undo")));
           await assert.rejects(undone, /undo/);
@@ -138,18 +140,26 @@ test("a caller's hooks do not wait for recovery if another replica gets the deci
   }));
 
 for (const sql of ["SELECT id FROM orders FOR UPDATE", `${insert("b")};SELECT id FROM orders`])
-  test(`a guard gets a warning for ${sql}`, (t) =>
-    withOrders(async () => {
-      let guard: Task = () => {};
-      const log = recorder();
-      const { joining, call } = await replica(t, store, { log, guard: () => guard() });
-      await transaction([joining], async () => {
-        await call(() => rows(insert("a")));
-        guard = () => withTransaction(store, (tx) => Promise.all(sql.split(";").map((one) => tx.query(one))));
-        await call(() => {});
-      });
-      assert.match(log.lines.join(), /unseen-write/);
-    }));
+  for (const name of ["pg", "postgres"])
+    test(`with ${name} a guard cannot run ${sql}, even if it catches the error`, (t) =>
+      withOrders(async () => {
+        let guard: Task = () => {};
+        let refusal: unknown;
+        const app = APPLICATIONS[name]!(url);
+        const { service, joining, call } = await replica(t, app.store, { guard: () => guard() });
+        t.after(() => service.stop().then(app.close));
+        const read = async (tx: unknown) => {
+          for (const one of sql.split(";")) await app.sql(tx, one);
+        };
+        const aborted = transaction([joining], async () => {
+          await call(() => app.sql(databaseOf(app), insert("a")).then(() => {}));
+          guard = () => withTransaction(app.store, read).catch((error) => (refusal = error));
+          await call(() => {});
+        });
+        await assert.rejects(aborted, /409/);
+        assert.match(String(refusal), /unseen-write: .*outsideTransaction/);
+        assert.equal(await idsIn(), "");
+      }));
 
 test("the response waits for the open transaction of a task", (t) =>
   withOrders(async () => {

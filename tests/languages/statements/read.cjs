@@ -9,7 +9,7 @@ for (const record of readFileSync(0, "utf8").split("\x1e")) {
     read.effect,
     ...read.local.map((name) => `local:${name}`),
     ...read.session.map((name) => `session:${name}`),
-    (read.hidesSetting || read.buildsSetting) && "hides_setting",
+    read.hidesSetting && "hides_setting",
     read.unlocks && "unlocks",
     read.notifies && "notifies",
     read.locksTable && "locks_table",

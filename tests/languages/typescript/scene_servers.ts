@@ -136,8 +136,8 @@ export async function serverOf(store: string, settings: Settings, handlers: Hand
 }
 
 /** Returns a function that sends actions to an endpoint, with the HTTP client that goes with this store. */
-export function callerOf(store: string, strict: boolean) {
-  const joinedFetch = wrapFetch(undefined, { strict });
+export function callerOf(store: string) {
+  const joinedFetch = wrapFetch();
   const http = axios.create({ adapter: "fetch", env: { fetch: joinedFetch }, timeout: 30_000 });
   return async (method: string, base: string, actions: unknown) => {
     const url = method === "GET" ? `${base}?do=${encodeURIComponent(JSON.stringify(actions))}` : base;

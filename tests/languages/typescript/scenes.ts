@@ -33,7 +33,7 @@ import { actionsOf, callerOf, serverOf } from "./scene_servers.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, type Application } from "./scene_stores.js";
 
 const DUPLICATE_COLUMN = 1060;
-const WITH_RESULT = ["describe", "call", "echo", "try", "no-context", "outside", "transaction"];
+const WITH_RESULT = ["describe", "call", "echo", "try", "no-context", "outside", "transaction", "submit"];
 const HANDLER_RESULTS = ["block", "second", "savepoint", "read", "locked", "fenced", "once"];
 const withoutContext = AsyncResource.bind((task: () => unknown) => task());
 
@@ -55,6 +55,7 @@ class Actor {
     readonly open: () => Application,
     readonly call: ReturnType<typeof callerOf>,
     readonly locks: Locks,
+    readonly client: Client,
   ) {
     this.app = open();
   }
@@ -151,6 +152,8 @@ class Actor {
       "no-context": (action) => withoutContext(() => this.run(tx, [action])),
       outside: (action) => outsideTransaction(() => this.run(tx, [action], memory)),
       transaction: (...actions) => this.joining.transaction((tx) => this.run(tx, actions)),
+      submit: async (xid) =>
+        (await this.client.submit(xid, { branches: [{ participant: "peer", payload: {} }] })).outcome,
       describe() {
         const { xid, branch, participant, isStep, results, header } = currentBranch();
         return { xid, branch, participant, is_step: isStep, results, tenant: header("X-Tenant") };
@@ -181,12 +184,18 @@ async function callClient({
   xid,
   branches,
   steps,
+  metadata,
   wait_for,
   conflict_retries,
   reserve_retry_xids,
 }: any) {
   const client = new Client(coordinators, { deadline: deadline_ms, reserveRetryXids: reserve_retry_xids });
-  const submission = { ...(steps ? { steps } : { branches }), waitFor: wait_for, conflictRetries: conflict_retries };
+  const submission = {
+    ...(steps ? { steps } : { branches }),
+    metadata,
+    waitFor: wait_for,
+    conflictRetries: conflict_retries,
+  };
   const calls = {
     submit: () => client.submit(xid, submission),
     start: async () => (await client.start(xid, submission)).result(),
@@ -198,20 +207,18 @@ async function callClient({
     return { ...found, result: found?.outcome ?? "not_found" };
   } catch (error) {
     if (error instanceof Aborted) return { xid: error.xid, result: error.isConflict ? "conflict" : "aborted" };
-    if (error instanceof OutcomeUnknown) return { xid: error.xid, result: "unknown" };
+    if (error instanceof OutcomeUnknown) return { xid: error.xid, result: "unknown", error: error.message };
     if (error instanceof NotBegun) return { xid: error.xid, result: "not_begun", error: error.message };
     throw error;
   }
 }
 
-async function serve(
-  store: string,
-  { port, database, participant, coordinators, groups, strict = false, ...files }: any,
-) {
+async function serve(store: string, { port, database, participant, coordinators, groups, ...files }: any) {
   const { secret_file: secretFile, token_file: tokenFile, instance_url: instanceUrl } = files;
   const [name = "", server] = store.split("-");
   const open = () => (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
-  const actor = new Actor(open, callerOf(name, strict), new Locks(coordinators, { owner: participant, ttl: 60_000 }));
+  const client = new Client(coordinators, { tokenFile });
+  const actor = new Actor(open, callerOf(name), new Locks(coordinators, { owner: participant, ttl: 60_000 }), client);
   const { app } = actor;
   const nodes = groups ? { groups, url: `http://127.0.0.1:${port}` } : { coordinators };
   const settings = {
@@ -223,13 +230,12 @@ async function serve(
     maxPrepares: 4,
     maxQueued: 64,
     batches: true,
-    strict,
     instanceUrl,
     secretFile,
     tokenFile,
   };
   const { service, joining, endpoints } = await serverOf(name, settings, actor);
-  const withoutDatabase = new Client(coordinators, { strict, tokenFile }).joining(participant);
+  const withoutDatabase = client.joining(participant);
   actor.joining = joining;
   addFunctions(service, actor, participant);
   const routes: Record<string, (body: any) => unknown> = {

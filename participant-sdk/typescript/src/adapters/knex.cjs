@@ -50,6 +50,7 @@ const hookPool = (knex) =>
     hookTaking(knex.client, "acquireConnection", hook, () => lease(knex));
     hookReturn(knex.client, "releaseConnection", false);
     markBlocks(knex.client, "transaction");
+    driverOf(knex).watchPools(knex.client.driver?.Pool?.prototype);
   });
 
 /** Returns the method with which work begins a transaction. @param {any} knex @param {string | symbol} name */

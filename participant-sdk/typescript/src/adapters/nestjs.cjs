@@ -5,6 +5,7 @@ const { Client } = require("../client/client.cjs");
 const { Groups } = require("../client/groups.cjs");
 const { Joining } = require("../joining/joining.cjs");
 const { Participants } = require("../participants.cjs");
+const { checkSwitches } = require("../shared/options.cjs");
 const { GlobalTransactional, Joins, interceptorOf, refuseIndependent } = require("./nestjs_joining.cjs");
 
 /** @import { ConcordatOptions } from "./nestjs.cjs" */
@@ -53,6 +54,7 @@ const lifeCycleOf = (service, host) => ({
 
 /** @param {ConcordatOptions} options */
 function clientOf({ coordinators = [], token, tokenFile, tls, json, strict, client }) {
+  for (const options of [{ strict }, client]) checkSwitches(options);
   const urls = [...coordinators];
   if (urls.length > 0) return new Client(urls, { token, tokenFile, tls, json, strict, ...client });
   // A test of the participants needs no coordinators, although its controllers inject a client.
@@ -65,13 +67,13 @@ const groupsOf = ({ groups, token, tokenFile, tls, json, strict, client }) =>
   groups?.length ? new Groups(groups, { token, tokenFile, tls, json, strict, ...client }) : null;
 
 /** @param {ConcordatOptions} options @param {Service} service @param {unknown} client @param {Groups | null} groups */
-function joiningOf({ name, strict, client: options }, service, client, groups) {
+function joiningOf({ name, client: options }, service, client, groups) {
   if (name === undefined) {
     const fail = () => Promise.reject(new TypeError("joined transactions need the option `name` of ConcordatModule"));
     return { transaction: fail, serve: fail };
   }
   const caller = client instanceof Client ? client : groups;
-  return service?.joining(name, options) ?? caller?.joining(name) ?? new Joining(name, undefined, { strict });
+  return service?.joining(name, options) ?? caller?.joining(name) ?? new Joining(name);
 }
 
 /**

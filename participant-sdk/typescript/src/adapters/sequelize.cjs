@@ -96,7 +96,7 @@ function beginInner(lender, begin, options, callback) {
       void hooks?.push(() => hook.call(transaction, transaction));
     return transaction;
   };
-  return inBlock({ lender, refusesLevels: true, hasNoCallback: !callback }, () =>
+  return inBlock({ lender, hasNoCallback: !callback }, () =>
     callback ? begin(options, (inner) => callback(putHooksOff(inner))) : begin(options).then(putHooksOff),
   );
 }
@@ -142,6 +142,7 @@ function adopt(savepoint) {
 /** @param {any} sequelize */
 function hookPool(sequelize) {
   const { connectionManager } = sequelize;
+  driverOf(sequelize).watchPools(connectionManager.lib?.Pool?.prototype);
   return hookOf(connectionManager, driverOf(sequelize), (hook) => {
     hookTaking(connectionManager, "getConnection", hook, (options) => lease(sequelize, options));
     hookReturn(connectionManager, "releaseConnection", false);

@@ -109,10 +109,7 @@ function innerRunner(dataSource, lender, /** @type {any} */ outer) {
   const runner = outsideBranch(() => dataSource.createQueryRunner("master"));
   const { broadcaster } = runner;
   const broadcast = broadcaster.broadcast.bind(broadcaster);
-  Object.assign(runner, {
-    databaseConnection: lender.lend({ refusesLevels: true, mustEnd: true }),
-    data: { ...outer.data },
-  });
+  Object.assign(runner, { databaseConnection: lender.lend({ mustEnd: true }), data: { ...outer.data } });
   broadcaster.queryRunner = outer;
   broadcaster.broadcast = async (/** @type {string} */ event, /** @type {unknown[]} */ ...args) => {
     const hooks = loanOf(runner.databaseConnection)?.hooks;
@@ -143,7 +140,9 @@ function reportOutcome(dataSource, runner, broadcast, hooks) {
 /** The driver of PostgreSQL returns a connection together with its release. @param {any} dataSource */
 function hookPool(dataSource) {
   const { driver } = dataSource;
-  return hookOf(driver, isMysql(dataSource) ? MYSQL : PG, (hook) => {
+  const [kind, library] = isMysql(dataSource) ? [MYSQL, driver.mysql] : [PG, driver.postgres];
+  kind.watchPools(library?.Pool?.prototype);
+  return hookOf(driver, kind, (hook) => {
     const obtain = driver.obtainMasterConnection.bind(driver);
     const take = async () => {
       const taken = await obtain();

@@ -1,15 +1,15 @@
 // Starts transactions. An abort is an error, so that no caller takes it for a success.
 const { Joining } = require("../joining/joining.cjs");
-const { currentPart } = require("../shared/context.cjs");
+const { currentScope } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, markedBy } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
-const { BLOCKER, checkNewXid, isReasonForgotten, nextXid, xidOfRun } = require("./runs.cjs");
+const { BLOCKER, isReasonForgotten, nextXid, refuseReserved, xidOfRun } = require("./runs.cjs");
 const { SagaRun } = require("./saga.cjs");
 
 /** @import { Request } from "../shared/coordinators/exchange.cjs" */
@@ -21,14 +21,17 @@ const { SagaRun } = require("./saga.cjs");
  * A submission as text, so that each repetition sends the same.
  * @typedef {object} Order
  * @property {string} members the JSON object without `wait_for`
+ * @property {string} ofRetries the same for the runs after a conflict, whose metadata names the first xid
  * @property {Submission["waitFor"]} waitFor
  * @property {number} runs
  * @property {number} limit milliseconds
  * @property {boolean} isBegun an earlier call has begun the first run
  */
 
-const NESTED =
-  "this transaction would stay if the joined transaction around it aborts: begin it in outsideTransaction()";
+const NESTED = "this transaction would stay if the transaction around it aborts: begin it in outsideTransaction()";
+const TAKEN =
+  "the xid of the next attempt, belongs to another transaction: " +
+  "look at it, and if it is unrelated, submit the work under a new xid";
 
 /** @implements {Declared} */
 class Client {
@@ -36,22 +39,15 @@ class Client {
   #deadline;
   #json;
   #reservesRuns;
-  #isStrict;
-  #requiresOutside;
-  #hasWarned = false;
 
   /** @param {Iterable<string>} coordinators @param {ClientOptions} [options] */
-  constructor(
-    coordinators,
-    { json = DEFAULT_JSON, reserveRetryXids = false, requireOutside = false, ...options } = {},
-  ) {
+  constructor(coordinators, { json = DEFAULT_JSON, reserveRetryXids = false, ...options } = {}) {
+    checkSwitches(options);
     warnOfMisspellings("client", options);
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
-    this.#isStrict = options.strict;
     this.#reservesRuns = reserveRetryXids || Boolean(options.strict);
-    this.#requiresOutside = requireOutside || Boolean(options.strict);
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Promise<Result>} */
@@ -89,7 +85,7 @@ class Client {
 
   /** @param {string} name */
   joining(name) {
-    return new Joining(name, new Interactive(this.#exchange), { strict: this.#isStrict });
+    return new Joining(name, new Interactive(this.#exchange));
   }
 
   /** @param {string} xid */
@@ -133,12 +129,10 @@ class Client {
   }
 
   /** @param {string} xid */
-  #checkNew(xid, conflictRetries = 0) {
-    checkNewXid(xid, this.#reservesRuns, conflictRetries);
-    if (currentPart()?.isClosed !== false || this.#hasWarned) return;
-    if (this.#requiresOutside) throw new NotBegun(xid, NESTED);
-    this.#hasWarned = true;
-    process.emitWarning(`${xid}: ${NESTED}`, "ConcordatWarning");
+  #checkNew(xid) {
+    if (this.#reservesRuns) refuseReserved(xid);
+    const { part, handler } = currentScope() ?? {};
+    if (part?.isClosed === false || handler?.isWorking) throw new NotBegun(xid, NESTED);
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Order} */
@@ -151,14 +145,17 @@ class Client {
       throw new NotBegun(xid, "conflictRetries must be a whole number from 0");
     if (!XID.test(xidOfRun(xid, conflictRetries + 1)))
       throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
-    this.#checkNew(xid, conflictRetries);
-    const text = this.#json.stringify({
+    this.#checkNew(xid);
+    const body = {
       ...(submission.steps && { protocol: "saga" }),
       ...rest,
       ...(timeout !== undefined && { timeout: duration(timeout) }),
-    });
+    };
+    const text = String(this.#json.stringify(body));
+    const metadata = { ...rest.metadata, "concordat.first_xid": xid };
+    const ofRetries = conflictRetries > 0 ? String(this.#json.stringify({ ...body, metadata })) : text;
     const limit = this.#deadline + (submission.steps ? (timeout ?? 0) : 0);
-    return { members: String(text), waitFor, runs: conflictRetries + 1, limit, isBegun: false };
+    return { members: text, ofRetries, waitFor, runs: conflictRetries + 1, limit, isBegun: false };
   }
 
   /** @param {string} xid @param {Order} order @returns {Promise<Result>} */
@@ -197,16 +194,16 @@ class Client {
       if (!isBegun && !status.isConflict) break;
       if (!isBegun) await backOff(run, end);
       // Another call with the same xid may do this run, so no failure makes the conflict final.
-      status = await this.#run(next, { ...order, isBegun: true }, end);
+      status = await this.#run(next, { ...order, members: order.ofRetries, isBegun: true }, end, xid);
     }
     return status;
   }
 
   /** Submits under one xid. @param {string} xid @param {Order} order @param {number} end @returns {Promise<Status>} */
-  async #run(xid, { members, waitFor, isBegun }, end) {
+  async #run(xid, { members, waitFor, isBegun }, end, firstXid = xid) {
     const body = withWaitFor(members, waitFor ?? "completion");
     const put = { method: "PUT", path: `/v1/transactions/${xid}`, body };
-    let [mayBeBegun, why, last] = [isBegun, "there was no time", { status: 0, body: {} }];
+    let [mayBeBegun, why, last] = [isBegun, "there was no time", { status: 0, body: Object() }];
     /** @type {Status | undefined} */
     let decided;
     for await (const response of this.#exchange.attempts(put, end)) {
@@ -221,6 +218,9 @@ class Client {
       decided = status;
     }
     if (decided) return decided;
+    // With reserved xids, an abort may have taken this one, which #readBlocked() finds out.
+    if (xid !== firstXid && last.body.code === "xid-reused")
+      throw new OutcomeUnknown(this.#reservesRuns ? xid : firstXid, `${xid}, ${TAKEN}`);
     throw mayBeBegun ? new OutcomeUnknown(xid, why) : markedBy(last, new NotBegun(xid, why));
   }
 

@@ -69,7 +69,7 @@ class Groups {
 
   /** @param {string} name */
   joining(name) {
-    return new Joining(name, this.#list.joinedRequests(this.#options), { strict: this.#options.strict });
+    return new Joining(name, this.#list.joinedRequests(this.#options));
   }
 
   /** @param {Listed} group */

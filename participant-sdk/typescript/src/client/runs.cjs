@@ -6,7 +6,6 @@ const { NotBegun, XID } = require("../shared/outcomes.cjs");
 const NUMBER = /\.([2-9]|[1-9][0-9]{1,8})$/;
 /** Takes an xid, and aborts at once. */
 const BLOCKER = '{"protocol": "2pc", "mode": "interactive", "timeout": "1ms"}';
-let hasWarned = false;
 
 /** @param {string} xid @param {number} run */
 const xidOfRun = (xid, run) => (run === 1 ? xid : `${xid}.${run}`);
@@ -22,24 +21,14 @@ function nextXid(status) {
   return XID.test(xid) ? xid : undefined;
 }
 
-/** Refuses a reserved xid, or warns once that none is reserved. @param {string} xid @param {boolean} reservesRuns */
-function checkNewXid(xid, reservesRuns, conflictRetries = 0) {
-  if (reservesRuns && NUMBER.test(xid))
-    throw new NotBegun(
-      xid,
-      "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form",
-    );
-  if (reservesRuns || conflictRetries === 0 || hasWarned) return;
-  hasWarned = true;
-  process.emitWarning(
-    "conflict retries take the xids XID.2, XID.3 and so on, which other transactions must not have: " +
-      "set reserveRetryXids on each client",
-    "ConcordatWarning",
-  );
+/** @param {string} xid */
+function refuseReserved(xid) {
+  const reason = "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form";
+  if (NUMBER.test(xid)) throw new NotBegun(xid, reason);
 }
 
 exports.BLOCKER = BLOCKER;
-exports.checkNewXid = checkNewXid;
 exports.isReasonForgotten = isReasonForgotten;
 exports.nextXid = nextXid;
+exports.refuseReserved = refuseReserved;
 exports.xidOfRun = xidOfRun;

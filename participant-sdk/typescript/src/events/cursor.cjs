@@ -109,7 +109,7 @@ class Cursor {
       const values = [...this.#place, offset, offset, this.checkpoint];
       checkpoint = String(await this.#inbox.call(tx, "inbox_advance", values));
       if (parks) return this.#park(tx, delivery, message);
-      return this.#inbox.process(tx, delivery, noted, { strict: true, log: this.#settings.log });
+      return this.#inbox.process(tx, delivery, noted, this.#settings);
     };
     /** @type {unknown} */
     let handle;
@@ -161,7 +161,7 @@ class Cursor {
         if (row === null) return undefined;
         const parked = (record = parkedRecord(topic, partition, parseAnswer(row)));
         const { delivery, failInstead } = this.#identify(parked);
-        return this.#inbox.process(tx, delivery, failInstead ?? ((tx) => handler(tx, parked)), { strict: true, log });
+        return this.#inbox.process(tx, delivery, failInstead ?? ((tx) => handler(tx, parked)), { log });
       });
       if (result) metricsOf(this.#store).count("records", name, result);
       this.hasRetries = result !== undefined;

@@ -6,7 +6,7 @@ const { Doubts } = require("../shared/doubts.cjs");
 const { Unavailable } = require("../shared/errors.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
 const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_floor.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { LONGEST_STATEMENT } = require("../shared/stores/silence.cjs");
@@ -176,8 +176,7 @@ class Inbox {
     const problem =
       `the inbox cannot know whether ${consumer} has processed ${record}: run ` +
       "`concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`";
-    new Doubts(this.#store, options, "once()").raise("unknown-record", problem, { Kind: UnknownRecord });
-    return "unknown";
+    return new Doubts(this.#store, options, "once()").raise("unknown-record", problem, UnknownRecord);
   }
 
   /** Counts the result of a record's transaction. @param {string} consumer @param {Promise<string>} transaction */
@@ -250,6 +249,7 @@ function inboxOf(store) {
 
 /** @type {typeof import("../index.cjs").once} */
 async function once(store, consumer, record, effect, options = {}) {
+  checkSwitches(options);
   warnOfMisspellings("once", options, options.log);
   const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
   const result = await inbox.counted(consumer, inbox.once(delivery, effect, options));

@@ -1,11 +1,10 @@
 // Checks an event, and writes it to the outbox.
 const { literal } = require("../mysql/mysql_statements.cjs");
-const { functionCall } = require("../postgres/statements.cjs");
 const { randomUUID } = require("../shared/builtins.cjs");
 const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
 const { traceHeaders } = require("../shared/tracing.cjs");
 const { warnOnce } = require("../shared/warnings.cjs");
 const { askForAutocommit, knownAutocommit } = require("./autocommit.cjs");
@@ -15,73 +14,44 @@ const { TOPIC } = require("./records.cjs");
 /** @import { EventOptions, Store } from "../index.cjs" */
 
 const MAX_PAYLOAD = 900_000;
-const MAX_RECORD = 1_000_000; // of a relay with default settings
-const ENVELOPE = 500; // what the relay and Kafka add to a record
 const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
 const OBJECT_KEY = 'publish() turns each object into the same key, "[object Object]": pass a string or bytes';
-const BARE_BYTES = "publish() turns bare bytes into JSON: use Payload.bytes(), or Payload.json() to keep that";
-
-/** The stores whose server was asked about autocommit for a warning. @type {WeakSet<object>} */
-const asked = new WeakSet();
+const BARE_BYTES = "publish() would turn bare bytes into JSON: use Payload.bytes(), or Payload.json() for that JSON";
 
 const sizeOf = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
 
-/** The constructor throws if the event cannot arrive as it is. It only warns where released programs must go on. */
+/** The constructor throws if the event cannot arrive as it is. */
 class OutboxEvent {
   #store;
-  #log;
   #doubts;
-  #isStrict;
   #row;
-  /** The event is one of 0.5.0, which concordat_publish() checks and writes. */
-  #isText;
 
   /** @param {Store<any>} store @param {string} topic @param {unknown} payload @param {EventOptions} [options] */
   constructor(store, topic, payload, options = {}) {
-    const { id, key = null, headers = {}, json = DEFAULT_JSON } = options;
+    const { id, key = null, headers = {}, json = DEFAULT_JSON, log = console } = options;
     this.#store = store;
-    this.#log = options.log ?? console;
-    warnOfMisspellings("event", options, this.#log);
+    checkSwitches(options);
+    warnOfMisspellings("event", options, log);
     const { store: ofWork, work } = currentContext() ?? {};
     const doubts = ofWork === store ? (currentPart()?.doubts ?? work?.doubts) : undefined;
     this.#doubts = doubts ?? new Doubts(store, options, "publish()");
-    this.#isStrict = options.strict || doubts?.isStrict || payload instanceof Payload;
-    if (asBytes(payload)) this.#object(new TypeError(BARE_BYTES));
-    for (const name of RESERVED.filter((name) => Object.hasOwn(headers, name)))
-      this.#object(new TypeError(`the relay drops the reserved header ${name}: rename it, or use the option \`id\``));
+    if (asBytes(payload)) throw new TypeError(BARE_BYTES);
+    const name = RESERVED.find((one) => Object.hasOwn(headers, one));
+    if (name) throw new TypeError(`the relay drops the reserved header ${name}: rename it, or use the option \`id\``);
     const bare = () => (typeof payload === "string" ? payload : (json.stringify(payload) ?? "null"));
     const value = payload instanceof Payload ? payload.value : bare();
     const all = "traceparent" in headers ? headers : { ...traceHeaders(), ...headers };
     const count = Object.keys(all).length;
     this.#row = { id, topic, value, key, type: options.type ?? "", headers: count > 0 ? JSON.stringify(all) : null };
-    const isBinary = [value, key].some((one) => (typeof one === "string" ? one.includes("\0") : asBytes(one)));
-    this.#isText = store.dialect !== "mysql" && !this.#isStrict && id === undefined && !isBinary;
-    if (!this.#isText && key?.toString() === "[object Object]") warnOnce(store, this.#log, OBJECT_KEY);
-    this.#checkSize(options.maxPayloadBytes);
-    // The servers add a space after each colon and comma of JSON.
-    if (!this.#isText) this.#checkRow(this.#isStrict ? 2 * count - 1 : 0);
-  }
-
-  /** @param {Error} problem */
-  #object(problem, isFatal = false) {
-    if (this.#isStrict || isFatal) throw problem;
-    warnOnce(this.#store, this.#log, problem.message);
-  }
-
-  #doubtAutocommit() {
-    this.#doubts.raise("autocommit", AUTOCOMMIT, { isStrict: this.#isStrict, Kind: TypeError });
-  }
-
-  /** @param {number | undefined} ownLimit */
-  #checkSize(ownLimit) {
-    const [size, limit] = [Buffer.byteLength(this.#row.value ?? ""), ownLimit ?? MAX_PAYLOAD];
-    if (size <= limit) return;
-    const problem = `a payload has more than ${limit} bytes: if relay and topic allow that, raise maxPayloadBytes`;
-    const { key, type, headers } = this.#row;
-    const record = size + sizeOf(key) + sizeOf(type) + sizeOf(headers) + ENVELOPE;
-    this.#object(new RangeError(problem), record > MAX_RECORD || ownLimit !== undefined);
+    if (key?.toString() === "[object Object]") warnOnce(store, log, OBJECT_KEY);
+    const limit = options.maxPayloadBytes ?? MAX_PAYLOAD;
+    if (Buffer.byteLength(value ?? "") > limit)
+      throw new RangeError(
+        `a payload has more than ${limit} bytes: if relay and topic allow that, raise maxPayloadBytes`,
+      );
+    this.#checkRow(2 * count - 1); // the servers add a space after each colon and comma of JSON
   }
 
   /** @param {number} spaces */
@@ -96,25 +66,9 @@ class OutboxEvent {
 
   /** Returns the event's id. @param {unknown} tx @param {string} [schema] quoted */
   async write(tx, schema) {
-    const store = this.#store;
-    const known = knownAutocommit(store, tx);
-    if (known ?? (this.#isStrict && (await askForAutocommit(store, tx)))) this.#doubtAutocommit();
-    const id = await this.#insert(tx, schema);
-    // A mere warning must neither delay the INSERT, nor fail it, nor cost round trips for each event.
-    if (known === undefined && !this.#isStrict && !asked.has(store)) {
-      asked.add(store);
-      if (await askForAutocommit(store, tx).catch(() => false)) this.#doubtAutocommit();
-    }
-    return id;
-  }
-
-  /** @param {unknown} tx @param {string} [schema] */
-  async #insert(tx, schema) {
     const [store, { topic, value, key, type, headers }] = [this.#store, this.#row];
-    if (this.#isText) {
-      const values = /** @type {(string | null)[]} */ ([topic, value, key, type, headers]);
-      return String(await store.query(functionCall("publish", values, schema), values, tx));
-    }
+    if (knownAutocommit(store, tx) ?? (await askForAutocommit(store, tx)))
+      this.#doubts.raise("autocommit", AUTOCOMMIT, TypeError);
     const id = this.#row.id?.toLowerCase() ?? randomUUID();
     const [texts, bytes] = [[id, topic, type, headers], [value, key].map(toBytes)];
     const start = `INSERT INTO ${schema ? `${schema}.` : ""}concordat_outbox (event_id, topic, type, headers, payload`;

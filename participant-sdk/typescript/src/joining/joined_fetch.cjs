@@ -1,5 +1,6 @@
 // A fetch that carries the joined transaction, and collects the receipts.
 const { currentScope } = require("../shared/context.cjs");
+const { checkSwitches } = require("../shared/options.cjs");
 const { forwardedTrace } = require("../shared/tracing.cjs");
 const { isRead } = require("./part.cjs");
 
@@ -33,17 +34,19 @@ function withoutCopies(init, given) {
 const globalFetch = (input, init) => fetch(input, init);
 
 /** @param {typeof fetch} [send] @param {{ strict?: boolean | undefined }} [options] @returns {typeof fetch} */
-function wrapFetch(send = globalFetch, { strict } = {}) {
+function wrapFetch(send = globalFetch, options = {}) {
+  checkSwitches(options);
   return async (input, init) => {
     const request = typeof input === "object" && "url" in input ? input : undefined;
     const method = (init?.method ?? request?.method ?? "GET").toUpperCase();
     const what = `${method} ${pathOf(request?.url ?? String(input))}`;
     const [scope, given] = [currentScope(), init?.headers ?? request?.headers];
     const part = scope?.part;
-    const mayGoAlone = isRead(method) && !strict;
     if (!part || (part.isClosed && isRead(method))) {
-      if (mayGoAlone || (!part && scope && !scope.opened)) return send(input, withoutCopies(init, given));
-      throw new Error(`${what} has no transaction, and would commit by itself: if it should, use outsideTransaction()`);
+      if (!part && scope && !scope.opened && (isRead(method) || !scope.handler))
+        return send(input, withoutCopies(init, given));
+      const harm = isRead(method) ? "miss uncommitted writes" : "commit by itself";
+      throw new Error(`${what} has no transaction, and would ${harm}: if it should, use outsideTransaction()`);
     }
     const call = async () => {
       if (!isRead(method)) part.check(); // a repetition cannot save the transaction
@@ -51,7 +54,7 @@ function wrapFetch(send = globalFetch, { strict } = {}) {
       const redirect = (init?.redirect ?? request?.redirect) === "error" ? "error" : "manual";
       const headers = headersFor(part, given);
       const response = await (async () => send(input, { ...init, headers, redirect }))().catch((error) => {
-        if (isRead(method) && !part.isClosed) part.doubtReceipt(`${what} has failed`, strict);
+        if (isRead(method) && !part.isClosed) part.doubtReceipt(`${what} has failed`);
         throw error;
       });
       part.hasUnavailableCallee ||= response.status === 503;
@@ -59,7 +62,7 @@ function wrapFetch(send = globalFetch, { strict } = {}) {
       if (mayHaveReceipt && part.collect(response.headers)) return response;
       const problem = `${what} answered ${response.status} without a receipt`;
       if (!isRead(method)) part.fail(problem);
-      else if (!part.isClosed) part.doubtReceipt(problem, strict);
+      else if (!part.isClosed) part.doubtReceipt(problem);
       return response;
     };
     return isRead(method) ? part.read(call, what) : part.nest(call, what);

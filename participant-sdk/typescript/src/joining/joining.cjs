@@ -91,7 +91,7 @@ class Joining {
   /**
    * @param {string} name
    * @param {Interactive} [group]
-   * @param {{ strict?: boolean | undefined, log?: Log }} [options]
+   * @param {{ log?: Log }} [options]
    * @param {JoinedWork} [local] none without a database
    */
   constructor(name, group, options = {}, local = undefined) {
@@ -103,12 +103,11 @@ class Joining {
     this.#options = options;
   }
 
-  /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request @param {Part} [outer] */
-  #newPart(xid, request, outer) {
+  /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request */
+  #newPart(xid, request) {
     const hasTicket = request.tickets?.all.some(({ participant }) => participant === this.name) === true;
     const isFurther = hasTicket && this.local !== undefined;
-    const strict = this.#options.strict || isFurther || outer?.doubts.isStrict;
-    const doubts = new Doubts(this.local?.protocol.store ?? this, { strict, log: this.#options.log }, request.endpoint);
+    const doubts = new Doubts(this.local?.protocol.store ?? this, this.#options, request.endpoint);
     return new Part(xid, this.name, request, doubts, isFurther);
   }
 
@@ -163,7 +162,7 @@ class Joining {
     const { xid, endpoint, tickets } = outer;
     const [method, headers] = [outer.isRead ? "GET" : "POST", { ...outer.headers, ...outer.callHeaders }];
     const request = { endpoint, method, isolation, headers, tickets, surroundings: surroundings() };
-    const part = this.#newPart(xid, request, outer);
+    const part = this.#newPart(xid, request);
     const value = await this.#run(part, work).finally(() => {
       outer.hasUnavailableCallee ||= part.hasUnavailableCallee;
     });

@@ -14,8 +14,9 @@ const { Rejection } = require("./part.cjs");
 
 const LONGEST_TIMER = 2 ** 31 - 1;
 const UNSEEN =
-  "a read before the handler runs on a connection of its own, and misses the transaction's earlier writes: " +
-  "if it needs them, use READ COMMITTED and read before any write or lock, or move it into the handler";
+  "a read before the handler would run on a connection of its own, and miss the transaction's earlier writes: " +
+  "move it into the handler, or use READ COMMITTED and read before any write or lock. " +
+  "If it does not need those writes, use outsideTransaction()";
 
 class OpenPart {
   /** The requests that it has begun. */
@@ -114,7 +115,11 @@ class OpenPart {
         this.#reads = read.catch(ignore);
         return read;
       },
-      warn: () => this.part.doubts.report("unseen-write", UNSEEN),
+      check: ({ effect }) => {
+        if (this.#how || (effect !== "unknown" && effect !== "locks")) return undefined;
+        this.fail(`unseen-write: ${UNSEEN}`); // the application may catch the error
+        return this.part.doubts.raise("unseen-write", UNSEEN);
+      },
     };
   }
 

@@ -172,9 +172,9 @@ class Part {
     return isNotFound;
   }
 
-  /** @param {string} problem of a GET or HEAD @param {boolean | undefined} [isStrict] its hook is strict */
-  doubtReceipt(problem, isStrict) {
-    this.doubts.raise("no-receipt", `${problem}: ${NO_RECEIPT}`, { isStrict });
+  /** @param {string} problem of a GET or HEAD */
+  doubtReceipt(problem) {
+    this.doubts.raise("no-receipt", `${problem}: ${NO_RECEIPT}`);
   }
 
   /** Ends the work, and throws if the part has failed. */

@@ -8,7 +8,7 @@ const { inUnwrappedRoute } = require("../shared/lending/watch.cjs");
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 
 /** @typedef {{ stack?: { handle: Function, method?: string }[], methods?: Record<string, boolean> }} Route */
-/** @typedef {IncomingMessage & { route?: Route }} Routed */
+/** @typedef {IncomingMessage & { route?: Route, app?: any, baseUrl?: string, path?: string }} Routed */
 /** @typedef {(request: IncomingMessage) => Doubts} DoubtsOf */
 
 const UNWRAPPED =
@@ -52,17 +52,36 @@ function addEndpoint(handler, doubtsOf) {
 }
 
 /**
- * Tells whether the request's route has handlers for its method, and no endpoint among them. A route for all methods
- * counts as middleware: all() of a router adds layers without a method, and that of an application adds each method.
- * @param {Routed} request
+ * Returns "unwrapped" if a route has handlers for the method, and no endpoint among them. A route for all methods may
+ * be middleware: all() of a router adds layers without a method, and that of an application adds each method.
+ * @param {Route | undefined} route
+ * @param {string | undefined} method
  */
-function isUnwrapped({ route, method }) {
-  const { stack = [], methods = {} } = route ?? {};
+function kindOf({ stack = [], methods = {} } = {}, method) {
   const served = method === "HEAD" && !methods.head ? "get" : method?.toLowerCase();
   const layers = stack.filter((layer) => !layer.method || layer.method === served);
-  if (layers.some(({ handle }) => endpoints.has(handle))) return false;
-  return layers.some((layer) => layer.method) && !http.METHODS.every((name) => methods[name.toLowerCase()]);
+  if (layers.some(({ handle }) => endpoints.has(handle))) return "endpoint";
+  const isOwn = layers.some((layer) => layer.method) && !http.METHODS.every((name) => methods[name.toLowerCase()]);
+  return isOwn ? "unwrapped" : undefined;
 }
+
+/**
+ * Tells whether a request matches more than handlers of use() and all(). Those are then middleware.
+ * @param {any[]} stack the layers of a router of Express
+ * @param {string} path
+ * @param {string | undefined} method
+ * @returns {boolean}
+ */
+const hasTarget = (stack, path, method) =>
+  stack.some((original) => {
+    const layer = Object.create(original); // before Express 5.3, match() stores its result in the layer
+    const match = layer.match(path);
+    if (!match) return false;
+    const rest = path.slice((match.path ?? layer.path)?.length) || "/";
+    if (layer.route) return kindOf(layer.route, method) !== undefined;
+    if (layer.handle.stack) return hasTarget(layer.handle.stack, rest, method);
+    return endpoints.has(layer.handle) || /^(mounted_)?app$/.test(layer.name); // an application hides its routes
+  });
 
 /**
  * Runs the rest of an Express application. A write in a route without an endpoint raises the doubt before it is sent.
@@ -73,12 +92,17 @@ function isUnwrapped({ route, method }) {
  * @param {() => void} next
  */
 function watchRoutes(request, response, doubtsOf, next) {
-  const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped(request);
+  const { app, baseUrl } = request;
+  const stack = baseUrl || app?.parent ? undefined : (app?._router ?? app?.router)?.stack; // of Express 4 and 5
+  const isUnwrapped = () =>
+    kindOf(request.route, request.method) === "unwrapped" ||
+    (stack !== undefined && !hasTarget(stack, `${request.baseUrl}${request.path}`, request.method));
+  const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped();
   const raise = () => {
     doubted.add(request);
     doubtsOf(request).raise("bypass", UNWRAPPED); // only now does the request know its route
   };
-  runMiddleware(request, { watch: inUnwrappedRoute(isActive, raise, doubtsOf(request).isStrict) }, next);
+  runMiddleware(request, { watch: inUnwrappedRoute(isActive, raise) }, next);
 }
 
 /**

@@ -23,6 +23,11 @@ const { revisionsOf } = require("./revisions.cjs");
 /** @typedef {{ tag: string, xa: boolean, identity: boolean } & Remarks} Readiness */
 
 const MOST_CALLS = 8;
+const KEEPS_SNAPSHOTS = `SHOW SESSION VARIABLES WHERE Variable_name IN ('transaction_isolation', 'tx_isolation')
+  AND Value IN ('REPEATABLE-READ', 'SERIALIZABLE')`;
+const OLD_SNAPSHOTS =
+  "concordat: the connections run above READ COMMITTED, so a joined endpoint that reads after a commit can fail with " +
+  "old-snapshot: set READ COMMITTED, or declare the endpoint's `isolation`";
 const WITH_HEARD = ["ready", "facts", "answer", "serve", "in_doubt", "propose", "tally"];
 const INSTALL = "run concordat schema apply --database URL, or on a new database the migrations";
 const PROBLEMS = new Map([
@@ -165,6 +170,11 @@ class MysqlDatabase {
     const known = serverError(error);
     const problem = this.store.check?.().problem ?? PROBLEMS.get(known?.errno ?? 0);
     return problem ?? `the database does not answer: ${known?.message ?? describe(error)}`;
+  }
+
+  /** For a service that joins. Readiness reports the errors of the database. */
+  async warnOfLevel() {
+    if (await this.#decisions.query(KEEPS_SNAPSHOTS, []).catch(() => false)) this.#settings.log.warn(OLD_SNAPSHOTS);
   }
 
   /** Leaves the check to the procedures that abort. */

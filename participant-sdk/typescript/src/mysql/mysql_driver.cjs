@@ -2,7 +2,7 @@
 const { Lender } = require("../shared/lending/lender.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
 const { asConnection, leaseFrom, openBeside, queryValue } = require("./mysql_connection.cjs");
-const { hookPool, standIn } = require("./mysql_lending.cjs");
+const { hookPool, standIn, watchPools } = require("./mysql_lending.cjs");
 const { MysqlReal } = require("./mysql_real.cjs");
 const { mysqlEnding } = require("./mysql_statements.cjs");
 const { MysqlTransaction } = require("./mysql_transaction.cjs");
@@ -102,10 +102,19 @@ class MysqlControl extends Control {
 }
 
 /** @type {Driver} */
-const MYSQL = { dialect: "mysql", Control: MysqlControl, asConnection, leaseFrom, openBeside, queryValue, standIn };
+const MYSQL = {
+  dialect: "mysql",
+  Control: MysqlControl,
+  asConnection,
+  leaseFrom,
+  openBeside,
+  queryValue,
+  standIn,
+  watchPools: (sample) => watchPools(sample, MYSQL),
+};
 
 /** @param {any} pool of mysql2 */
-const hookMysqlPool = (pool) => hookPool(pool, MYSQL);
+const hookMysqlPool = (pool) => (MYSQL.watchPools(pool), hookPool(pool, MYSQL));
 
 exports.MYSQL = MYSQL;
 exports.MysqlControl = MysqlControl;

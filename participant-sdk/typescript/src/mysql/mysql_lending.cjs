@@ -1,7 +1,7 @@
 // Stand-ins for connections of mysql2 and mariadb, and the hooks with which their pools hand them out.
 const { EventEmitter } = require("../shared/builtins.cjs");
 const { register } = require("../shared/lending/loan.cjs");
-const { hookOf, hookReturn } = require("../shared/lending/pools.cjs");
+const { classOf, hookOf, hookReturn } = require("../shared/lending/pools.cjs");
 const { isHeader, leaseOf, send } = require("./mysql_connection.cjs");
 
 /** @import { Line } from "../shared/lending/loan.cjs" */
@@ -106,9 +106,8 @@ function standIn(client, line, { transmit = (_, task) => task(), members } = {})
 const hookPool = (pool, driver) =>
   hookOf(pool, driver, (hook) => {
     const { getConnection } = pool;
-    const take = () => driver.leaseFrom(pool);
     pool.getConnection = function (/** @type {(...results: unknown[]) => void} */ callback) {
-      const borrowed = hook.borrow(take);
+      const borrowed = hook.borrow(() => driver.leaseFrom({ getConnection: getConnection.bind(this) }));
       if (!borrowed) return getConnection.call(this, callback);
       return void borrowed.then(
         (client) => process.nextTick(callback, null, client),
@@ -117,6 +116,10 @@ const hookPool = (pool, driver) =>
     };
     hookReturn(pool, "releaseConnection", false);
   });
+
+/** Watches the pools of mysql2 that belong to no store. @param {any} sample @param {Driver} driver */
+const watchPools = (sample, driver) =>
+  void (sample?.releaseConnection && hookPool(classOf(sample, "getConnection"), driver));
 
 /** @param {any} pool of mariadb, whose own statements bypass getConnection() @param {Driver} driver */
 const hookMariadbPool = (pool, driver) =>
@@ -134,3 +137,4 @@ const hookMariadbPool = (pool, driver) =>
 exports.hookMariadbPool = hookMariadbPool;
 exports.hookPool = hookPool;
 exports.standIn = standIn;
+exports.watchPools = watchPools;

@@ -159,7 +159,7 @@ class Attempt {
     if (!(await claim(calls))) return void (this.stage = "unclaimed");
     this.stage = "working";
     this.#hooksOfStore = countHooks(control.hooks?.());
-    await runInScope(this.#plan.scope, () => this.#work(tx, control));
+    await runInScope(this.#plan.scope ?? { handler: this }, () => this.#work(tx, control));
     if (control.isBroken?.()) throw new Unavailable("the connection of the work is lost");
     this.stage = "ending";
     if (leave) return void (await leave(calls));

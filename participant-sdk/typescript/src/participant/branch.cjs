@@ -51,12 +51,7 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
     },
     async publish(topic, event, options) {
       checkWorking();
-      const checked = new OutboxEvent(database.store, topic, event, {
-        json,
-        log,
-        strict: attempt.doubts.isStrict,
-        ...options,
-      });
+      const checked = new OutboxEvent(database.store, topic, event, { json, log, ...options });
       return asLibrary("plain", () => database.publish(tx, checked));
     },
   };

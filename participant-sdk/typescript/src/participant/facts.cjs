@@ -25,13 +25,13 @@ class Facts {
   #open;
 
   /** @param {Database} database @param {ParticipantOptions} options */
-  constructor(database, { strict, groups, tls, url }) {
+  constructor(database, { groups, tls, url }) {
     this.#registers = Boolean(url);
     this.#tls = tls;
     this.#database = database;
     this.#service = {
       library: "typescript",
-      strict: Boolean(strict),
+      strict: true,
       has_secret: true,
       groups: groups?.length || 1,
     };

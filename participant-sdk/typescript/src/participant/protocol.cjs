@@ -50,11 +50,10 @@ class Protocol {
 
   /** @param {Store<any>} store @param {ParticipantOptions} options @param {number} maxPrepares */
   constructor(store, options, maxPrepares, isMigrating = false) {
-    const { log = console, json = DEFAULT_JSON, strict } = options;
+    const { log = console, json = DEFAULT_JSON } = options;
     this.store = store;
     this.log = log;
     this.json = json;
-    this.strict = strict;
     this.metrics = metricsOf(store);
     this.database = databaseOf(store, { ...options, maxPrepares, log, isMigrating });
     this.identity = new Identity(this.database);

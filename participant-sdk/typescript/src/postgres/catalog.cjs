@@ -4,8 +4,6 @@ const { outsideBranch } = require("../shared/context.cjs");
 /** @import { Catalog } from "./pg_real.cjs" */
 
 const LONGEST_AGE = 10_000;
-/** @type {Catalog} */
-const EMPTY = { settings: [], unclear: [], defer: null };
 
 class CatalogCache {
   /** @type {Promise<Catalog> | undefined} */
@@ -18,15 +16,14 @@ class CatalogCache {
     this.#load = load;
   }
 
-  /** Without `strict` an error stops no work. @param {boolean} isStrict */
-  read(isStrict) {
+  read() {
     if (!this.#catalog || performance.now() - this.#readAt >= LONGEST_AGE) {
       this.#readAt = performance.now();
       this.#catalog = outsideBranch(this.#load).then((text) => JSON.parse(text));
     }
     return this.#catalog.catch((error) => {
       this.drop();
-      return isStrict ? Promise.reject(error) : EMPTY;
+      throw error;
     });
   }
 

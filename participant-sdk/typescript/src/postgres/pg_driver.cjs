@@ -7,7 +7,7 @@ const { Lender } = require("../shared/lending/lender.cjs");
 const { loanOf } = require("../shared/lending/loan.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
-const { hookPool, standIn } = require("./pg_lending.cjs");
+const { hookPool, standIn, watchPools } = require("./pg_lending.cjs");
 const { PgReal } = require("./pg_real.cjs");
 const { cancelledWaitsOf } = require("./standby.cjs");
 const { BEGIN, COMMIT, PING, ROLLBACK, transactionEnding } = require("./statements.cjs");
@@ -269,10 +269,11 @@ const PG = {
   queryAlone,
   queryValue,
   standIn,
+  watchPools: (sample) => watchPools(sample, PG),
 };
 
 /** @param {any} pool of pg */
-const hookPgPool = (pool) => hookPool(pool, PG);
+const hookPgPool = (pool) => (PG.watchPools(pool), hookPool(pool, PG));
 
 exports.HAS_PIPELINE = HAS_PIPELINE;
 exports.PG = PG;

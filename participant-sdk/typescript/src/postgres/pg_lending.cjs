@@ -1,6 +1,6 @@
 // Stand-ins for clients of pg, and the hook with which a Pool hands them out.
 const { register } = require("../shared/lending/loan.cjs");
-const { hookOf } = require("../shared/lending/pools.cjs");
+const { classOf, hookOf } = require("../shared/lending/pools.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Line, Order } from "../shared/lending/loan.cjs" */
@@ -58,13 +58,12 @@ function standIn(client, line, { transmit = (args) => client.query(...args), mem
   return register(new Proxy(client, { get: (_, name) => (Object.hasOwn(own, name) ? own[name] : client[name]) }), line);
 }
 
-/** Pool.query() also calls connect(). @param {any} pool @param {Driver} driver */
+/** Pool.query() also calls connect(). @param {any} pool or its prototype @param {Driver} driver */
 const hookPool = (pool, driver) =>
   hookOf(pool, driver, (hook) => {
     const { connect } = pool;
-    const take = () => driver.leaseFrom(pool);
     pool.connect = function (/** @type {((...results: unknown[]) => void) | undefined} */ callback) {
-      const borrowed = hook.borrow(take);
+      const borrowed = hook.borrow(() => driver.leaseFrom({ connect: connect.bind(this) }));
       if (!borrowed || !callback) return borrowed ?? connect.call(this, callback);
       return void borrowed.then(
         (client) => process.nextTick(callback, undefined, client, client.release),
@@ -73,5 +72,9 @@ const hookPool = (pool, driver) =>
     };
   });
 
+/** Watches the pools that belong to no store. @param {any} sample a pool or its prototype @param {Driver} driver */
+const watchPools = (sample, driver) => void (sample?.connect && hookPool(classOf(sample, "connect"), driver));
+
 exports.hookPool = hookPool;
 exports.standIn = standIn;
+exports.watchPools = watchPools;

@@ -3,12 +3,11 @@ const { currentContext } = require("../shared/context.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { ISOLATION_LEVEL, literal } = require("./statements.cjs");
 
-/** @import { Doubts } from "../shared/doubts.cjs" */
 /** @import { Inner } from "../shared/lending/loan.cjs" */
 /** @import { Level, Statement } from "../shared/lending/statement.cjs" */
 
 /** @typedef {{ settings: string[], unclear: string[], defer: string | null }} Catalog */
-/** @typedef {{ read(isStrict: boolean): Promise<Catalog>, drop(): void }} CatalogSource */
+/** @typedef {{ read(): Promise<Catalog>, drop(): void }} CatalogSource */
 /** @typedef {Record<"closing" | "commit" | "rejoin" | "rejoin_unlocked", string> & { level: Level }} Opened */
 /** @typedef {Map<string, string | null>} Settings */
 /**
@@ -92,7 +91,7 @@ class PgReal {
   async #send(...more) {
     if (this.#owesConstraints) {
       this.#owesConstraints = false;
-      // Without `strict` a violation waits for the prepare.
+      // Deferred triggers run with the settings of their transaction. A violation waits for the end of the work.
       await this.#script(`SAVEPOINT concordat_check; ${RUN_CONSTRAINTS}; RELEASE concordat_check`).catch(() =>
         this.#script("ROLLBACK TO concordat_check; RELEASE concordat_check"),
       );
@@ -145,7 +144,7 @@ class PgReal {
     if (effect === "none" && !this.opened) {
       for (const name of changed) if (!known.has(name)) known.set(name, await this.#script(showSetting(name)));
     } else {
-      const { settings = [], unclear = [] } = (await this.catalog?.read(true)) ?? {};
+      const { settings = [], unclear = [] } = (await this.catalog?.read()) ?? {};
       const names = new Set([...changed, ...settings, ...unclear].filter((name) => !known.has(name)));
       for (const [name, value] of await this.#read([...names])) known.set(name, value);
     }
@@ -156,8 +155,8 @@ class PgReal {
    * @param {number} milliseconds
    */
   async endRequest(milliseconds) {
-    const defer = (await this.catalog?.read(true))?.defer;
-    this.#owesConstraints = false; // the first request has run them, and further ones are strict
+    const defer = (await this.catalog?.read())?.defer;
+    this.#owesConstraints = false; // `closing` runs them
     this.#keptConstraints.clear();
     const { closing } = /** @type {Opened} */ (this.opened);
     const limit = `SELECT pg_catalog.set_config('idle_in_transaction_session_timeout', '${milliseconds}', true)`;
@@ -188,7 +187,7 @@ class PgReal {
 
   /** @param {Inner} inner */
   async #newScope(inner) {
-    const catalog = inner.endsSettings ? await this.catalog?.read(inner.loan.lender.doubts?.isStrict === true) : null;
+    const catalog = inner.endsSettings ? await this.catalog?.read() : null;
     const names = catalog ? [...catalog.settings, ...catalog.unclear] : [];
     /** @type {Scope} */
     const scope = {
@@ -208,18 +207,19 @@ class PgReal {
     this.#keptConstraints.add(constraints);
   }
 
-  /** Rejects with a violation under `strict`. @param {Inner} inner @param {Doubts | undefined} doubts */
-  async commit(inner, doubts) {
+  /** May reject with the violation of a deferred constraint. @param {Inner} inner */
+  async commit(inner) {
+    const { doubts, defersViolations } = inner.loan.lender;
     const scope = this.#scopes.get(inner);
     if (!scope) return;
     const defer = (inner.hasWritten || inner.isUnsure || scope.hasConstraints) && scope.defer;
-    if (defer && doubts?.isStrict) await this.#send(RUN_CONSTRAINTS);
+    if (defer && !defersViolations) await this.#send(RUN_CONSTRAINTS);
     for (const [name, value] of await this.#read([...scope.unclear].filter((name) => scope.before.has(name)))) {
       const problem = `functions set ${name} both locally and for the session: use one of the two, or SET LOCAL`;
       if ((value ?? "") !== (scope.before.get(name) ?? "")) doubts?.raise("unclear-setting", problem);
       scope.before.delete(name);
     }
-    this.#owesConstraints ||= Boolean(defer) && !doubts?.isStrict;
+    this.#owesConstraints ||= Boolean(defer) && defersViolations;
     this.#end(inner, scope, defer ? [defer, ...this.#keptConstraints] : []);
   }
 
@@ -283,10 +283,9 @@ class PgReal {
     return serverError(error) !== undefined;
   }
 
-  /** Tells whether an error in a savepoint fails the work. A repetition can cure a deadlock. @param {unknown} error */
-  isFinal(error, isStrict = false) {
-    const sqlstate = serverError(error)?.sqlstate;
-    return sqlstate === "40001" || (isStrict && sqlstate === "40P01");
+  /** Tells whether an error in a savepoint fails the work. @param {unknown} error */
+  isFinal(error) {
+    return ["40001", "40P01"].includes(serverError(error)?.sqlstate ?? "");
   }
 }
 

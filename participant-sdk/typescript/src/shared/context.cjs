@@ -33,8 +33,8 @@ const storage = new AsyncLocalStorage();
 
 /**
  * Decides about outgoing calls. They belong to `part`. Without one they pass unchanged, unless `opened` counts running
- * transactions that an endpoint without the header has opened.
- * @typedef {{ part?: Part, opened?: number }} Scope
+ * transactions that an endpoint without the header has opened. In a participant's `handler`, only reads pass.
+ * @typedef {{ part?: Part, opened?: number, handler?: { isWorking: boolean } }} Scope
  */
 
 /** @type {import("node:async_hooks").AsyncLocalStorage<Scope | undefined>} */
@@ -76,7 +76,8 @@ const within = (context, task) => storage.run(context, task);
 const runInContext = (context, task) => storage.run(context, async () => await task());
 
 /** @type {typeof import("../index.cjs").outsideBranch} */
-const outsideBranch = (task) => storage.run(undefined, () => (currentPart() ? runInScope(undefined, task) : task()));
+const outsideBranch = (task) =>
+  storage.run(undefined, () => (currentPart() || currentScope()?.handler ? runInScope(undefined, task) : task()));
 
 /** @type {typeof import("../index.cjs").outsideTransaction} */
 const outsideTransaction = (task) => outsideBranch(() => runInScope({}, async () => await task()));

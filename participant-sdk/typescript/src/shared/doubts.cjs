@@ -22,10 +22,7 @@ function placeOfCaller() {
 
 /** The doubts about one part, one function or one call. */
 class Doubts {
-  /**
-   * With `strict`: the first doubt, which fails the work even if the application catches it.
-   * @type {Error | undefined}
-   */
+  /** The first doubt, which fails the work even if the application catches it. @type {Error | undefined} */
   failure;
   #owner;
   #log;
@@ -33,11 +30,10 @@ class Doubts {
 
   /**
    * @param {object} owner the store whose metrics count the doubts
-   * @param {{ strict?: boolean | undefined, log?: Log | undefined }} options
+   * @param {{ log?: Log | undefined }} options
    * @param {string} subject stands for a place that the stack does not show
    */
-  constructor(owner, { strict = false, log = console }, subject) {
-    this.isStrict = strict;
+  constructor(owner, { log = console }, subject) {
     this.#owner = owner;
     this.#log = log;
     this.#subject = subject;
@@ -55,14 +51,14 @@ class Doubts {
   }
 
   /**
-   * Counts and logs a doubt. With `strict` it also throws.
+   * Counts and logs a doubt, and throws.
    * @param {string} kind
    * @param {string} problem ends with the remedy
-   * @param {{ isStrict?: boolean | undefined, Kind?: new (message: string) => Error }} [options]
+   * @param {new (message: string) => Error} [Kind]
+   * @returns {never}
    */
-  raise(kind, problem, { isStrict, Kind = Refused } = {}) {
+  raise(kind, problem, Kind = Refused) {
     this.report(kind, problem);
-    if (!this.isStrict && !isStrict) return;
     const error = new Kind(`${kind}: ${problem}`);
     this.failure ??= error;
     throw error;

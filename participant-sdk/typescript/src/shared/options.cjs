@@ -44,4 +44,14 @@ function warnOfMisspellings(kind, options, log) {
   }
 }
 
+/** Programs may still pass these switches, but not as false. @param {object | undefined} options */
+function checkSwitches(options) {
+  for (const name of ["strict", "requireOutside"])
+    if (Object(options)[name] === false)
+      throw new TypeError(
+        `${name} cannot be turned off: put work that must survive an abort into outsideTransaction()`,
+      );
+}
+
+exports.checkSwitches = checkSwitches;
 exports.warnOfMisspellings = warnOfMisspellings;

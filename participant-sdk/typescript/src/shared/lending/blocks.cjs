@@ -10,7 +10,6 @@ const { currentContext, within } = require("../context.cjs");
  * @property {Lender | undefined} [lender] serves its first request to the pool, also outside a part
  * @property {Loan} [loan] the connection that it has got
  * @property {boolean} [hasNoCallback] the code in its transaction does not run inside the call
- * @property {boolean} [refusesLevels]
  * @property {boolean} [adopts] statements on the handle of the work belong to its transaction
  */
 

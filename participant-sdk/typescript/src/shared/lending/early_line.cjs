@@ -53,7 +53,7 @@ class EarlyLine {
   /** @param {Order} order */
   async #run({ sql, values, send, skip, isCursor }) {
     const statement = readStatement(sql, this.#driver.dialect, values);
-    const { control, hasWork, level, effect } = statement;
+    const { control, hasWork, level } = statement;
     if (!this.#lease) {
       if (control && control !== "mode" && !hasWork && !level) {
         this.#begin = control === "begin" ? sql : undefined;
@@ -70,7 +70,7 @@ class EarlyLine {
       if (this.#begin) await this.#driver.queryValue(this.#lease.client, this.#begin, []);
       await this.#sendSettings(this.#lease.client);
     }
-    if (effect === "unknown" || effect === "locks") this.#part.warn();
+    this.#part.check(statement);
     return send(undefined, this.#lease.client);
   }
 

@@ -5,6 +5,7 @@ const { enclosingOf } = require("./blocks.cjs");
 const { Inner, Loan } = require("./loan.cjs");
 const { rankOf, readStatement } = require("./statement.cjs");
 
+/** @import { Part } from "../../joining/part.cjs" */
 /** @import { MysqlReal } from "../../mysql/mysql_real.cjs" */
 /** @import { PgReal } from "../../postgres/pg_real.cjs" */
 /** @import { Doubts } from "../doubts.cjs" */
@@ -19,17 +20,18 @@ const ONE_TRANSACTION = "put both into one transaction, and use only its handle"
 const NESTED = `a statement runs on a second connection inside a transaction that has written: ${ONE_TRANSACTION}`;
 const WAITED = `a statement has waited 5 s for another transaction of the same work: ${ONE_TRANSACTION}`;
 const RETURNED = `a reader has lost its snapshot to another transaction of the same work: ${ONE_TRANSACTION}`;
-const OLD_SNAPSHOT = "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare `isolation`";
+const OLD_SNAPSHOT =
+  "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare the endpoint's `isolation`";
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
-const EARLY_UNLOCK = "a session lock ends before the writes under it commit: lock a row with FOR UPDATE instead";
+const EARLY_UNLOCK = {
+  postgresql: "a session lock ends before the writes under it commit: take it with pg_advisory_xact_lock() instead",
+  mysql: "a session lock ends before the writes under it commit: lock the rows with FOR UPDATE, and drop GET_LOCK()",
+};
 const HIDDEN_SETTING = "a local setting of an earlier request may still hold: give set_config a plain name";
 const COMPUTED_NAME = "a local setting with a computed name may outlive its transaction: give it a constant name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
 const FAILED_ALONE = "a failed statement has ended the work: to go on after its error, give it its own transaction";
 const UNDOES_OTHERS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
-
-/** @param {Inner} inner @param {Inner} other @returns {boolean} */
-const isInside = ({ parent }, other) => parent === other || (parent !== undefined && isInside(parent, other));
 
 class Lender {
   /** The connection of the work's own handle. It takes no COMMIT. */
@@ -43,6 +45,8 @@ class Lender {
   isPart = false;
   /** Rule 7. */
   isOne = true;
+  /** The work is one transaction outside a distributed one too, so only its end raises a deferred violation. */
+  defersViolations = true;
   /** It serves a further request of an open part. */
   isFurther = false;
   /** In the first lender of an open part: that of its latest request. @type {Lender} */
@@ -83,11 +87,12 @@ class Lender {
     this.#standIn = standIn;
   }
 
-  /** Makes this the transaction of a function or a part. @param {Doubts} doubts @param {{ isOne: boolean }} [part] */
+  /** Makes this the transaction of a function or a part. @param {Doubts} doubts @param {Part} [part] */
   start(doubts, part) {
     this.doubts = doubts;
     this.isPart = part !== undefined;
     this.isOne = part?.isOne ?? true;
+    this.defersViolations = part?.isLocal ?? true;
     if (this.isFurther) return;
     this.#isHeld = this.isOne || this.#hasSetup;
     this.#level = this.real.openedLevel;
@@ -145,13 +150,13 @@ class Lender {
     return this.#keepsHandle;
   }
 
-  /** Returns a connection for the application. @param {{ refusesLevels?: boolean, mustEnd?: boolean }} [traits] */
+  /** Returns a connection for the application. @param {{ mustEnd?: boolean }} [traits] */
   lend(traits) {
     const { block: found, lendsAll } = currentContext() ?? {};
     const block = found?.loan ? undefined : found;
     // No code of the application runs inside an implicit transaction of Prisma, so other statements can wait for it.
-    const { adopts, refusesLevels, hasNoCallback = !block && !lendsAll } = block ?? {};
-    const loan = new Loan(this, { adopts, refusesLevels, ...traits, isMarked: !hasNoCallback });
+    const { adopts, hasNoCallback = !block && !lendsAll } = block ?? {};
+    const loan = new Loan(this, { adopts, ...traits, isMarked: !hasNoCallback });
     if (block) block.loan = loan;
     this.#hasLent = true;
     return this.#standIn(loan);
@@ -202,17 +207,16 @@ class Lender {
   /** @param {Loan} loan @param {Statement} statement @param {Inner[]} enclosing @param {Order} order */
   async #runOnLoan(loan, statement, enclosing, order) {
     const { control, level, isReadOnly } = statement;
-    if (control === "commit" || control === "rollback") return order.skip(await this.#end(loan, control, enclosing));
+    if (control === "commit" || control === "rollback") return order.skip(await this.#end(loan, control));
     if (control === "begin" && !loan.inner) {
       loan.inner = Object.assign(new Inner(loan, "block"), loan.nextMode);
       loan.inner.endsSettings = this.doubts !== undefined;
-      if (this.isOne && !this.doubts?.isStrict) loan.inner.parent = enclosing[0];
       loan.nextMode = {};
       this.#begun.add(loan.inner);
     }
     if (control) {
       const { inner } = loan;
-      if (level && this.isOne && loan.traits.refusesLevels) await this.#exclusive(() => this.#checkLevel(level, true));
+      if (level && this.isOne) await this.#exclusive(() => this.#checkLevel(level));
       if (level && inner?.isEntered && !(await this.#exclusive(() => this.#leaveForLevel(inner))))
         throw new Error("SET TRANSACTION ISOLATION LEVEL must come before any query");
       const mode = { ...(level && { level }), ...(isReadOnly !== undefined && { isReadOnly }) };
@@ -240,7 +244,7 @@ class Lender {
     if (host && isAdopted && this.#begun.has(host)) return host;
     this.#keepsHandle ||= isOnHandle && statement.setsSavepoint === true;
     const inner = new Inner(loan, this.isOne || (isOnHandle && this.#keepsHandle) ? "handle" : "bare");
-    inner.endsSettings = inner.kind === "bare" && this.doubts?.isStrict === true;
+    inner.endsSettings = inner.kind === "bare";
     return inner;
   }
 
@@ -290,19 +294,11 @@ class Lender {
    * @returns {Promise<Inner | undefined>}
    */
   async #makeWay(inner, enclosing) {
-    const { parent } = inner;
-    if (parent && this.#begun.has(parent) && !parent.isEntered) {
-      const blocker = await this.#makeWay(parent, enclosing);
-      if (blocker) return blocker;
-      await this.#enter(parent);
-      await this.#vital(this.real.before(parent));
-    }
     for (let top; (top = this.#entered.at(-1)) && top !== inner && !top.isShared;) {
       const isNested = enclosing.includes(top);
-      if (isInside(inner, top) && !top.hasWritten) break;
       if (await this.#stepAside(top, isNested)) continue;
-      // Without a callback the statement may be inside, and a wait in vain would stall a released program.
-      const mayBeInside = !top.loan.traits.isMarked && inner.kind !== "block" && !this.doubts?.isStrict;
+      // In a local transaction, a statement may be inside a transaction that has no callback.
+      const mayBeInside = !top.loan.traits.isMarked && inner.kind !== "block" && !this.doubts;
       if (!isNested && !mayBeInside) return top;
       this.doubts?.raise("overlap", NESTED);
       break;
@@ -319,7 +315,6 @@ class Lender {
     if (await this.#hasWritten(reader)) return false;
     await this.#vital(this.real.suspend(reader));
     reader.hasLostSnapshot = hasSnapshot;
-    this.#isHeld ||= hasSnapshot && !this.doubts?.isStrict; // the reader keeps its snapshot, as in 0.5.0
     this.#leave(reader);
     return true;
   }
@@ -338,8 +333,7 @@ class Lender {
     inner.hasLostSnapshot = false;
     if (level && !this.#isHeld && this.#entered.length === 0) await this.#vital(this.#beginAnew(level));
     // One statement has one snapshot at any level.
-    if (level && (inner.kind === "block" || rankOf(level) === SERIALIZABLE))
-      await this.#checkLevel(level, inner.loan.traits.refusesLevels);
+    if (level && (inner.kind === "block" || rankOf(level) === SERIALIZABLE)) await this.#checkLevel(level);
     const isShared = this.#isHeld || this.#isUnsure || this.#entered.length > 0;
     inner.savepoint = isShared && inner.kind === "block" ? `concordat_inner_${this.#entered.length}` : undefined;
     if (inner.kind !== "block") return;
@@ -363,8 +357,8 @@ class Lender {
     [this.#isHeld, this.#isUnsure, this.#owesEnd, this.#isFresh] = [false, false, false, true];
   }
 
-  /** @param {Level} wanted @param {boolean} [refuses] */
-  async #checkLevel(wanted, refuses) {
+  /** @param {Level} wanted */
+  async #checkLevel(wanted) {
     if (rankOf(wanted) <= this.real.lowestRank) return;
     const level = (this.#level ??= await this.#vital(this.real.level()));
     if (rankOf(wanted) <= rankOf(level)) return;
@@ -372,14 +366,14 @@ class Lender {
       `a nested transaction asks for ${wanted.toUpperCase()}, but the branch runs at ${level.toUpperCase()}: ` +
       "declare `isolation` where the outer transaction begins";
     this.doubts?.raise("stronger-level", problem);
-    if (refuses) throw this.guard.doom(new Error(problem));
+    throw this.guard.doom(new Error(problem));
   }
 
   /** Fails the work unless the real transaction has this level. For a savepoint of the ORM. @param {string} level */
   demandLevel(level) {
     this.guard.admit();
     const wanted = /** @type {Level} */ (level.toLowerCase());
-    return this.guard.track(this.#exclusive(() => this.#checkLevel(wanted, true)));
+    return this.guard.track(this.#exclusive(() => this.#checkLevel(wanted)));
   }
 
   /** @param {Inner} inner @param {Statement} statement */
@@ -399,8 +393,9 @@ class Lender {
   async #execute(inner, statement, order) {
     const { effect } = statement;
     if (statement.unlocks && !inner.hasFailed && (await this.#hasCommittedWrites()))
-      this.doubts?.raise("early-unlock", EARLY_UNLOCK);
-    if (inner.isReadOnly && effect === "writes") this.#doubtReadOnly(inner);
+      this.doubts?.raise("early-unlock", EARLY_UNLOCK[this.real.dialect]);
+    if (inner.isReadOnly && effect === "writes") this.doubts?.raise("read-only", READ_ONLY);
+    if (statement.hidesSetting && inner.endsSettings) this.doubts?.raise("unclear-setting", COMPUTED_NAME);
     if (!inner.isEntered) await this.#enter(inner);
     const needsCount = this.isPart && this.seen.writes === 0;
     if (!inner.hasFailed) await this.#vital(this.real.before(inner, statement, needsCount));
@@ -415,7 +410,7 @@ class Lender {
     }
     inner.hasFailed = false;
     if (inner.kind === "block") return result;
-    if (inner.endsSettings) await this.#vital(this.real.commit(inner, this.doubts));
+    if (inner.endsSettings) await this.#vital(this.real.commit(inner));
     this.#settle(inner);
     return result;
   }
@@ -429,15 +424,12 @@ class Lender {
     inner.isUnsure ||= effect === "unknown" || effect === "locks";
     inner.hasSavepoints ||= statement.setsSavepoint === true;
     this.seen.notifies ||= statement.notifies === true;
-    // This only warns, also with `strict`, because a handler that sets the value in each transaction is correct.
-    if (statement.buildsSetting || (statement.hidesSetting && inner.endsSettings))
-      this.doubts?.report("unclear-setting", COMPUTED_NAME);
     this.#isFresh = false;
     this.#isHeld ||= statement.session.length > 0; // a restart would commit a SET, and a rollback undo its RESET
     if (effect === "writes") for (const other of this.#above(inner)) other.hasForeignWrites = true;
-    if (inner.kind === "block" || inner.endsSettings) return;
+    if (inner.kind !== "handle") return;
     this.real.keep(statement);
-    this.#isHeld ||= inner.kind === "handle" || statement.local.length > 0;
+    this.#isHeld = true;
   }
 
   /** @param {Inner} inner */
@@ -445,18 +437,11 @@ class Lender {
     return inner.isEntered ? this.#entered.slice(this.#entered.indexOf(inner) + 1) : [];
   }
 
-  /** @param {Inner} inner */
-  #doubtReadOnly(inner) {
-    this.doubts?.raise("read-only", READ_ONLY);
-    inner.isReadOnly = false;
-  }
-
   /** @param {Inner} inner @param {unknown} error of its statement */
   async #fail(inner, error) {
     inner.hasFailed = this.real.isAbortedBy(error);
     if (inner.kind === "block") {
-      if (inner.savepoint && this.doubts && this.real.isFinal(error, this.doubts.isStrict))
-        this.guard.doom(/** @type {Error} */ (error));
+      if (inner.savepoint && this.doubts && this.real.isFinal(error)) this.guard.doom(/** @type {Error} */ (error));
     } else if (!inner.hasFailed) this.#settle(inner);
     else if (this.#isHeld || this.#isUnsure || this.#entered.length > 0) this.#isHeld = true;
     else await this.#vital(this.#restart("rollback", this.#level)).catch(ignore);
@@ -472,10 +457,7 @@ class Lender {
     this.seen.writes += Number(hasWritten);
     this.seen.locks += Number(hasLocked);
     this.seen.unknown += Number(isUnsure);
-    for (const other of this.#entered) {
-      if (!isInside(inner, other)) other.hasForeignWrites ||= hasWritten;
-      else other.hasWritten ||= hasWritten;
-    }
+    for (const other of this.#entered) other.hasForeignWrites ||= hasWritten;
   }
 
   /** @param {Inner} inner */
@@ -485,13 +467,8 @@ class Lender {
     inner.left.resolve();
   }
 
-  /**
-   * Returns the command with which the server would answer.
-   * @param {Loan} loan
-   * @param {string} ending
-   * @param {Inner[]} enclosing
-   */
-  async #end(loan, ending, enclosing) {
+  /** Returns the command with which the server would answer. @param {Loan} loan @param {string} ending */
+  async #end(loan, ending) {
     const { inner, hooks } = loan;
     if (!inner) return ending.toUpperCase();
     const commits = ending === "commit" && !inner.hasFailed;
@@ -503,8 +480,7 @@ class Lender {
       this.#begun.delete(inner);
     }
     if (!commits) return "ROLLBACK";
-    const parent = enclosing.find((one) => one === inner.parent && this.#begun.has(one));
-    (parent?.loan ?? this.root).hooks.afterCommit.push(...hooks.afterCommit);
+    this.root.hooks.afterCommit.push(...hooks.afterCommit);
     this.root.hooks.afterAbort.push(...hooks.afterAbort);
     return "COMMIT";
   }
@@ -521,8 +497,8 @@ class Lender {
     try {
       this.guard.check();
       if (!(await this.#clearAbove(inner))) inner.savepoint = undefined; // its release would end the others
-      if (inner.isReadOnly && (await this.#hasWritten(inner))) this.#doubtReadOnly(inner);
-      await this.real.commit(inner, this.doubts);
+      if (inner.isReadOnly && (await this.#hasWritten(inner))) this.doubts?.raise("read-only", READ_ONLY);
+      await this.real.commit(inner);
     } catch (error) {
       await this.#rollBack(inner);
       throw error;
@@ -555,14 +531,12 @@ class Lender {
   }
 
   /**
-   * Tells whether another connection would miss a write that is committed when the handler runs alone. Only `strict`
-   * asks the database, because the question may wait behind a cursor.
+   * Tells whether another connection would miss a write that is committed when the handler runs alone.
    * @returns {boolean | Promise<boolean>}
    */
   hidesWrite() {
     if (!this.isPart) return false;
-    const isKnown = this.seen.writes > 0 || (!this.#isUnsure && this.#queued === 0);
-    if (isKnown || !this.doubts?.isStrict) return this.seen.writes > 0;
+    if (this.seen.writes > 0 || (!this.#isUnsure && this.#queued === 0)) return this.seen.writes > 0;
     const ask = async () => this.seen.writes > 0 || (!this.guard.isClosed && this.#isUnsure && this.real.hasWritten());
     const answer = this.guard.track(this.#exclusive(ask).catch(() => true));
     return settlesWithin(answer, TURN_WAIT).then((isAnswered) => !isAnswered || answer);

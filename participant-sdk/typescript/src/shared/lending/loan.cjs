@@ -36,8 +36,6 @@ class Inner {
   left = deferred();
   /** None if its rollback is a real one. @type {string | undefined} */
   savepoint;
-  /** The transaction whose callback has begun it, if it is a savepoint of that one. @type {Inner | undefined} */
-  parent;
   hasRead = false;
   hasWritten = false;
   hasLocked = false;
@@ -77,7 +75,6 @@ class Loan {
    * @param {object} traits
    * @param {boolean} [traits.isMarked] its transaction has a callback, and so a Block
    * @param {boolean | undefined} [traits.adopts]
-   * @param {boolean | undefined} [traits.refusesLevels] a stronger level is an error even without `strict`
    * @param {boolean} [traits.mustEnd] even a reader that stays open fails the work
    */
   constructor(lender, traits) {

@@ -63,6 +63,12 @@ function hookOf(pool, driver, install) {
   return hook;
 }
 
+/** Returns the prototype from which all pools of a driver inherit a method. @param {any} pool @param {string} method */
+function classOf(pool, method) {
+  while (Object.getPrototypeOf(pool)?.[method]) pool = Object.getPrototypeOf(pool);
+  return pool;
+}
+
 /** Keeps a stand-in from going into the pool. @param {any} pool @param {string} method @param {boolean} isUnusable */
 function hookReturn(pool, method, isUnusable) {
   const original = pool[method];
@@ -81,6 +87,7 @@ function hookTaking(pool, method, hook, /** @type {(...args: any[]) => Promise<L
   };
 }
 
+exports.classOf = classOf;
 exports.hookOf = hookOf;
 exports.hookReturn = hookReturn;
 exports.hookTaking = hookTaking;

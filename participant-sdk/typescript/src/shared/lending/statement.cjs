@@ -15,7 +15,6 @@
  * @property {boolean} [isReadOnly]
  * @property {boolean} [unlocks] it releases a lock of the session
  * @property {boolean} [hidesSetting] it computes the name of a local setting
- * @property {boolean} [buildsSetting] the same in a form that version 0.6.0 has accepted, so it only causes a warning
  * @property {boolean} [locksTable]
  * @property {boolean} [notifies]
  * @property {boolean} [setsSavepoint]
@@ -112,7 +111,7 @@ function readSet(into, tokens, at = 0) {
   const names = (!name.includes(".") && special) || [name.replaceAll('"', "").toLowerCase()];
   for (const one of names) {
     if (SETTING.test(one)) noteSetting(into, one, scope === "local");
-    else if (scope === "local") into.buildsSetting = true;
+    else if (scope === "local") into.hidesSetting = true;
   }
 }
 
@@ -151,8 +150,7 @@ function readSetConfig(into, tokens, values) {
     const [given, scope] = [argumentOf(tokens, first, second - 1), argumentOf(tokens, third, at)];
     const name = /^['$]/.test(given.token) ? valueOf(given.token).replaceAll("'", "").toLowerCase() : "";
     const isLocal = !(scope.isSingle && /^'?(f|false|off|no?|0)'?$/i.test(valueOf(scope.token)));
-    if (!SETTING.test(name)) into.hidesSetting ||= isLocal;
-    else if (!given.isSingle || name === "undefined") into.buildsSetting ||= isLocal;
+    if (!SETTING.test(name) || !given.isSingle || name === "undefined") into.hidesSetting ||= isLocal;
     else noteSetting(into, name, isLocal);
   }
 }
@@ -184,7 +182,7 @@ function readDynamic(into, text) {
     if (tokens[0] === "set") readSet(dynamic, tokens);
     else readSetConfig(dynamic, tokens, []);
   }
-  if ((dynamic.buildsSetting || dynamic.hidesSetting) && /^set local /i.test(text)) into.buildsSetting = true;
+  if (dynamic.hidesSetting && /^set local /i.test(text)) into.hidesSetting = true;
 }
 
 /** Returns false unless the statement begins or ends a transaction, or sets its mode. @param {Statement} into */

@@ -28,11 +28,12 @@ const { readStatement } = require("./statement.cjs");
  * @property {() => boolean} isActive the request is the next one of the part, and its handler has not begun
  * @property {(send: () => PromiseLike<any>, sql: string) => Promise<{ result: any } | undefined>} read gives
  *   nothing if the statement needs a real connection
- * @property {() => void} warn of a read on another connection
+ * @property {(statement: Statement) => undefined} check throws if the statement reads on another connection
  */
 
 const BYPASS = "a write commits by itself beside the transaction: use the store's own, or else outsideTransaction()";
-const UNSEEN = "another connection cannot see what this request has written: use the store's own, or read first";
+const UNSEEN =
+  "another connection cannot see what this request has written: use the store's own, or else outsideTransaction()";
 const OWN_ROW =
   "the request's joined work may hold this row until the response has left: move the statement into the handler";
 const NOT_COMMITTED =
@@ -56,12 +57,7 @@ const databaseOf = (client) => client.database ?? client.config?.database ?? cli
 /** Databases with equal names may be one, or a primary and its replica. @param {Lender} work @param {string} [name] */
 function checkRead(work, name) {
   if (name && work.database && name !== work.database) return undefined;
-  let isRaised = false;
-  const raise = () => {
-    if (isRaised) return;
-    isRaised = true;
-    work.doubts?.raise("unseen-write", UNSEEN);
-  };
+  const raise = () => work.doubts?.raise("unseen-write", UNSEEN);
   const judge = (/** @type {boolean} */ isHidden) => (isHidden ? raise : undefined);
   const isHidden = work.hidesWrite();
   return typeof isHidden === "boolean" ? judge(isHidden) : isHidden.then(judge);
@@ -84,23 +80,21 @@ const besideWork = (work) => ({
     if (effect === "writes") return void work.doubts?.raise("bypass", BYPASS);
     return effect === "none" ? undefined : checkRead(work, database);
   },
-  frames: work.doubts?.isStrict ? READ_ONLY : undefined,
-  explain: (error) =>
-    work.doubts?.isStrict ? explainReadOnly(error, () => work.doubts?.raise("bypass", BYPASS)) : error,
+  frames: READ_ONLY,
+  explain: (error) => explainReadOnly(error, () => work.doubts?.raise("bypass", BYPASS)),
 });
 
 /**
  * For a route that serves a request of a transaction without joining it.
  * @param {() => boolean} isActive
  * @param {() => void} raise the doubt
- * @param {boolean} isStrict
  * @returns {Watch}
  */
-const inUnwrappedRoute = (isActive, raise, isStrict) => ({
+const inUnwrappedRoute = (isActive, raise) => ({
   isActive,
   check: ({ effect }) => void (effect === "writes" && raise()),
-  frames: isStrict ? READ_ONLY : undefined,
-  explain: (error) => (isStrict ? explainReadOnly(error, raise) : error),
+  frames: READ_ONLY,
+  explain: (error) => explainReadOnly(error, raise),
 });
 
 /**
@@ -125,7 +119,7 @@ const beforeResponse = (response, log) => ({
 const beforeHandler = (part) => ({
   part,
   isActive: part.isActive,
-  check: ({ effect }) => void ((effect === "unknown" || effect === "locks") && part.warn()),
+  check: part.check,
   frames: undefined,
   explain: (error) => error,
 });

@@ -1,4 +1,5 @@
 // A few connections that no request of the application can take.
+const { outsideBranch } = require("../context.cjs");
 const { Unavailable, describe } = require("../errors.cjs");
 const { showsLoss } = require("../failures.cjs");
 const { deferred, ignore, settlesWithin } = require("../waiting.cjs");
@@ -78,7 +79,7 @@ class DecisionPool {
   }
 
   async #connect() {
-    const opening = this.#open();
+    const opening = outsideBranch(this.#open); // a handler's fence() may need the connection
     if (await settlesWithin(opening, LONGEST_WAIT))
       return opening.catch((cause) => Promise.reject(new Unavailable(describe(cause), { cause })));
     opening.then(discard, ignore);

@@ -26,6 +26,7 @@ const { addTraits } = require("./traits.cjs");
  * @property {(pool: any) => Promise<Lease>} leaseFrom
  * @property {(pool: any) => Promise<Connection>} openBeside
  * @property {(client: any, line: Line) => any} standIn
+ * @property {(sample: any) => void} watchPools watches all pools of the class of this pool or prototype
  * @property {(client: any, sql: string, values: Value[]) => Promise<unknown>} queryValue
  * @property {Driver["queryValue"]} [queryAlone] replaces it for a statement that commits by itself
  */
