@@ -31,8 +31,8 @@ class Consumer {
 
   /** @param {Store<any>} store @param {ConsumerOptions} options */
   constructor(store, options) {
-    const { name = options.groupId, maxAttempts = 10, fromBeginning = true, log = console, ...others } = options;
-    const { idOf, keepDays = 8, partitionsConsumedConcurrently = 1, ...settings } = others;
+    const { name = options.groupId, maxAttempts = Infinity, log = console, ...others } = options;
+    const { idOf, fromBeginning = true, keepDays = 8, partitionsConsumedConcurrently = 1, ...settings } = others;
     warnOfMisspellings("consumer", options, log);
     if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
     if (!(partitionsConsumedConcurrently >= 1))

@@ -23,7 +23,7 @@ export interface ConsumerOptions extends BaseOptions, GroupOptions {
   groupId: string;
   /** The consumer in the inbox. Default: `groupId`. */
   name?: string | undefined;
-  /** How often the handler may fail before its record is parked. `Infinity` never parks a record. Default: 10. */
+  /** Parks a record after so many failures, and lets later ones overtake it. Default: `Infinity`, so it blocks. */
   maxAttempts?: number | undefined;
   /** With false, the consumer's first start on a topic skips the existing records. Default: true. */
   fromBeginning?: boolean | undefined;
@@ -41,7 +41,7 @@ export type Handler<Tx> = (tx: Tx, record: ConsumedRecord) => unknown;
 
 /**
  * Processes each record once, in the order of its partition. It waits while Kafka or the database is away, and reads
- * again what the database has lost. It is always strict.
+ * again what the database has lost.
  */
 export class Consumer<Tx> {
   constructor(store: Store<Tx>, options: ConsumerOptions);
