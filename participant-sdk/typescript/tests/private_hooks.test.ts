@@ -41,23 +41,29 @@ test("a client of Prisma with none of the known methods", async () => {
   assert.match(String(await service.problem().finally(() => service.stop())), /use a tested version \(prisma 7/);
 });
 
-test("an extended client of Prisma works, and so does an object with only the declared methods", async (t) => {
+test("an extended client of Prisma works, but neither a facade nor another adapter", async (t) => {
   const prisma = newPrisma();
-  t.after(() => prisma.$disconnect());
+  const adapter = Object.assign(new PrismaPg(newPool()), { adapterName: "@prisma/adapter-neon" });
+  const other = new PrismaClient({ adapter, transactionOptions });
+  t.after(() => Promise.all([prisma.$disconnect(), other.$disconnect()]));
   await prisma.$connect();
   const methods = ["$transaction", "$queryRawUnsafe", "$executeRawUnsafe"] as const;
   const facade: any = Object.fromEntries(methods.map((name) => [name, prisma[name].bind(prisma)]));
-  for (const client of [prisma.$extends({}), facade]) {
-    const log = recorder();
-    const service = new Participants(new PrismaStore(client, { timeout: 60_000 }), { log, secretFile }).on(
-      "orders",
-      () => 1,
-    );
+  const serviceOn = (client: any) => {
+    const service = new Participants(new PrismaStore(client, { timeout: 60_000 }), { log: recorder(), secretFile });
     t.after(() => service.stop());
-    service.start();
-    assert.equal(await service.problem(), undefined);
-    assert.equal((await new Rehearsal(service).step("orders", null)).result, 1);
-    assert.equal(log.lines.join().includes("cannot guard"), client === facade);
+    return service.on("orders", () => 1);
+  };
+  const extended = serviceOn(prisma.$extends({}));
+  assert.equal(await extended.problem(), undefined);
+  assert.equal((await new Rehearsal(extended).step("orders", null)).result, 1);
+  for (const [client, remedy] of [
+    [facade, /the client of Prisma itself/],
+    [other, /use @prisma\/adapter-pg/],
+  ]) {
+    const service = serviceOn(client);
+    assert.match(String(await service.problem()), remedy);
+    await assert.rejects(new Rehearsal(service).step("orders", null), remedy);
   }
 });
 

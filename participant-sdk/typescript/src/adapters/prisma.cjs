@@ -7,9 +7,8 @@ const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits } = require("../shared/stores/traits.cjs");
 const { settlesWithin } = require("../shared/waiting.cjs");
-const { assignClient, forbidInParts, hookClient } = require("./prisma_client.cjs");
+const { assignClient, hookClient } = require("./prisma_client.cjs");
 const { Opening, inspectAdapter } = require("./prisma_driver.cjs");
-const { ExtensionControl, queryValue } = require("./prisma_extension.cjs");
 
 /** @import { Explanation, Store, Value } from "../index.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
@@ -37,12 +36,21 @@ const ADAPTERS = ["@prisma/adapter-pg", "@prisma/adapter-mariadb"];
 const LOST = ["P1001", "P1002", "P1008", "P1017", "P2024", "P2028"];
 // Prisma's own time-out would roll back between two statements of one operation, so the store has one.
 const NO_TIMEOUT = { timeout: 2 ** 31 - 1 };
-const TIMEOUT_MARGIN = 60_000;
 const FACADE = "PrismaStore cannot guard the transactions of this object: give it the client of Prisma itself";
-const OTHER_ADAPTER = "on this adapter joined work is one transaction, even with `strict`: use @prisma/adapter-pg";
+const OTHER_ADAPTER = "PrismaStore cannot guard the connections of this adapter: use @prisma/adapter-pg";
 
-/** An object of the application with only the declared methods counts as a store of its own. @param {any} client */
-const isFacade = (client) => client.$queryRawUnsafe && !client.$extends && !client._engineConfig && !client._request;
+/** Tells why the store cannot reach the client's connections. @param {any} client @param {any} adapter */
+function refusalOf(client, adapter) {
+  if (client.$queryRawUnsafe && !client.$extends && !client._engineConfig && !client._request) return FACADE;
+  return adapter && !ADAPTERS.includes(adapter.adapterName) ? OTHER_ADAPTER : undefined;
+}
+
+/** @param {any} client @param {string} sql @param {Value[]} values */
+async function queryValue(client, sql, values) {
+  if (values.length === 0) return void (await client.$executeRawUnsafe(sql));
+  const [row = {}] = await client.$queryRawUnsafe(sql, ...values);
+  return Object.values(row)[0];
+}
 
 /**
  * Waits for the work, and ends it if its function takes too long.
@@ -58,8 +66,6 @@ async function limit({ guard }, work, milliseconds = 0) {
 class PrismaStore extends DriverStore {
   /** @type {WeakMap<object, { control: DriverControl, extended: any }>} */
   #handles = new WeakMap();
-  /** For other adapters. @type {WeakMap<object, ExtensionControl>} */
-  #extensions = new WeakMap();
   /** @type {ReturnType<typeof inspectAdapter> | undefined} */
   #inspected;
   #client;
@@ -69,7 +75,8 @@ class PrismaStore extends DriverStore {
 
   /** @param {any} client @param {{ timeout?: number }} [options] */
   constructor(client, { timeout = 9000 } = {}) {
-    const [hooks, adapter] = [new PrivateHooks(HOOKS), client._engineConfig?.adapter];
+    const adapter = client._engineConfig?.adapter;
+    const hooks = new PrivateHooks(HOOKS, refusalOf(client, adapter));
     const driver = adapter?.adapterName === "@prisma/adapter-mariadb" ? MYSQL : PG;
     super(driver, {
       hooks,
@@ -85,6 +92,7 @@ class PrismaStore extends DriverStore {
     this.#isGuarded = ADAPTERS.includes(adapter?.adapterName);
     this.#timeout = timeout;
     addTraits(this, {
+      hidesWarnings: true,
       isAutocommit: (tx) => !this.#handles.has(tx) && typeof tx.$connect === "function",
       // On the handle, Prisma would skip the transaction that makes a nested write atomic.
       modelOf: (name, tx) => (tx[name]?.createMany ? this.#handles.get(tx)?.extended[name] : undefined),
@@ -97,9 +105,7 @@ class PrismaStore extends DriverStore {
     this.connections = isPg ? (adapter.config?.max ?? 10) : undefined;
     this.openConnection = this.#isGuarded ? async () => (await this.#inspect())() : undefined;
     if (isPg && hooks.inspect({ pgAdapter: adapter }) && adapter.externalPool) outliveConnections(adapter.externalPool);
-    if (isFacade(client) || !hooks.inspect({ client })) return;
-    if (this.#isGuarded) hookClient(client._originalClient);
-    else forbidInParts(this, client._originalClient);
+    if (hooks.inspect({ client }) && this.#isGuarded) hookClient(client._originalClient);
   }
 
   #inspect() {
@@ -132,25 +138,10 @@ class PrismaStore extends DriverStore {
   }
 
   /** @param {(tx: any) => Promise<void>} work */
-  async transaction(work) {
-    if (this.#isGuarded)
-      return super.transaction((tx) =>
-        limit(/** @type {any} */ (this.#handles.get(tx)).control, work(tx), this.#timeout),
-      );
-    await this[PRIVATE_HOOKS].demand();
-    if (isFacade(this.#client)) return this.#client.$transaction(work, { timeout: this.#timeout });
-    const control = new ExtensionControl();
-    const run = (/** @type {any} */ tx) => {
-      this.#extensions.set((control.tx = tx), control);
-      return control.limit(work(tx), this.#timeout);
-    };
-    const extended = this.#client.$extends({ query: { $allOperations: control.intercept } });
-    return extended.$transaction(run, { timeout: this.#timeout + TIMEOUT_MARGIN });
-  }
-
-  /** @param {any} tx */
-  control(tx) {
-    return this.#extensions.get(tx) ?? super.control(tx);
+  transaction(work) {
+    return super.transaction((tx) =>
+      limit(/** @type {any} */ (this.#handles.get(tx)).control, work(tx), this.#timeout),
+    );
   }
 
   /**
@@ -164,11 +155,9 @@ class PrismaStore extends DriverStore {
   }
 
   check() {
-    if (isFacade(this.#client)) return { warning: FACADE };
     const provider = this.#adapter?.provider ?? "postgres";
-    if (this.#isGuarded) return {};
-    if (provider === "mysql") return { problem: "on MySQL, use @prisma/adapter-mariadb" };
-    return provider === "postgres" ? { warning: OTHER_ADAPTER } : { problem: otherDatabase(provider) };
+    if (this.#isGuarded || provider === "postgres") return {};
+    return { problem: provider === "mysql" ? "on MySQL, use @prisma/adapter-mariadb" : otherDatabase(provider) };
   }
 
   /** @param {any} error @returns {Explanation | undefined} */

@@ -1,11 +1,8 @@
 // Tells the pool to which work a request of a Prisma client belongs.
-const { currentContext, currentPart, findContext, within } = require("../shared/context.cjs");
+const { currentContext, within } = require("../shared/context.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
 
 /** @import { Lender } from "../shared/lending/lender.cjs" */
-
-const BYPASS =
-  "this query would bypass the joined transaction: use ambient() or withTransaction(), or else outsideTransaction()";
 
 /**
  * Each transaction of a store has extensions of its own, by which its clients differ from all others.
@@ -56,20 +53,8 @@ function hookClient(original) {
   };
 }
 
-/** For an adapter that cannot lend its connections. @param {object} store @param {any} original */
-function forbidInParts(store, original) {
-  const request = original._request;
-  original._request = function (/** @type {any} */ params) {
-    const [part, context] = [currentPart(), findContext((one) => one.store === store)];
-    if (!part || !context || this._extensions === context.tx._extensions) return request.call(this, params);
-    part.fail(BYPASS);
-    return Promise.reject(new Error(BYPASS));
-  };
-}
-
 /** @param {any} extended a client that only one transaction uses @param {Lender} lender */
 const assignClient = (extended, lender) => void owners.set(extended._extensions, { lender, client: extended });
 
 exports.assignClient = assignClient;
-exports.forbidInParts = forbidInParts;
 exports.hookClient = hookClient;

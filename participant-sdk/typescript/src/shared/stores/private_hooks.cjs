@@ -22,9 +22,11 @@ class PrivateHooks {
   /** @type {Promise<unknown> | undefined} */
   #probed;
   #list;
+  #refusal;
 
-  /** @param {HookList} list */
-  constructor(list) {
+  /** @param {HookList} list @param {string} [refusal] why this kind of object cannot have the hooks */
+  constructor(list, refusal) {
+    this.#refusal = refusal;
     this.#list = list;
   }
 
@@ -48,7 +50,7 @@ class PrivateHooks {
 
   async problem() {
     await this.#probed;
-    if (this.#missing.size === 0) return undefined;
+    if (this.#refusal || this.#missing.size === 0) return this.#refusal;
     const missing = [...this.#missing].join(", ");
     return `the installed library lacks ${missing}, which Concordat needs: use a tested version (${this.#list.tested})`;
   }

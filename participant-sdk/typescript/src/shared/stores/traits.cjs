@@ -22,6 +22,7 @@
  *   returns what ambient() calls in place of a method of the handle, such as the one for transactions. `lender`
  *   is set if the running code is directly in a function or a part
  * @property {() => string | undefined} [borrowingHook] names code of the application that runs for each lease
+ * @property {boolean} [hidesWarnings] its query() misses a cancelled wait for the synchronous standby
  * @property {string} [nul] what the ORM sends to PostgreSQL for U+0000
  */
 
