@@ -140,6 +140,7 @@ class PostgresStore {
     this.#sql = sql;
     this.connections = sql.options.max;
     addTraits(this, {
+      hidesWarnings: true,
       // A single connection may be in a transaction that the application has begun with SQL.
       isAutocommit: (tx) => !tx.savepoint && (tx.release || sql.options.max <= 1 ? undefined : true),
       commitsOrFails: (tx) => this.#controls.has(tx),

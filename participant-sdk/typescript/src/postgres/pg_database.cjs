@@ -5,6 +5,7 @@ const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { Unanswered, inTime } = require("../shared/stores/silence.cjs");
+const { traitsOf } = require("../shared/stores/traits.cjs");
 const { CatalogCache } = require("./catalog.cjs");
 const { fence } = require("./fence.cjs");
 const { HAS_PIPELINE } = require("./pg_driver.cjs");
@@ -62,7 +63,9 @@ class PgDatabase {
     this.#maxPrepares = preparedTransactions ? maxPrepares : 0;
     this.#isMigrating = isMigrating;
     this.#hasTransactions = store.control !== undefined;
-    this.#pool = store.openConnection && !decisions ? this.#newPool(store.openConnection.bind(store)) : undefined;
+    /** @type {Partial<Store<any>>} */
+    const source = decisions ?? store;
+    this.#pool = source.openConnection && this.#newPool(source.openConnection.bind(source));
   }
 
   /** @param {() => Promise<Connection>} open */
@@ -106,6 +109,7 @@ class PgDatabase {
       this.#hasAbandonedSessions ||= error instanceof Unanswered;
       // The application's pool may have all the connections that the server grants.
       if (!(error instanceof Unavailable) || explain(this.store, error)?.sqlstate !== "53300") throw error;
+      if (this.#info?.confirm && traitsOf(this.store).hidesWarnings) throw error;
       const result = this.store.query(sql, values);
       if (!(await this.waits.wait(result))) throw new Error(error.message);
       return result;

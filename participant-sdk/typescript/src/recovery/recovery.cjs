@@ -6,7 +6,7 @@ const { describe } = require("../shared/errors.cjs");
 const { baseUrls } = require("../shared/http_calls.cjs");
 const { Token } = require("../shared/token.cjs");
 const { untraced } = require("../shared/tracing.cjs");
-const { repeat } = require("../shared/waiting.cjs");
+const { ignore, repeat } = require("../shared/waiting.cjs");
 const { CleanUp } = require("./clean_up.cjs");
 const { Inquiry } = require("./inquiry.cjs");
 const { Registration, checkUrl } = require("./registration.cjs");
@@ -67,6 +67,8 @@ class Recovery {
       loop("decisions of parts", () => this.#fetchDecisions(), PART_PAUSE),
       loop("reservations in doubt", () => this.#endReservations()),
       loop("outcomes of prepared branches", () => prepared.poll(database)),
+      // A standby can become synchronous at any time. The other loops report the errors of the database.
+      loop("the standby", async () => void ("refresh" in database && (await database.refresh().catch(ignore)))),
     ]);
   }
 
