@@ -14,8 +14,8 @@ namespace concordat {
 namespace {
 
 constexpr std::size_t most_places = 1000;
-constexpr std::array<std::string_view, 5> doubt_names{"autocommit", "unknown-record", "no-receipt",
-                                                      "unseen-write", "bypass"};
+constexpr std::array<std::string_view, 6> doubt_names{
+    "autocommit", "unknown-record", "no-receipt", "unseen-write", "bypass", "once"};
 
 struct Doubts {
     std::array<std::atomic<std::uint64_t>, doubt_names.size()> counts{};

@@ -14,7 +14,14 @@
 
 namespace concordat::wire {
 
-enum class Doubt : std::uint8_t { autocommit, unknown_record, no_receipt, unseen_write, bypass };
+enum class Doubt : std::uint8_t {
+    autocommit,
+    unknown_record,
+    no_receipt,
+    unseen_write,
+    bypass,
+    once
+};
 
 /// What set_strict() has asked for.
 inline std::atomic<bool> all_clients_reserve_xids{false};

@@ -65,7 +65,7 @@ struct ClientOptions {
     /// get(), wait() and abort() follow the runs of `conflict_retries`. For that, no new xid may
     /// end like ".2", so set it on all clients of the cluster. set_strict() implies it.
     bool reserve_retry_xids = false;
-    bool require_outside = true; ///< has no effect: the client always requires it
+    bool require_outside = true; ///< with `false`, the client refuses each new transaction
 };
 
 struct BranchOrder {

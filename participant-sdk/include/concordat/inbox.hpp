@@ -119,7 +119,7 @@ struct Options {
     // new connection: a password or token that is replaced there needs no restart.
     std::string password_file{};
     bool strict =
-        true; // has no effect: an unknown record always waits for `concordat inbox settle`
+        true; // `false` is an error: an unknown record always waits for `concordat inbox settle`
     // Returns a record's id, in place of the id header. An empty id identifies the record by its
     // position. If it throws, the record has failed.
     std::function<std::string(const Record&)> id_of{};

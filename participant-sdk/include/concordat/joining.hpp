@@ -66,6 +66,7 @@ public:
 private:
     friend class service::Part;
     friend class JoinedCall;
+    friend class TransactionScope;
     std::shared_ptr<service::Part> part_;
     bool is_outside_ = false;
 };

@@ -121,7 +121,8 @@ public:
     /// Runs `work` under the lock, unless that was done before under this `name`, which belongs to
     /// the lock. `work` returns whether it is done now. The value is false if somebody had done it.
     /// If `work` has failed or the lock is lost, the error is "not-done", and the next one may try.
-    /// Coordinators remember the newest 1,000,000 names.
+    /// Coordinators remember the newest 1,000,000 names. Inside a branch, which can still abort,
+    /// it needs TransactionContext::outside().
     [[nodiscard]] ClientResult<bool> once(const std::string& lock, const std::string& name,
                                           std::chrono::milliseconds wait,
                                           const std::function<bool(const Lock& lock)>& work);

@@ -245,7 +245,7 @@ class MysqlResource : public Resource {
 public:
     /// Connects, and creates or checks the tables. Refuses MariaDB, Galera and older versions of
     /// MySQL. `undo` takes back what `work` did as a step of a saga. Without it an undo is
-    /// refused after set_strict(). Otherwise `work` gets it, with a warning.
+    /// refused.
     CONCORDAT_OF_MYSQL
     [[nodiscard]] static std::expected<std::shared_ptr<MysqlResource>, MysqlError>
     open(const MysqlOptions& options, MysqlWork work, MysqlWork undo = {});
@@ -259,7 +259,7 @@ struct MysqlReservationWork {
     MysqlSecondPhase confirm{}; ///< commit; leave it empty if the reservation is the whole work
     MysqlSecondPhase release{}; ///< abort of a reserved branch
     /// Takes back a step of a saga, which `reserve` and `confirm` did. Without it an undo is
-    /// refused after set_strict(). Otherwise those two get it, with a warning.
+    /// refused.
     MysqlWork undo{};
     /// For a `reserve` that does something outside the database. `reserve` is then called only
     /// while the branch is locked and open, and `release` runs whenever `reserve` may have begun:

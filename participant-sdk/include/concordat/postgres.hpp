@@ -219,8 +219,7 @@ class PostgresResource : public Resource {
 public:
     /// Connects to check the schema and that no pooler shares sessions; an error leaves nothing
     /// behind. `undo` takes back what `work` did as a step of a saga; its branch has the payload of
-    /// the compensation. Without it an undo is refused after set_strict(). Otherwise `work` gets
-    /// it, with a warning.
+    /// the compensation. Without it an undo is refused.
     CONCORDAT_OF_POSTGRES
     [[nodiscard]] static std::expected<std::shared_ptr<PostgresResource>, PostgresError>
     open(PostgresOptions options, PostgresWork work, PostgresWork undo = {});
@@ -239,7 +238,7 @@ struct ReservationWork {
     /// twice. Costs one more commit, before `reserve`. See docs/guides/reservations.md.
     bool release_when_begun = false;
     /// Takes back a step of a saga, which `reserve` and `confirm` did. Without it an undo is
-    /// refused after set_strict(). Otherwise those two get it, with a warning.
+    /// refused.
     PostgresWork undo{};
 };
 

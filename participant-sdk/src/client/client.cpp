@@ -107,6 +107,9 @@ public:
     // Why the calling thread may not begin this transaction.
     [[nodiscard]] std::optional<ClientError> check_new(const std::optional<Xid>& xid) const {
         const std::string name = xid ? xid->value() : "";
+        if (!options_.require_outside) {
+            return invalid(std::string("require_outside ") + wire::strict_stays_on, name);
+        }
         if (client::works_for_a_branch()) {
             return invalid(client::outside_is_missing, name);
         }
@@ -145,6 +148,7 @@ public:
             }
         }
         if (is_taken) {
+            done.error().code = "outcome-unknown";
             done.error().detail = failed_run->value() + client::xid_is_taken;
         }
         if (is_taken || reserves_runs()) {

@@ -1,5 +1,7 @@
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/src/client/exchange.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/client/lease.hpp"
 #include "participant-sdk/src/client/lock_documents.hpp"
 
@@ -386,6 +388,22 @@ ClientResult<void> Locks::set_metadata(const std::map<std::string, std::string>&
 
 // ------------------------------------------------------------------------------- what was done
 
+namespace {
+
+std::unexpected<ClientError> done_too_early() {
+    constexpr const char* cause =
+        "the job would stay done if the transaction around it aborts: call once() around the "
+        "whole transaction, or in a TransactionScope with TransactionContext::outside()";
+    return std::unexpected(ClientError{"invalid-request",
+                                       wire::raise_doubt(wire::Doubt::once, {}, cause),
+                                       Effect::none,
+                                       false,
+                                       0,
+                                       {}});
+}
+
+} // namespace
+
 ClientResult<bool> Locks::was_done(const std::string& lock, const std::string& name) {
     const auto answer = impl_->ask(
         "GET", done_under(lock) + "?name=" + transport::percent_encode(name), std::string());
@@ -393,12 +411,18 @@ ClientResult<bool> Locks::was_done(const std::string& lock, const std::string& n
 }
 
 ClientResult<void> Locks::note_done(const std::string& lock, const std::string& name) {
+    if (client::works_for_a_branch()) {
+        return done_too_early();
+    }
     const auto answer = impl_->ask("POST", done_under(lock), client::write_done(name));
     return answer ? ClientResult<void>{} : std::unexpected(answer.error());
 }
 
 ClientResult<bool> Locks::once(const std::string& lock, const std::string& name, milliseconds wait,
                                const std::function<bool(const Lock& lock)>& work) {
+    if (client::works_for_a_branch()) {
+        return done_too_early();
+    }
     const auto held = acquire(lock, wait);
     if (!held) {
         return std::unexpected(held.error());

@@ -36,6 +36,11 @@ std::expected<void, Error> complete(Options& options) {
     if (options.bootstrap_servers.empty() || options.topics.empty()) {
         return refuse("bootstrap_servers and topics are needed");
     }
+    if (!options.strict) {
+        return refuse(
+            "strict cannot be turned off: settle unknown records with `concordat inbox settle "
+            "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`");
+    }
     if (options.batch_records < 1 || options.batch_records > 10'000) {
         return refuse("batch_records must be 1 to 10000");
     }

@@ -200,8 +200,11 @@ public:
         if (auto response = xid ? read_order(*route, request, *xid, order) : std::nullopt) {
             return response;
         }
-        if (auto refusal = options_.authenticate ? options_.authenticate(request) : std::nullopt) {
-            return refusal;
+        if (options_.authenticate) {
+            const TransactionScope scope(TransactionContext::outside());
+            if (auto refusal = options_.authenticate(request)) {
+                return refusal;
+            }
         }
         if (!header && route->required) {
             return joining_problem(400, "transaction-required",

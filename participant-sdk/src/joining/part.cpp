@@ -168,8 +168,11 @@ std::optional<Xid> TransactionContext::xid() const {
 
 TransactionScope::TransactionScope(TransactionContext context)
     : before_(std::exchange(context_of_this_thread, std::move(context))),
-      work_before_(
-          std::exchange(client::joined_work_of_this_thread, service::Part::current().get())) {}
+      work_before_(client::joined_work_of_this_thread) {
+    if (context_of_this_thread.part_ || context_of_this_thread.is_outside_) {
+        client::joined_work_of_this_thread = context_of_this_thread.part_.get();
+    }
+}
 
 TransactionScope::~TransactionScope() {
     context_of_this_thread = std::move(before_);

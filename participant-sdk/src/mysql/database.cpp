@@ -9,6 +9,18 @@
 #include <utility>
 
 namespace concordat {
+namespace {
+
+constexpr const char* begin_read_only = "START TRANSACTION READ ONLY";
+
+std::unexpected<MysqlError> error_of(const mysql::SqlError& error, bool may_write) {
+    constexpr unsigned write_in_read_only_transaction = 1792;
+    return std::unexpected(!may_write && error.code == write_in_read_only_transaction
+                               ? MysqlError{0, wire::raise_bypass("MysqlDatabase")}
+                               : mysql::public_error(error));
+}
+
+} // namespace
 
 class MysqlDatabase::Impl : public mysql::SessionPool {
 public:
@@ -28,34 +40,25 @@ std::expected<MysqlResult, MysqlError> MysqlDatabase::run(const MysqlStatement& 
     if (text->verb == "SET" || text->verb == "USE" || text->verb == "LOCK") {
         return std::unexpected(MysqlError{0, text->verb + " would change a shared connection"});
     }
-    if (client::works_for_a_branch()) {
-        MysqlResult result;
-        auto read = transaction([&](MysqlTransaction& reader) { result = reader.run(statement); });
-        if (!read) {
-            return std::unexpected(std::move(read.error()));
-        }
-        return result;
-    }
-    auto answers = impl_->ask({{.sql = std::move(text->sql), .is_call = text->verb == "CALL"}});
+    const mysql::Query query{.sql = std::move(text->sql), .is_call = text->verb == "CALL"};
+    const bool may_write = !client::works_for_a_branch();
+    auto answers = impl_->ask(may_write ? mysql::Queries{query}
+                                        : mysql::Queries{{begin_read_only}, query, {"COMMIT"}});
     if (!answers) {
-        return std::unexpected(mysql::public_error(answers.error()));
+        return error_of(answers.error(), may_write);
     }
-    return std::move(answers->front());
+    return std::move(answers->at(may_write ? 0 : 1));
 }
 
 std::expected<void, MysqlError>
 MysqlDatabase::transaction(const std::function<void(MysqlTransaction&)>& work) {
     const auto session = impl_->acquire();
     const bool may_write = !client::works_for_a_branch();
-    const mysql::Queries begin{{may_write ? "START TRANSACTION" : "START TRANSACTION READ ONLY"}};
+    const mysql::Queries begin{{may_write ? "START TRANSACTION" : begin_read_only}};
     const auto done =
         session ? mysql::run_transaction(**session, work, begin) : std::unexpected(session.error());
-    constexpr unsigned write_in_read_only_transaction = 1792;
-    if (!done && !may_write && done.error().code == write_in_read_only_transaction) {
-        return std::unexpected(MysqlError{0, wire::raise_bypass("MysqlDatabase")});
-    }
     if (!done) {
-        return std::unexpected(mysql::public_error(done.error()));
+        return error_of(done.error(), may_write);
     }
     return {};
 }

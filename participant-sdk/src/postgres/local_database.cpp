@@ -1,5 +1,6 @@
 #include "participant-sdk/src/postgres/local_database.hpp"
 
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/postgres/libpq/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
@@ -100,7 +101,7 @@ StatementResult LocalDatabase::query(const Statement& statement) {
 }
 
 TransactionResult<void> LocalDatabase::transaction(const PostgresWork& work) {
-    if (is_inside_work()) {
+    if (is_inside_work() || client::works_for_a_branch()) {
         throw std::logic_error("local_transaction() cannot run inside a handler or another local "
                                "transaction, because its writes would remain after an abort: write "
                                "through the branch");

@@ -19,7 +19,6 @@ from released import commit_of, release_of
 from run_seed import generator
 from stack import DEADLINE_SECONDS, SOURCE, free_ports, program, wait_until
 from test_inbox_commands import concordat
-from test_inbox_commands import concordat
 from test_inbox_old_rows import last_migration
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
@@ -284,7 +283,7 @@ def test_an_unknown_record_stops_its_partition_until_it_is_settled(shipping, inb
             inbox, "settle", "--consumer=shipping", f"--topic={shipping.topics[0]}", "--processed-from=2"
         )
         assert settled.returncode == 0, settled.stderr
-        shipping.finish(worker)
+        assert shipping.finish(worker)["unknown"] > 2
     assert shipping.effects() == ["0", "1", "3"]
 
 

@@ -244,7 +244,9 @@ def test_a_handler_writes_through_the_pool_only_in_an_outside_block(database):
 
     assert "bypass:" in run("alone", write).reason
     assert "bypass:" in run("local", write | {"in_transaction": True}).reason
-    assert (run("read", write | {"beside": "SELECT * FROM item"}).outcome, database.count("audit")) == ("committed", 0)
+    assert "bypass:" in run("ddl", write | {"beside": "TRUNCATE item"}).reason
+    reads = [write | {"beside": text} for text in ("SELECT * FROM item", "SHOW TABLES")]
+    assert (run("read", *reads).outcome, database.count("audit")) == ("committed", 0)
     assert (run("outside", write | {"outside": True}, {"throw": "no"}).outcome, database.count("audit")) == ("aborted", 1)
 
 

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/wire/doubts.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/inbox/waiting.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "tests/unit/client/scripted_node.hpp"
@@ -6,6 +7,7 @@
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/joining.hpp>
+#include <concordat/locks.hpp>
 #include <concordat/log.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/saga.hpp>
@@ -181,6 +183,27 @@ TEST(JoiningTest, a_submission_inside_joined_work_needs_outside) {
     EXPECT_EQ(refusals(client, "would stay"), 0);
 }
 
+// Purpose: only the outside block lets a handler begin a transaction, or record a job as done.
+TEST(JoiningTest, a_handler_leaves_its_branch_only_in_an_outside_block) {
+    Client client({.coordinators = {"http://127.0.0.1:1"}});
+    Locks locks({.coordinators = {"http://127.0.0.1:1"}}, {});
+    locks.stop();
+    const auto refuses_once = [&locks] {
+        const auto ran = locks.once("job", "today", {}, [](const Lock&) { return true; });
+        return ran.error().detail.starts_with("once: ") &&
+               locks.note_done("job", "today").error().detail.starts_with("once: ");
+    };
+    const client::HandlerScope in_handler;
+    {
+        const TransactionScope scope(TransactionContext::outside());
+        EXPECT_EQ(refusals(client, "would stay"), 0);
+        EXPECT_FALSE(refuses_once());
+    }
+    const TransactionScope scope(TransactionContext::current());
+    EXPECT_EQ(refusals(client, "would stay"), 4);
+    EXPECT_TRUE(refuses_once());
+}
+
 // Purpose: a client that relies on set_strict() still follows the runs after a conflict.
 TEST(JoiningTest, strict_reserves_xids_and_cannot_be_turned_off) {
     Client client({.coordinators = {"http://127.0.0.1:1"}});
@@ -188,6 +211,8 @@ TEST(JoiningTest, strict_reserves_xids_and_cannot_be_turned_off) {
     EXPECT_EQ(refusals(client, "is reserved", run), 0);
     set_strict(true);
     EXPECT_THROW(set_strict(false), std::invalid_argument);
+    Client lenient({.coordinators = {"http://127.0.0.1:1"}, .require_outside = false});
+    EXPECT_EQ(refusals(lenient, "cannot be turned off"), 4);
     EXPECT_EQ(refusals(client, "is reserved", run), 4);
     wire::all_clients_reserve_xids = false;
 }
