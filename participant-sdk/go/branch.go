@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -116,7 +117,8 @@ func (b *ActiveBranch) countHooks() int {
 func (b *ActiveBranch) begin(ctx context.Context, database branchDatabase) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.database, b.hooks = database, participant.Hooks{Ctx: Outside(context.WithoutCancel(ctx))}
+	outside := joining.WithScope(context.WithoutCancel(ctx), joining.Outside{})
+	b.database, b.hooks = database, participant.Hooks{Ctx: outside}
 }
 
 // end returns the hooks that the function has registered.

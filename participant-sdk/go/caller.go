@@ -38,7 +38,7 @@ func (p *Participants[Tx]) Transaction(
 	case hasLocal && outer != nil:
 		return inPart(ctx)
 	case hasLocal:
-		return notBegun("", "the context has a local transaction, which cannot join: call Transaction first")
+		return notBegun("", "the context has a transaction that cannot join: call Transaction first, or use Outside(ctx)")
 	case outer != nil:
 		return p.enter(ctx, outer, joining.WriteAccess, call.function, inPart)
 	}
@@ -96,6 +96,9 @@ func (c caller) newPart(xid string, callers []string) *joining.Part {
 }
 
 func (c caller) transact(ctx context.Context, options TransactionOptions) error {
+	if err := c.groups.First().checkNew(ctx, ""); err != nil {
+		return err
+	}
 	if request := joining.OrdinaryOf(ctx); request != nil {
 		request.Transactions.Add(1)
 		defer request.Transactions.Add(-1)

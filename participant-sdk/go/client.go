@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
-	"sync"
 	"time"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -30,12 +31,11 @@ type ClientOptions struct {
 	Propagator Propagator
 	// Name is what operators see as the caller in joined transactions. It matches [a-z0-9-]{1,63}.
 	Name string
-	// ReserveRetryXIDs is needed if any client uses ConflictRetries. Then no new xid may end like ".2", and Status
-	// and Abort follow the runs.
+	// ReserveRetryXIDs makes Status and Abort follow the attempts after conflicts. No new xid may then end like ".2".
 	ReserveRetryXIDs bool
-	// RequireOutside makes a submission or saga inside joined work fail. By default the client warns once.
+	// RequireOutside has no effect: a new transaction inside a handler or joined work always needs [Outside].
 	RequireOutside bool
-	// Strict is Options.Strict for joined work without a database. It includes ReserveRetryXIDs and RequireOutside.
+	// Strict implies ReserveRetryXIDs, and has no other effect.
 	Strict bool
 }
 
@@ -52,9 +52,7 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 	joining.CheckName(options.Name)
 	options.Deadline = cmp.Or(options.Deadline, 30*time.Second)
 	options.ReserveRetryXIDs = options.ReserveRetryXIDs || options.Strict
-	options.RequireOutside = options.RequireOutside || options.Strict
-	doubts := &shared.Doubts{IsStrict: options.Strict, Log: slog.Default()}
-	return &Client{options: options, doubts: doubts, nodes: &client.Nodes{
+	return &Client{options: options, doubts: &shared.Doubts{Log: slog.Default()}, nodes: &client.Nodes{
 		Coordinators: shared.URLsOf(coordinators), HTTP: shared.NewHTTPClient(options.TLS),
 		Name: options.Name, Token: shared.NewToken(options.Token, options.TokenFile, slog.Default()),
 		Deadline: options.Deadline, Trace: options.Propagator.trace,
@@ -124,23 +122,14 @@ func (c *Client) read(ctx context.Context, xid string) (*client.Document, error)
 	return answerOf(ctx, exchange, client.HasState)
 }
 
-const nested = "this transaction would stay if the joined transaction around it aborts: begin it with Outside(ctx)"
-
-var warnOfNested sync.Once
-
-// checkNew applies RequireOutside and ReserveRetryXIDs, or warns where they are missing.
-func (c *Client) checkNew(ctx context.Context, xid string, conflictRetries int) error {
-	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
-		if c.options.RequireOutside {
-			return notBegun(xid, nested)
-		}
-		warnOfNested.Do(func() { slog.Warn("concordat: " + xid + ": " + nested) })
+// checkNew refuses a transaction that would survive the abort of the work around it, and a reserved xid.
+func (c *Client) checkNew(ctx context.Context, xid string) error {
+	part, guard := joining.PartOf(ctx), adapters.PoolGuardOf(ctx)
+	if part != nil && !part.Blocks.HasEnded() || guard != nil && !guard.IsMiddleware {
+		return notBegun(xid, "this transaction would stay if the outer one aborts: give it concordat.Outside(ctx)")
 	}
 	if c.options.ReserveRetryXIDs && client.RunNumber.MatchString(xid) {
 		return notBegun(xid, client.ReservedXID)
-	}
-	if !c.options.ReserveRetryXIDs && conflictRetries > 0 {
-		client.WarnUnreserved()
 	}
 	return nil
 }
@@ -173,7 +162,7 @@ type Handle struct {
 	XID string
 
 	client   *Client
-	body     []byte
+	bodies   [2][]byte // of the first attempt, and of each further one
 	waitFor  string
 	timeout  time.Duration
 	runs     int
@@ -186,14 +175,19 @@ func (c *Client) newHandle(ctx context.Context, xid string, submission Submissio
 	if !shared.ValidXID.MatchString(xid) || !shared.ValidXID.MatchString(handle.xidOfRun(handle.runs)) {
 		return nil, notBegun(xid, shared.InvalidXID)
 	}
-	if err := c.checkNew(ctx, xid, submission.ConflictRetries); err != nil {
+	if err := c.checkNew(ctx, xid); err != nil {
 		return nil, err
 	}
 	if submission.Steps != nil {
 		handle.timeout += time.Duration(submission.Timeout)
 	}
 	var err error
-	handle.body, err = submission.encode(cmp.Or(waitFor, WaitForCompletion))
+	if handle.bodies[0], err = submission.encode(cmp.Or(waitFor, WaitForCompletion)); err == nil && handle.runs > 1 {
+		metadata := map[string]string{}
+		maps.Copy(metadata, submission.Metadata)
+		submission.Metadata, metadata["concordat.first_xid"] = metadata, xid // so an unrelated X.2 never looks the same
+		handle.bodies[1], err = submission.encode(cmp.Or(waitFor, WaitForCompletion))
+	}
 	return handle, err
 }
 
@@ -211,15 +205,23 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 	defer cancel()
 	result, err := h.repeatAfterConflicts(ctx)
 	var failure *TransactionError
-	isUnknown := errors.As(err, &failure) && errors.Is(err, ErrOutcomeUnknown)
-	if isUnknown && h.client.options.ReserveRetryXIDs && failure.XID != h.XID {
+	if !errors.As(err, &failure) || !errors.Is(err, ErrOutcomeUnknown) || failure.XID == h.XID {
+		return result, err
+	}
+	if h.client.options.ReserveRetryXIDs {
 		found, _ := h.client.read(ctx, failure.XID) // an abort may have taken the xid of the run
 		if found != nil && found.Outcome == shared.Aborted && found.NextXID(failure.XID) == "" {
 			return resultOf(found, failure.XID)
 		}
+	}
+	if failure.code == "xid-reused" {
+		failure.Reason = failure.XID + ", the xid of the next attempt, belongs to another transaction: " +
+			"look at it, and if it is unrelated, submit the work under a new xid"
+	}
+	if failure.code == "xid-reused" || h.client.options.ReserveRetryXIDs {
 		failure.XID = h.XID // which the caller must repeat
 	}
-	return result, err
+	return nil, err
 }
 
 func (h *Handle) repeatAfterConflicts(ctx context.Context) (*Committed, error) {
@@ -245,7 +247,7 @@ func (h *Handle) repeatAfterConflicts(ctx context.Context) (*Committed, error) {
 
 func (h *Handle) submit(ctx context.Context, run int) (*Committed, error) {
 	xid := h.xidOfRun(run)
-	exchange := h.client.nodes.NewExchange(http.MethodPut, xid, "", h.body)
+	exchange := h.client.nodes.NewExchange(http.MethodPut, xid, "", h.bodies[min(run-1, 1)])
 	if h.hasBegun || run > 1 { // another call with the same xid may do this run
 		exchange.Failure.Kind = ErrOutcomeUnknown
 	}

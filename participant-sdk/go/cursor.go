@@ -1,7 +1,6 @@
 package concordat
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -23,13 +22,13 @@ const (
 )
 
 // Cursor is how far a consumer has come in one Kafka partition. Adapters for Kafka clients use it, such as the package
-// franz. It is always strict, and one goroutine uses it at a time.
+// franz. One goroutine uses it at a time.
 type Cursor[Tx any] struct {
 	// Offset is the next offset to read. Before the first Locate, set it to the group's offset, or leave it at -1.
 	Offset int64
 	// Checkpoint is the metadata that Kafka stores with Offset. By it, the database notices that it has lost commits.
 	Checkpoint string
-	// MaxAttempts is how many failures of the handler park a record. The default is 10. A negative value never parks.
+	// MaxAttempts is how many failures of the handler park a record. Unless it is positive, the partition waits.
 	MaxAttempts int
 	// IDOf returns the id of a record, in place of its header. It gets the argument of Process, or a [ParkedRecord].
 	// With an empty id, its position identifies the record.
@@ -121,7 +120,7 @@ func (c *Cursor[Tx]) process(
 }
 
 func (c *Cursor[Tx]) newDelivery(record events.Record) *delivery[Tx] {
-	return &delivery[Tx]{protocol: c.protocol, consumer: c.consumer, record: record, isStrict: true}
+	return &delivery[Tx]{protocol: c.protocol, consumer: c.consumer, record: record}
 }
 
 // identify applies IDOf, whose panic counts as a failure of the handler.
@@ -157,7 +156,7 @@ func (c *Cursor[Tx]) countAttempt(offset int64) (isLast bool) {
 		c.failedOffset, c.attempts = offset, 0
 	}
 	c.attempts++
-	return c.MaxAttempts >= 0 && c.attempts >= cmp.Or(c.MaxAttempts, 10)
+	return c.MaxAttempts > 0 && c.attempts >= c.MaxAttempts
 }
 
 // park leaves out what is too large for the database. Such a row has no headers, so a retry reads it from Kafka.

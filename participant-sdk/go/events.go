@@ -62,7 +62,9 @@ func (p *Participants[Tx]) Publish(ctx context.Context, tx Tx, event Event) erro
 
 func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
 	payload, isExplicit := shared.As[Payload](shared.Indirect(reflect.ValueOf(event.Payload)))
-	if !isExplicit {
+	if _, isBytes := event.Payload.([]byte); isBytes {
+		return errors.New("concordat: bare bytes would become base64 in JSON: use concordat.Bytes or concordat.JSON")
+	} else if !isExplicit {
 		payload = JSON(event.Payload)
 	}
 	if payload.err != nil {
@@ -77,23 +79,11 @@ func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
 		ID: event.ID, Topic: event.Topic, Key: event.Key, Type: event.Type, Headers: event.Headers,
 		Payload: payload.value,
 	}
-	flaws, err := row.Check(p.options.MaxPayloadBytes)
-	if err != nil {
+	if err := row.Check(p.options.MaxPayloadBytes); err != nil {
 		return err
 	}
-	if _, isBytes := event.Payload.([]byte); isBytes {
-		flaws = append(flaws, "bare bytes become base64 in JSON: use concordat.Bytes or concordat.JSON")
-	}
-	for _, flaw := range flaws {
-		if isExplicit || p.options.Strict {
-			return errors.New("concordat: " + flaw)
-		}
-		p.warnOnce(flaw, "concordat: "+flaw)
-	}
 	if adapters.HasAutocommit(tx) {
-		if err := p.doubts.Raise(autocommit); err != nil || isExplicit {
-			return fmt.Errorf("concordat: %w", autocommit)
-		}
+		return fmt.Errorf("concordat: %w", p.doubts.Raise(autocommit))
 	}
 	return p.db.Publish(ctx, queryOf(p.store, &tx), row)
 }

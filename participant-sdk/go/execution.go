@@ -1,12 +1,14 @@
 package concordat
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/inner"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -16,8 +18,8 @@ var (
 	errClaimed  = errors.New("another delivery of the call has the branch")
 )
 
-var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "the function uses the pool, where a write stays even if " +
-	"the transaction aborts: use the function's tx, or give the statement concordat.Outside(ctx)"}
+var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "the handler writes through a pool, which an abort would not " +
+	"undo: use the handler's tx and ctx, or give the statement concordat.Outside(ctx)"}
 
 // plan has the parts of one transaction in which a participant's function runs.
 type plan[Tx any] struct {
@@ -125,7 +127,7 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 // On MySQL the rollback is that statement.
 func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) error {
 	e.stage = working
-	err := e.call(e.watchPools(ctx, tx.TxAccess), tx, e.run)
+	err := e.callGuarded(ctx, tx)
 	if e.confirm != nil {
 		if err := e.confirm(); err != nil {
 			return err
@@ -139,26 +141,19 @@ func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) e
 	return err
 }
 
-// watchPools returns a context that notices when the function writes through a watched pool. RefusePoolWrites
-// refuses only a certain write to the service's own pool. The rest is a warning, because a correct function may read
-// through its pool, or reserve something in another database.
-func (e *execution[Tx]) watchPools(ctx context.Context, tx adapters.TxAccess) context.Context {
-	if _, isBuiltin := e.protocol.store.(*adapters.Store[Tx]); !isBuiltin {
-		return ctx // the transaction of any other store would look like a use of the pool
-	}
-	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func(use adapters.PoolUse) error {
+// callGuarded fails a function that writes through a watched pool, even if it ignores the error.
+func (e *execution[Tx]) callGuarded(ctx context.Context, tx adapters.Transaction[Tx]) error {
+	var refusals joining.Blocks
+	guard := &adapters.PoolGuard{HasEnded: refusals.HasEnded, IsHandler: true, IsReadOnly: !e.hasOutsideEffects}
+	guard.Judge = func(use adapters.PoolUse) error {
 		statement := inner.Read(use.Statement, nil, tx.MySQL != nil)
-		writes := statement.Effect == inner.Writes && !statement.Notifies
-		if e.nested.HasEnded() || use.Statement != "" && !writes {
-			return nil
-		}
-		e.protocol.doubts.Report(functionOnPool)
-		if e.protocol.options.RefusePoolWrites && use.Pool != nil && use.Pool == tx.Watch.Pool && !e.hasOutsideEffects {
-			// This fails the function even if it ignores the error.
-			return e.nested.Run("a statement", func() error { return functionOnPool })
+		if guard.IsReadOnly && (use.Writes || statement.Effect == inner.Writes && !statement.Notifies) {
+			return refusals.Run("a statement", func() error { return e.protocol.doubts.Raise(functionOnPool) })
 		}
 		return nil
-	}))
+	}
+	err := guard.Run(ctx, func(ctx context.Context) error { return e.call(ctx, tx, e.run) })
+	return cmp.Or(refusals.Close(), err)
 }
 
 // isEffectUnknown is true if the server may have prepared or committed the transaction in spite of the error.

@@ -16,7 +16,7 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-// ErrUnknownRecord matches the error for a record that may have been processed or not. See [Options].Strict.
+// ErrUnknownRecord matches the error for a record that may have been processed or not.
 var ErrUnknownRecord = errors.New("concordat: the inbox cannot know whether the record was processed")
 
 // Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
@@ -31,7 +31,7 @@ func (p *Participants[Tx]) Once(
 	if err != nil {
 		return err
 	}
-	attempt := delivery[Tx]{protocol: p.protocol, consumer: consumer, record: parsed, isStrict: p.options.Strict}
+	attempt := delivery[Tx]{protocol: p.protocol, consumer: consumer, record: parsed}
 	err = attempt.run(ctx, handle)
 	shared.ResumePanic(ctx, p.options.Log, err)
 	return err
@@ -61,7 +61,6 @@ type delivery[Tx any] struct {
 	*protocol[Tx]
 	consumer string
 	record   events.Record
-	isStrict bool
 	before   func(tx adapters.QueryFunc) error // nil unless a Cursor delivers
 
 	hasNoRecord bool // before has found nothing to deliver, but its transaction must commit
@@ -131,22 +130,16 @@ func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNe
 func (d *delivery[Tx]) reportUnknown() error {
 	d.isUnknown = true
 	d.metrics.Count(participant.DoubtsMetric, "unknown-record")
-	partition := fmt.Sprintf("%s[%d] for %s", d.record.Topic, d.record.Partition, d.consumer)
-	err := fmt.Errorf("%w (offset %d of %s): run concordat inbox settle "+
+	return fmt.Errorf("%w (offset %d of %s[%d] for %s): run concordat inbox settle "+
 		"--database URL --consumer NAME --topic TOPIC --processed-from OFFSET",
-		ErrUnknownRecord, d.record.Offset, partition)
-	if d.isStrict {
-		return err
-	}
-	d.warnOnce(partition, "unknown-record: "+err.Error()+". Such records are skipped")
-	return nil
+		ErrUnknownRecord, d.record.Offset, d.record.Topic, d.record.Partition, d.consumer)
 }
 
-// runIntact runs the handler. MySQL goes on after an ignored deadlock, and after a ROLLBACK on a *sql.Tx. Where the
-// library could miss these, a savepoint shows that the transaction has survived.
+// runIntact runs the handler. MySQL goes on after a ROLLBACK on a *sql.Tx, so there a savepoint shows that the
+// transaction has survived.
 func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx], work func() error) error {
 	_, isSQL := any(tx.Handle).(*sql.Tx)
-	needsSavepoint := tx.MySQL != nil && (isSQL || !tx.MySQL.SeesErrors())
+	needsSavepoint := tx.MySQL != nil && isSQL
 	if needsSavepoint {
 		if err := cmp.Or(tx.MySQL.SuspendAutocommit(ctx), tx.Query(ctx, nil, "SAVEPOINT concordat_once")); err != nil {
 			return err
@@ -156,7 +149,7 @@ func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx
 	if err == nil && needsSavepoint {
 		err = tx.Query(ctx, nil, "RELEASE SAVEPOINT concordat_once")
 		if shared.MySQLErrorOf(err).Number == shared.MySQLNoSavepoint {
-			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
+			err = errors.New("concordat: the handler has ended its transaction")
 		}
 	}
 	outage := d.outage.Load()

@@ -81,7 +81,7 @@ func (b *joinedBranch[Tx]) run(
 	if err := b.begin(ctx, part); err != nil {
 		return err
 	}
-	b.latest = inner.New(b.session, !b.tx.Watch.SeesStatements, part.Doubts.IsStrict, part.Doubt)
+	b.latest = inner.New(b.session, !b.tx.Watch.SeesStatements, part.Doubt)
 	err := b.serve(ctx, local, part, work)
 	if b.hooks = local.hooks; part.FindsNothing {
 		holdsRows, err := b.session.End(steady, false, false)
@@ -116,7 +116,7 @@ func (b *joinedBranch[Tx]) begin(ctx context.Context, part *joining.Part) error 
 		return joining.PartUnavailable(fmt.Errorf("%w: %s", joining.ErrCannotPrepare, info.Refusal))
 	}
 	if err == nil {
-		b.tx, b.release, err = holdTransaction(steady, p.store, p.options.PoolTimeout)
+		b.tx, b.release, err = holdTransaction(adapters.GuardedByStack(steady), p.store, p.options.PoolTimeout)
 	}
 	if err != nil {
 		return joining.PartUnavailable(fmt.Errorf("the database is not available: %w", err))
@@ -140,8 +140,8 @@ func (b *joinedBranch[Tx]) serve(
 		return err
 	}
 	return local.call(ctx, b.tx, func(ctx context.Context, _ Tx) error {
-		return part.Run(local.joined.contextOfWork(ctx), func(ctx context.Context) error {
-			err := work(ctx)
+		return part.Run(context.WithValue(ctx, outermostKey{}, true), func(ctx context.Context) error {
+			err := local.joined.guard.Run(ctx, work)
 			if err == nil { // a goroutine that the work has not waited for may be inside WithTx
 				local.nested.Drain(goroutineWait)
 			}
@@ -150,7 +150,7 @@ func (b *joinedBranch[Tx]) serve(
 	})
 }
 
-// checkUse finds a handler that is listed, but still works on the application's pool.
+// checkUse finds a handler that is listed, but still works on a pool that nothing watches.
 func checkUse[Tx any](local *localWork[Tx], part *joining.Part) error {
 	if part.Access == joining.ReadAccess || local.isTaken.Load() || part.HasCalled.Load() {
 		return nil

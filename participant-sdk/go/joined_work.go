@@ -17,10 +17,8 @@ var (
 		"written, and this request cannot see its rows: read before that request"}
 	readBeforeJoin = &shared.Doubt{Kind: "unseen-write", Text: "middleware around Join cannot see what earlier requests " +
 		"of this transaction have written: load the rows in the handler's WithTx, or use concordat.Outside(ctx)"}
-	unwatchedPool = &shared.Doubt{Kind: "bypass", Text: "statements on the pool would commit by themselves, and " +
-		"nothing would notice them: open the pool with concordat.Driver or concordat.WatchPgx"}
 	usedPool = &shared.Doubt{Kind: "bypass", Text: "a statement on the pool commits by itself, and does not see the " +
-		"writes of the request: use WithTx, or give it concordat.Outside(ctx)"}
+		"writes of the request: use WithTx with the request's context, or give it concordat.Outside(ctx)"}
 )
 
 // joinedWork applies the rules for inner transactions to the work of one request. Any goroutine may use it.
@@ -29,6 +27,7 @@ type joinedWork struct {
 	part         *joining.Part
 	session      inner.Session
 	transactions *inner.Transactions
+	guard        *adapters.PoolGuard
 
 	mutex   sync.Mutex
 	failure error // of a statement whose caller takes no error
@@ -39,12 +38,10 @@ func beginJoinedWork(
 	watch *adapters.Watch,
 ) (w *joinedWork, err error) {
 	w = &joinedWork{ctx: ctx, part: part, session: session, transactions: transactions}
+	w.guard = &adapters.PoolGuard{Judge: w.judge, HasEnded: part.Blocks.HasEnded, IsReadOnly: true}
 	watch.Set(transactions.Watch)
 	part.Writers = w.writers
-	if !watch.SeesPool {
-		err = part.Doubt(unwatchedPool)
-	}
-	if err == nil && session.Opening().MissesWrite {
+	if session.Opening().MissesWrite {
 		err = part.Doubt(unseenWrite)
 	}
 	if err == nil && part.Level != sql.LevelDefault {
@@ -56,15 +53,17 @@ func beginJoinedWork(
 // outermostKey marks the context in which a WithTx is a transaction of its own.
 type outermostKey struct{}
 
-// contextOfWork returns the context for the application's work.
-func (w *joinedWork) contextOfWork(ctx context.Context) context.Context {
-	ctx = context.WithValue(ctx, outermostKey{}, true)
-	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func(adapters.PoolUse) error {
-		if w.part.Blocks.HasEnded() {
-			return nil
-		}
+// judge allows reads through the pool until the work has written. It never keeps a session lock from its release.
+func (w *joinedWork) judge(use adapters.PoolUse) error {
+	w.part.HasCalled.Store(true)
+	statement := inner.Read(use.Statement, nil, w.session.Opening().IsMySQL)
+	switch hasWritten := w.transactions.ShowsWrite() || w.writers() > 0; {
+	case hasWritten && statement.Unlocks:
+		_ = w.part.Doubt(inner.EarlyUnlock) // it fails the part
+	case hasWritten, use.Writes, use.IsOpaque, statement.Effect >= inner.Locks:
 		return w.part.Doubt(usedPool)
-	}))
+	}
+	return nil
 }
 
 func (w *joinedWork) isOutermost(ctx context.Context) bool {

@@ -9,12 +9,13 @@ import (
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-var errNoTransaction = errors.New("concordat: the request has no transaction, so its endpoint would commit by " +
-	"itself: give it the context of the work, or concordat.Outside(ctx)")
+var errNoTransaction = errors.New("concordat: the request has no transaction, so its endpoint would run outside " +
+	"any: give it the context of the work, or concordat.Outside(ctx)")
 
 // Endpoints lists the endpoints that join transactions. Each entry is a pattern of [http.ServeMux], such as
 // "POST /accounts/{id}/debit", whichever router the application has.
@@ -58,10 +59,13 @@ func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Han
 // Forward is a middleware that passes a request on to the replica which has the transaction's earlier work. Join does
 // that too. Put Forward around all other middleware if that reads the body, changes the request, or must not run twice.
 //
-// Middleware between Forward and Join cannot see that earlier work. If it uses the database, Forward logs a warning.
+// Middleware between Forward and Join cannot see that earlier work. So its reads fail without [Outside].
 func (p *Participants[Tx]) Forward(next http.Handler) http.Handler {
-	return p.replica.Wrap(next, func(adapters.PoolUse) error {
-		p.protocol.doubts.Report(readBeforeJoin)
+	return p.replica.Wrap(next, func(use adapters.PoolUse) error {
+		effect := inner.Read(use.Statement, nil, p.mysqlDecisions != nil).Effect
+		if use.IsOpaque || effect == inner.Unknown || effect == inner.Locks {
+			return p.protocol.doubts.Raise(readBeforeJoin)
+		}
 		return nil
 	})
 }
@@ -84,8 +88,13 @@ func (g *Groups) middleware(endpoints Endpoints, runPart joining.PartRunner, dou
 }
 
 // Outside returns a context for work that is no part of the transaction. With it [Transport] sends requests unchanged,
-// and [Participants.WithTx] begins a transaction of its own.
-func Outside(ctx context.Context) context.Context { return joining.WithScope(ctx, joining.Outside{}) }
+// [Participants.WithTx] begins a transaction of its own, and a handler may write through a pool or submit.
+func Outside(ctx context.Context) context.Context {
+	if part := joining.PartOf(ctx); part != nil {
+		part.HasCalled.Store(true)
+	}
+	return joining.WithScope(ctx, joining.Outside{})
+}
 
 // CurrentXID returns the xid of the joined transaction to which the context belongs, or "".
 func CurrentXID(ctx context.Context) string {
@@ -96,16 +105,17 @@ func CurrentXID(ctx context.Context) string {
 }
 
 // Transport is an [http.RoundTripper] that passes the transaction of a request's context on to the endpoint.
-// The transaction aborts unless each request succeeds at an endpoint that joins. For GET and HEAD that is a doubt.
+// The transaction aborts unless each request succeeds at an endpoint that joins.
 //
 // Without a transaction, a request needs the context of one that has passed Join, or of [Outside]. So a context that
-// was lost on the way gives an error, and no write outside the transaction.
+// was lost on the way gives an error, and no write outside the transaction. A participant's handler may also send
+// GET and HEAD.
 //
 // Joining is beta: see docs/reference/stability.md.
 type Transport struct {
 	// Base sends the requests. The default is [http.DefaultTransport].
 	Base http.RoundTripper
-	// Strict makes GET and HEAD need such a context too.
+	// Strict has no effect: GET and HEAD always need such a context too.
 	Strict bool
 }
 
@@ -115,10 +125,10 @@ func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.Defaul
 func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	request = joining.WithoutTickets(request)
 	part, onlyReads := joining.PartOf(request.Context()), joining.IsRead(request.Method)
-	switch {
+	switch guard := adapters.PoolGuardOf(request.Context()); {
 	case part != nil && (!onlyReads || !part.Blocks.HasEnded()):
 		return part.Call(t.base(), request)
-	case onlyReads && !t.Strict || joining.IsOutside(request.Context()):
+	case onlyReads && guard != nil && guard.IsHandler || joining.IsOutside(request.Context()):
 		return t.base().RoundTrip(request)
 	}
 	return nil, joining.Unsent(request, errNoTransaction)

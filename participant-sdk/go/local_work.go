@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -17,15 +16,8 @@ import (
 
 const noBranchNumber = -1
 
-const outsideTransaction = "this work would commit outside the running transaction: " +
-	"use the context that Transaction of this service passes, or concordat.Outside(ctx)"
-
-var (
-	errNotInTransaction = errors.New("concordat: " + outsideTransaction)
-	besideTransaction   = &shared.Doubt{Kind: "bypass", Text: outsideTransaction}
-	unguardedTx         = &shared.Doubt{Kind: "bypass", Text: "on MySQL, statements after an ignored deadlock " +
-		"would commit by themselves, and nothing would notice them: open the pool with concordat.Driver"}
-)
+var besideTransaction = &shared.Doubt{Kind: "bypass", Text: "this work would commit outside the running transaction: " +
+	"use the context that Transaction of this service passes, or concordat.Outside(ctx)"}
 
 // WithTx runs the work in a transaction, which commits unless the work fails. The error is that of the work or the
 // database. So a handler needs no second version for requests that have not joined.
@@ -41,7 +33,7 @@ func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Con
 }
 
 // WithIsolatedTx is [Participants.WithTx] at an isolation level. A stronger level than that of a transaction which the
-// work becomes part of is a doubt.
+// work becomes part of is an error.
 func (p *Participants[Tx]) WithIsolatedTx(
 	ctx context.Context, level sql.IsolationLevel, work func(ctx context.Context, tx Tx) error,
 ) error {
@@ -72,18 +64,12 @@ func (p *Participants[Tx]) runInContext(
 	}
 	switch outer, request := joining.PartOf(ctx), joining.OrdinaryOf(ctx); {
 	case outer != nil && p.joiningProblem() != "":
-		return fmt.Errorf("%w: %s", errNotInTransaction, p.joiningProblem())
+		return fmt.Errorf("%w: %s", p.protocol.doubts.Raise(besideTransaction), p.joiningProblem())
 	case outer != nil:
 		inPart := func(ctx context.Context) error { return p.WithIsolatedTx(ctx, level, work) }
 		return p.enter(ctx, outer, outer.Access, outer.Endpoint, inPart)
-	case joining.IsBeforeJoining(ctx):
-		p.protocol.doubts.Report(readBeforeJoin)
-	case request.IsSuspended() && request.IsListed:
-		return errNotInTransaction
 	case request.IsSuspended():
-		if err := p.protocol.doubts.Raise(besideTransaction); err != nil {
-			return err
-		}
+		return p.protocol.doubts.Raise(besideTransaction)
 	}
 	return p.protocol.runLocally(ctx, level, work)
 }
@@ -143,17 +129,13 @@ func (w *localWork[Tx]) runNested(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
 	w.isTaken.Store(true)
-	var err error
 	switch joined := w.joined; {
 	case joined != nil && joined.isOutermost(ctx):
 		return joined.run(ctx, level, func(ctx context.Context) error { return work(ctx, w.handle) })
 	case joined != nil && level > joined.transactions.Level():
-		err = joined.part.Doubt(inner.StrongerLevel)
+		return joined.part.Doubt(inner.StrongerLevel)
 	case joined == nil && level > max(w.level, sql.LevelReadCommitted):
-		err = w.protocol.doubts.Raise(inner.StrongerLevel)
-	}
-	if err != nil {
-		return err
+		return w.protocol.doubts.Raise(inner.StrongerLevel)
 	}
 	return work(ctx, w.handle)
 }
@@ -179,18 +161,22 @@ func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
 func (p *protocol[Tx]) runLocally(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
+	guard := adapters.PoolGuardOf(ctx) // a handler may have lost its context, or may use another service
+	if err := guard.Check(adapters.PoolUse{IsOpaque: true}); err != nil {
+		return err
+	}
 	isolate := func(tx adapters.Transaction[Tx], run func() error) error {
-		if tx.MySQL != nil && !tx.MySQL.SeesErrors() {
-			if err := p.doubts.Raise(unguardedTx); err != nil {
-				return err
-			}
-		}
 		if level != sql.LevelDefault {
 			if err := p.db.Isolate(context.WithoutCancel(ctx), tx.Query, level); err != nil {
 				return err
 			}
 		}
-		return run()
+		if guard.ForbidsWrites() {
+			if err := tx.Query(context.WithoutCancel(ctx), nil, adapters.BeginReadOnly); err != nil {
+				return err
+			}
+		}
+		return guard.Explain(run())
 	}
 	err := p.transactLocally(ctx, isolate, func(ctx context.Context, tx Tx) error {
 		p.localWorkOf(ctx).level = level

@@ -89,7 +89,7 @@ func (h *Hold) Slot() int {
 func (h *Hold) Claim() string { return h.session.ID + "/" + h.claim }
 
 // Release frees the locks, and waits up to three seconds for the coordinators. A request that fails is repeated in the
-// background. Further calls do nothing. It is a doubt if joined work has written under the locks without a fence.
+// background. Further calls do nothing. Joined work fails if it has written under the locks without a fence.
 func (h *Hold) Release() {
 	if part := h.writingPart(); part != nil && !slices.ContainsFunc(h.granted, func(lock grantedLock) bool {
 		return part.HasFence(lock.Name)

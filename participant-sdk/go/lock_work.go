@@ -83,9 +83,7 @@ func (l *Locks) Once(ctx context.Context, name, key string, work LockedFunc) (ra
 		return false, err
 	}
 	if part := hold.writingPart(); part != nil {
-		if err := part.Doubt(uncommittedOnce); err != nil {
-			return false, err
-		}
+		return false, part.Doubt(uncommittedOnce)
 	}
 	request = l.nodes.NewRequest(http.MethodPost, path, []byte(shared.MustJSON(map[string]string{"name": key})))
 	_, err = locks.FetchAnswer[note](context.WithoutCancel(ctx), request, "done") // completed work must not run again

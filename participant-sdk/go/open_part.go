@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 )
@@ -13,7 +14,7 @@ import (
 
 const (
 	cannotStayOpen = "concordat: InstanceURL has no effect, so a transaction can write here only once: " +
-		"use concordat.SQL, Pgx or GORM, and open the pool with concordat.Driver or concordat.WatchPgx"
+		"use concordat.SQL, Pgx or GORM"
 	keepsTenant = "concordat: a transaction can write here only once in spite of InstanceURL, because a further " +
 		"request would keep the tenant or role that the first one got from %s. Set those in each transaction instead"
 	notPrepared = "its database has not prepared it"
@@ -30,7 +31,7 @@ type openPart[Tx any] struct {
 	done     chan struct{} // closed when the part waits for nothing but a running request
 }
 
-// canStayOpen is false for a pool that is not watched, because each further request would be a doubt.
+// canStayOpen is false for the application's own store, whose handles cannot be revoked.
 func (b *joinedBranch[Tx]) canStayOpen() bool {
 	if b.service.options.InstanceURL == "" {
 		return false
@@ -108,7 +109,7 @@ func (o *openPart[Tx]) resume(
 	ctx context.Context, local *localWork[Tx], part *joining.Part, work func(context.Context) error,
 ) (ticket joining.Ticket, err error) {
 	steady := context.WithoutCancel(ctx)
-	o.tx.Handle, o.latest = o.tx.NewHandle(steady), o.latest.Next(part.Doubt)
+	o.tx.Handle, o.latest = o.tx.NewHandle(adapters.GuardedByStack(steady)), o.latest.Next(part.Doubt)
 	err = o.serve(ctx, local, part, work)
 	if o.hooks.Add(local.hooks); err != nil {
 		return ticket, err

@@ -25,8 +25,7 @@ type Options struct {
 	// registers its participants.
 	URL string
 	// InstanceURL is the base URL at which the other replicas of the service reach this process, such as
-	// "http://10.0.3.7:8080". With it a joined transaction may call the service several times. It needs SecretFile, and
-	// a pool that was opened with [Driver] or [WatchPgx].
+	// "http://10.0.3.7:8080". With it a joined transaction may call the service several times. It needs SecretFile.
 	InstanceURL string
 	// SecretFile names a file with the output of `concordat participant secret NAME`, one secret a line. Without it,
 	// the service gets a secret from its cluster when it registers. So a service without URL needs the file.
@@ -66,13 +65,9 @@ type Options struct {
 	// IgnoredTables lists the tables on MySQL that are not InnoDB and that no branch writes. Any other such table is a
 	// problem for readiness.
 	IgnoredTables []string
-	// Strict turns each doubt into an error. Joined work then does what it does alone, or fails. Without it a doubt is
-	// logged once and counted, and [Participants.Once] skips a record that may have been processed or not.
-	// A participant's function that uses a pool only gets a warning, because it may be correct. See RefusePoolWrites.
-	// Strict joined work needs a pool that was opened with [Driver] or [WatchPgx].
+	// Strict has no effect: each violation is an error.
 	Strict bool
-	// RefusePoolWrites fails a participant's function that writes through the service's pool without [Outside], because
-	// that write would stay after an abort. It needs a pool that was opened with [Driver].
+	// RefusePoolWrites has no effect: a write through the pool always needs [Outside].
 	RefusePoolWrites bool
 	// MaxPayloadBytes limits the payload of an event. The default is 900,000, which suits a default relay.
 	MaxPayloadBytes int
@@ -97,7 +92,7 @@ func (o Options) allGroups() groupList {
 
 func (o Options) facts() participant.ServiceFacts {
 	return participant.ServiceFacts{
-		Library: "go", Strict: o.Strict, HasSecret: true, Groups: len(o.allGroups()),
+		Library: "go", Strict: true, HasSecret: true, Groups: len(o.allGroups()),
 	}
 }
 

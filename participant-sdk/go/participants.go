@@ -49,7 +49,8 @@ type Participants[Tx any] struct {
 }
 
 // New creates the participants of a service on a store. It does not use the database yet. It panics if coordinators
-// on other machines cannot call Options.URL, or if Options.Name, Groups or InstanceURL is invalid.
+// on other machines cannot call Options.URL, or if Options.Name, Groups or InstanceURL is invalid. It also
+// panics if the pool lacks [Driver], [WatchPgx] or [WatchGORM], unless it is on PostgreSQL and has no participants.
 func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	if isUncallable(options) {
 		panic("concordat: coordinators on other machines cannot call " + options.URL +
@@ -57,15 +58,13 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	}
 	joining.CheckName(options.Name)
 	options.checkGroups()
+	checkPool(store, options.Name != "" || options.URL != "" || options.SecretFile != "")
 	options = options.withDefaults(connectionsOf(store))
 	options.checkInstanceURL()
 	p := &Participants[Tx]{options: options, token: shared.NewToken(options.Token, options.TokenFile, options.Log)}
 	p.decisions = adapters.NewDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
 		p.lender = builtin.Lender
-		for _, warning := range builtin.Warnings { // not in Start, which a consumer never calls
-			options.Log.Warn("concordat: " + warning)
-		}
 	}
 	p.cleanUp = &participant.CleanUp{Log: options.Log}
 	p.protocol = &protocol[Tx]{
@@ -77,7 +76,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		tracker: participant.NewTracker(options.Log),
 		metrics: participant.NewMetrics(p.cleanUp),
 	}
-	p.protocol.doubts = &shared.Doubts{IsStrict: options.Strict, Log: options.Log, Count: func(kind string) {
+	p.protocol.doubts = &shared.Doubts{Log: options.Log, Count: func(kind string) {
 		p.protocol.metrics.Count(participant.DoubtsMetric, kind)
 	}}
 	if pool := mysqlPoolOf(store); pool != nil {
@@ -104,7 +103,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TokenFile: options.TokenFile, TLS: options.TLS, Propagator: options.Propagator,
-		Name: options.Name, Strict: options.Strict,
+		Name: options.Name,
 	})
 	p.replica = joining.NewReplica(options.Name, options.InstanceURL, options.URL, options.TLS, p.secrets, options.Log)
 	if options.Name != "" {
@@ -120,12 +119,13 @@ func connectionsOf(store any) int {
 	return 0
 }
 
-// On adds a participant with the result of [Work], [Step] or [Reserve]. It panics if the name is taken.
+// On adds a participant with the result of [Work], [Step] or [Reserve]. It panics if the name is taken, or if the
+// pool is not watched.
 func (p *Participants[Tx]) On(name string, work Func[Tx]) *Participants[Tx] {
 	if _, isTaken := p.protocol.funcs[name]; isTaken {
 		panic("concordat: the participant " + name + " is added twice")
 	}
-	if name != p.options.Name {
+	if checkPool(p.protocol.store, true); name != p.options.Name {
 		p.addRegistration(name)
 	} else if work.reservation != nil {
 		panic("concordat: the reservation " + name + " needs another name than Options.Name")
@@ -181,6 +181,7 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 			go func() { // it may wait for the application's pool
 				defer p.loops.Done()
 				p.warnOfPooler(ctx)
+				p.warnOfLevel(ctx)
 			}()
 		}
 		branches.Register(ctx, p.identity, p.registrations)

@@ -123,3 +123,12 @@ func (p *Participants[Tx]) warnOfPooler(ctx context.Context) {
 			"so requests that wait for a prepared row can block its commit: give WithDecisionPool a direct connection")
 	}
 }
+
+func (p *Participants[Tx]) warnOfLevel(ctx context.Context) {
+	var isAbove bool
+	const query = "SELECT @@transaction_isolation IN ('REPEATABLE-READ', 'SERIALIZABLE')"
+	if p.mysqlDecisions != nil && p.options.Name != "" && p.protocol.pool(ctx, &isAbove, query) == nil && isAbove {
+		p.options.Log.Warn("concordat: above READ COMMITTED, a joined request cannot read in a second transaction: " +
+			"add transaction_isolation=%27READ-COMMITTED%27 to the DSN, or declare the endpoint's Isolation")
+	}
+}

@@ -33,7 +33,8 @@ var (
 type TransactionError struct {
 	XID, Reason string
 	kind        error
-	cause       error // why this process has ended the transaction, if it has
+	cause       error  // why this process has ended the transaction, if it has
+	code        string // of the coordinators' rejection
 	isConflict  bool
 	isOutage    bool // the cause is not the request's
 	isForgotten bool // a participant has refused, and the coordinators no longer know why
@@ -60,7 +61,7 @@ func answerOf(
 	found, failed := request.Until(ctx, isEnough)
 	if failed != nil {
 		return nil, &TransactionError{
-			XID: failed.XID, Reason: failed.Reason, kind: failed.Kind, isOutage: !failed.IsRejected,
+			XID: failed.XID, Reason: failed.Reason, kind: failed.Kind, isOutage: !failed.IsRejected, code: failed.Code,
 		}
 	}
 	return found, nil

@@ -48,7 +48,7 @@ type Saga struct {
 func (c *Client) Saga(
 	ctx context.Context, xid string, options TransactionOptions, run func(ctx context.Context, saga *Saga) error,
 ) error {
-	if err := c.checkNew(ctx, xid, 0); err != nil {
+	if err := c.checkNew(ctx, xid); err != nil {
 		return err
 	}
 	opened, err := c.openSaga(ctx, xid, options, false)

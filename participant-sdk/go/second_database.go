@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -68,5 +69,6 @@ func (p *Participants[Tx]) returnTo(enclosing, ctx context.Context) context.Cont
 	local := p.protocol.localWorkOf(enclosing)
 	ctx = context.WithValue(joining.WithScope(ctx, joining.PartOf(enclosing)), joining.LocalWorkContextKey{}, local)
 	ctx = context.WithValue(ctx, branchContextKey{}, local.branch)
-	return context.WithValue(local.joined.contextOfWork(ctx), outermostKey{}, local.joined.isOutermost(enclosing))
+	ctx = context.WithValue(ctx, adapters.PoolGuardKey{}, local.joined.guard)
+	return context.WithValue(ctx, outermostKey{}, local.joined.isOutermost(enclosing))
 }

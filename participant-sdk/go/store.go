@@ -30,7 +30,7 @@ type Sized interface {
 // queryOf binds Store.Query to a transaction, or to the pool if tx is nil.
 func queryOf[Tx any](store Store[Tx], tx *Tx) adapters.QueryFunc {
 	return func(ctx context.Context, to any, statement string, values ...any) error {
-		return store.Query(ctx, tx, to, statement, values...)
+		return store.Query(adapters.Unguarded(ctx), tx, to, statement, values...)
 	}
 }
 
@@ -92,12 +92,21 @@ func transactorOf[Tx any](store Store[Tx]) adapters.TransactFunc[Tx] {
 		return builtin.Transact
 	}
 	return func(ctx context.Context, work func(adapters.Transaction[Tx]) error) error {
-		return store.Transaction(ctx, func(tx Tx) error {
+		return store.Transaction(adapters.Unguarded(ctx), func(tx Tx) error {
 			query := queryOf(store, &tx)
-			// Nothing can watch the pool beneath the application's own store, so that is no doubt.
-			access := adapters.TxAccess{Query: query, Between: query, Watch: &adapters.Watch{SeesPool: true}}
+			access := adapters.TxAccess{Query: query, Between: query, Watch: &adapters.Watch{}}
 			return work(adapters.Transaction[Tx]{Handle: tx, TxAccess: access, CloseHandle: func() {}})
 		})
+	}
+}
+
+// checkPool panics unless the pool suits the service. Nothing can tell that of the application's own store.
+// MySQL always needs the watch, because statements after an ignored deadlock would commit separately.
+func checkPool[Tx any](store Store[Tx], takesPart bool) {
+	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin && builtin.Flaw != "" {
+		panic("concordat: " + builtin.Flaw)
+	} else if isBuiltin && builtin.Unwatched != "" && (takesPart || builtin.MySQL != nil) {
+		panic("concordat: the pool is not watched, so a write could survive an abort: " + builtin.Unwatched)
 	}
 }
 

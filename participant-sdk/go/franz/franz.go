@@ -1,5 +1,5 @@
 // Package franz consumes Kafka topics with franz-go, and applies each record once. It waits while the database is away,
-// reads again what the database has lost, and parks a record whose handler keeps failing.
+// reads again what the database has lost, and repeats a record until its handler succeeds.
 package franz
 
 import (
@@ -26,7 +26,7 @@ type Options struct {
 	Name string
 	// StartAtEnd skips the records that a topic has at the consumer's first start. Later partitions are read in full.
 	StartAtEnd bool
-	// MaxAttempts is how many failures of the handler park a record. The default is 10. A negative value never parks.
+	// MaxAttempts is how many failures of the handler park a record. Unless it is positive, the partition waits.
 	MaxAttempts int
 	// Log receives the failures that the consumer retries. The default is slog.Default().
 	Log *slog.Logger

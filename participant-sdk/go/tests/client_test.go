@@ -195,3 +195,15 @@ func TestAClientReturnsToItsFirstNode(t *testing.T) {
 	send(begin())
 	equal(t, calls.Load(), 3)
 }
+
+func TestAFurtherAttemptNamesTheFirstXID(t *testing.T) {
+	conflict := answer{200, `{"state": "aborted", "outcome": "aborted", "conflict": true}`}
+	url, sent := coordinator(t, conflict, answer{422, `{"code": "xid-reused", "effect": "none"}`})
+	submission := branches
+	submission.ConflictRetries, submission.Metadata = 3, map[string]string{"tenant": "acme"}
+	_, err := concordat.NewClient(url, concordat.ClientOptions{}).Submit(t.Context(), "cart-5", submission)
+	contains(t, err, "unknown: cart-5.2, the xid of the next attempt, belongs to another transaction")
+	equal(t, []any{err.(*concordat.TransactionError).XID, len(*sent), len(submission.Metadata)}, []any{"cart-5", 2, 1})
+	contains(t, errors.New((*sent)[0]), `"metadata":{"tenant":"acme"}`)
+	contains(t, errors.New((*sent)[1]), `"metadata":{"concordat.first_xid":"cart-5","tenant":"acme"}`)
+}

@@ -79,7 +79,9 @@ func TestNoConnectionIsPinnedThatThePoolCannotSpare(t *testing.T) {
 	database(t)
 	small := open(t, databaseURL(t))
 	small.SetMaxOpenConns(2)
-	for _, pool := range []*sql.DB{small, stdlib.OpenDBFromPool(openPgx(t, "?pool_max_conns=1"))} {
+	onPgxpool := sql.OpenDB(concordat.Connector(stdlib.GetPoolConnector(openPgx(t, "?pool_max_conns=1"))))
+	onPgxpool.SetMaxIdleConns(0)
+	for _, pool := range []*sql.DB{small, onPgxpool} {
 		must(t, started(t, newService(concordat.SQL(pool), concordat.Options{})).Commit(t.Context()))
 		eventually(t, "the pool has all its connections", func() bool { return pool.Stats().InUse == 0 })
 	}
@@ -95,7 +97,7 @@ func TestDecisionsOfPgxPassThePoolsHooksAndLeaveItsSize(t *testing.T) {
 	config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
 		return true, errorOf(conn.Exec(ctx, "SET application_name = decisions"))
 	}
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
 	service := newService(concordat.Pgx(pool), concordat.Options{})

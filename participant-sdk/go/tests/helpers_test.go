@@ -73,7 +73,7 @@ func (s ownStore) Query(ctx context.Context, tx **sql.Tx, to any, statement stri
 func errorOf[Value any](_ Value, err error) error { return err }
 
 func open(t *testing.T, url string) *sql.DB {
-	db, err := sql.Open("pgx", url)
+	db, err := sql.Open(concordat.Driver("pgx"), url)
 	must(t, err)
 	t.Cleanup(func() { must(t, db.Close()) })
 	return db

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,7 +157,8 @@ func (c eventCases[Tx]) run(t *testing.T) {
 	for _, vector := range vectors.Once {
 		t.Run(vector.Name, func(t *testing.T) { c.once(t, vector) })
 	}
-	t.Run("an unknown record is skipped unless strict", c.unknown)
+	t.Run("an unknown record is an error", c.unknown)
+	t.Run("a failing record blocks by default", c.block)
 	t.Run("a cursor counts only failures of the record", c.park)
 	t.Run("a parked record is applied from its row", c.retry)
 	t.Run("a consumer can choose its ids", c.chooseIDs)
@@ -204,7 +204,7 @@ func isApplied[Tx any](t *testing.T, service *concordat.Participants[Tx], consum
 }
 
 func (c eventCases[Tx]) once(t *testing.T, v onceVector) {
-	service := newService(c.store, concordat.Options{Strict: true})
+	service := newService(c.store, concordat.Options{})
 	var applied []bool
 	for _, one := range v.Records {
 		stamp := time.UnixMilli(cmp.Or(one.TimeMS, 1766476800000))
@@ -221,14 +221,12 @@ func (c eventCases[Tx]) unknown(t *testing.T) {
 	must(t, errorOf(c.db.Exec("INSERT INTO concordat_inbox_position (consumer, topic, "+c.partitionColumn+
 		", next_offset, newest_ms, updated_at) VALUES ('late', 'order', 0, 9, 0, now())")))
 	record := concordat.Record{Topic: "order", Offset: 3, Time: time.Unix(1e9, 0)}
-	err := newService(c.store, concordat.Options{Strict: true}).Once(t.Context(), "late", record, nil)
-	equal(t, errors.Is(err, concordat.ErrUnknownRecord), true)
-	options, lines := logged()
-	service := newService(c.store, options)
+	service := newService(c.store, concordat.Options{})
 	for range 2 {
-		equal(t, isApplied(t, service, "late", record), false)
+		err := service.Once(t.Context(), "late", record, nil)
+		equal(t, errors.Is(err, concordat.ErrUnknownRecord), true)
+		contains(t, err, "offset 3 of order[0]")
 	}
-	equal(t, lines.count("offset 3 of order[0]"), 1)
 	labels := map[string]string{"consumer": "late", "result": "unknown"}
 	equal(t, metric(service, "concordat_inbox_records_total", labels), 2)
 }
@@ -244,6 +242,17 @@ func notBegunAt(t *testing.T, url string, deadline time.Duration) []error {
 		equal(t, errors.Unwrap(err), concordat.ErrNotBegun)
 	}
 	return failures
+}
+
+func (c eventCases[Tx]) block(t *testing.T) {
+	cursor := newService(c.store, concordat.Options{}).Cursor("blocking", "order", 0)
+	cursor.Offset = 4
+	must(t, cursor.Resume(t.Context()))
+	for range 12 {
+		equal(t, cursor.Process(t.Context(), concordat.Record{Topic: "order", Offset: 4}, nil, nil,
+			func(context.Context, Tx) error { return errOwn }), errOwn)
+	}
+	equal(t, cursor.Offset, 4)
 }
 
 func (c eventCases[Tx]) park(t *testing.T) {
@@ -428,30 +437,25 @@ func TestServersOnceNoticesAnIgnoredDeadlock(t *testing.T) {
 		must(t, takeSeat(ctx, tx, 1))
 		_ = loseDeadlock(t, func(seat int) error { return takeSeat(ctx, tx, seat) })
 		return takeSeat(ctx, tx, 2)
-	}), "ignored a deadlock")
+	}), "1213")
 	equal(t, column(t, observer, takenSeats), nil)
 }
 
-func TestOnlyStrictRefusesWhatReleasedProgramsPublish(t *testing.T) {
+func TestFlawedEventsAreRefused(t *testing.T) {
 	pool := database(t)
 	db := openGORM(t, pool)
 	tx := db.Begin()
 	defer tx.Rollback()
-	options, lines := logged()
-	usual := newService(concordat.GORM(db), options)
-	strict := newService(concordat.GORM(db), concordat.Options{Strict: true})
+	service := newService(concordat.GORM(db), concordat.Options{})
 	check := func(handle *gorm.DB, event concordat.Event, flaw string) {
-		contains(t, strict.Publish(t.Context(), handle, event), flaw)
-		must(t, usual.Publish(t.Context(), handle, event))
-		equal(t, lines.count(flaw), 1)
+		contains(t, service.Publish(t.Context(), handle, event), flaw)
 	}
-	check(db, concordat.Event{Topic: "order", Payload: []byte{0}}, "base64")
+	check(tx, concordat.Event{Topic: "order", Payload: []byte{0}}, "base64")
 	check(db, concordat.Event{Topic: "order"}, "concordat: autocommit:")
-	equal(t, slices.Sorted(slices.Values(takeEvents(t, pool))), []string{` "AA=="`, " null"})
+	equal(t, takeEvents(t, pool), nil)
 	check(tx, concordat.Event{Topic: "order", Headers: map[string]string{"id": "7"}}, "header id")
-	check(tx, concordat.Event{Topic: "order", Payload: strings.Repeat("a", 900_000)}, "MaxPayloadBytes")
-	huge := concordat.Event{Topic: "order", Payload: strings.Repeat("a", 1_000_000)}
-	contains(t, usual.Publish(t.Context(), tx, huge), "MaxPayloadBytes")
-	roomy := newService(concordat.GORM(db), concordat.Options{Strict: true, MaxPayloadBytes: 2_000_000})
-	must(t, roomy.Publish(t.Context(), tx, huge))
+	large := concordat.Event{Topic: "order", Payload: strings.Repeat("a", 900_000)}
+	check(tx, large, "MaxPayloadBytes")
+	roomy := newService(concordat.GORM(db), concordat.Options{MaxPayloadBytes: 2_000_000})
+	must(t, roomy.Publish(t.Context(), tx, large))
 }

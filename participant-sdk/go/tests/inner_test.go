@@ -46,13 +46,13 @@ func TestStatementsAreReadAsTheVectorsSay(t *testing.T) {
 	}
 }
 
-// strictJoiner returns a service, and a function that runs its handler in a transaction. That returns the response.
-func strictJoiner[Tx any](
+// joinerOn returns a service, and a function that runs its handler in a transaction. That returns the response.
+func joinerOn[Tx any](
 	t *testing.T, store concordat.Store[Tx],
 ) (*concordat.Participants[Tx], func(handler func(*http.Request) error) error) {
 	group := concordattest.NewGroup(t)
 	options, _ := logged()
-	options.Name, options.Coordinators, options.Strict = "orders", group.URL, true
+	options.Name, options.Coordinators = "orders", group.URL
 	service := newService(store, options)
 	group.Register("orders", service)
 	return service, func(handler func(*http.Request) error) error {
@@ -76,11 +76,6 @@ func watchedDatabase(t *testing.T) *sql.DB {
 	return db
 }
 
-func TestStrictWorkNeedsAWatchedPool(t *testing.T) {
-	_, join := strictJoiner(t, concordat.SQL(database(t)))
-	contains(t, join(func(*http.Request) error { return errOwn }), "bypass: statements on the pool")
-}
-
 // ginContext has what matters of Gin's: it hides the values of its request.
 type ginContext struct {
 	context.Context
@@ -99,7 +94,7 @@ func (c *ginContext) Value(key any) any {
 
 func TestGinsContextLeadsToTheTransaction(t *testing.T) {
 	plain, db := database(t), watchedDatabase(t)
-	service, join := strictJoiner(t, concordat.SQL(db))
+	service, join := joinerOn(t, concordat.SQL(db))
 	aborted := join(func(request *http.Request) error {
 		return service.WithTx(&ginContext{context.Background(), request, true}, place)
 	})
@@ -112,7 +107,7 @@ func TestGinsContextLeadsToTheTransaction(t *testing.T) {
 
 func TestAPreparedStatementOfThePoolIsWatched(t *testing.T) {
 	plain, db := database(t), watchedDatabase(t)
-	service, join := strictJoiner(t, concordat.SQL(db))
+	service, join := joinerOn(t, concordat.SQL(db))
 	set, err := db.Prepare("SELECT set_config($1, 'a', true)")
 	must(t, err)
 	contains(t, join(func(request *http.Request) error {
@@ -126,7 +121,7 @@ func TestAPreparedStatementOfThePoolIsWatched(t *testing.T) {
 		})
 	}), "the tenant is <>")
 	contains(t, join(func(request *http.Request) error {
-		return errorOf(set.ExecContext(request.Context(), "app.tenant"))
+		return cmp.Or(service.WithTx(request.Context(), place), errorOf(set.ExecContext(request.Context(), "app.tenant")))
 	}), "bypass:")
 	equal(t, placed(t, plain), nil)
 }
@@ -141,7 +136,7 @@ func TestPgxKeepsItsOwnHookAndShowsItsBatches(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
-	service, join := strictJoiner(t, concordat.Pgx(pool))
+	service, join := joinerOn(t, concordat.Pgx(pool))
 	contains(t, join(func(request *http.Request) error {
 		must(t, service.WithTx(request.Context(), func(ctx context.Context, tx pgx.Tx) error {
 			batch := &pgx.Batch{}
@@ -172,7 +167,7 @@ func watchedPool(t *testing.T) *pgxpool.Pool {
 }
 
 func TestALocalSettingEndsOrIsADoubt(t *testing.T) {
-	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+	service, join := joinerOn(t, concordat.Pgx(watchedPool(t)))
 	const ended, unclear = "the tenant is <>", "unclear-setting:"
 	for _, one := range []struct {
 		outcome, statement string
@@ -207,8 +202,8 @@ func TestALocalSettingEndsOrIsADoubt(t *testing.T) {
 	}
 }
 
-func TestStrictWorkLosesNoNotification(t *testing.T) {
-	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+func TestJoinedWorkLosesNoNotification(t *testing.T) {
+	service, join := joinerOn(t, concordat.Pgx(watchedPool(t)))
 	for _, statement := range []string{"NOTIFY news", "SELECT pg_notify('news', 'a')"} {
 		contains(t, join(func(request *http.Request) error {
 			return service.WithTx(request.Context(), func(ctx context.Context, tx pgx.Tx) error {
@@ -220,7 +215,7 @@ func TestStrictWorkLosesNoNotification(t *testing.T) {
 
 // Alone, LOCK TABLE precedes the snapshot. The join has already taken one, which lacks the last lock holder's writes.
 func TestATableLockAfterTheSnapshotOfTheJoinIsADoubt(t *testing.T) {
-	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+	service, join := joinerOn(t, concordat.Pgx(watchedPool(t)))
 	run := func(level sql.IsolationLevel, statements ...string) error {
 		return join(func(request *http.Request) error {
 			err := service.WithIsolatedTx(request.Context(), level, func(ctx context.Context, tx pgx.Tx) error {

@@ -211,7 +211,8 @@ func TestARedirectShowsTheTransactionToNoOtherServer(t *testing.T) {
 	}))
 	url := serve(t, http.RedirectHandler(other, http.StatusTemporaryRedirect))
 	err := newJoiner(t).client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
-		must(t, send(ctx, http.MethodGet, url))
+		contains(t, send(ctx, http.MethodGet, url), "no redirect")
+		must(t, send(concordat.Outside(ctx), http.MethodGet, url))
 		contains(t, send(ctx, http.MethodPost, url+"/debit?key=secret"), "no redirect")
 		return nil
 	})
@@ -232,10 +233,10 @@ func TestBadSettingsForJoiningNameTheRemedy(t *testing.T) {
 
 func TestASubmissionInsideJoinedWorkNeedsOutside(t *testing.T) {
 	url, _ := coordinator(t, done)
-	strict := concordat.NewClient(url, concordat.ClientOptions{RequireOutside: true})
+	client := concordat.NewClient(url, concordat.ClientOptions{})
 	must(t, newJoiner(t).client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
-		contains(t, errorOf(strict.Submit(ctx, "inner", branches)), "would stay")
-		return errorOf(strict.Submit(concordat.Outside(ctx), "intended", branches))
+		contains(t, errorOf(client.Submit(ctx, "inner", branches)), "would stay")
+		return errorOf(client.Submit(concordat.Outside(ctx), "intended", branches))
 	}))
 }
 

@@ -81,7 +81,7 @@ func TestAMissingHookOfPgxStopsTheWork(t *testing.T) {
 	checkMissingHook(t, concordat.Pgx(withoutConn), module, "pgx.Tx.Conn().PgConn()")
 	checkMissingHook(t, concordat.Pgx(unhookedpool.Pool{Pool: pool}), module, "Hijack")
 
-	db := sql.OpenDB(unhookeddriver.Connector{Connector: stdlib.GetConnector(*pool.Config().ConnConfig)})
+	db := sql.OpenDB(concordat.Connector(unhookeddriver.Connector{Connector: stdlib.GetConnector(*pool.Config().ConnConfig)}))
 	defer db.Close()
 	checkMissingHook(t, concordat.SQL(db), module, "stdlib.Conn.Conn().PgConn()")
 }

@@ -24,7 +24,9 @@ import (
 const takenSeats = "SELECT id FROM seats ORDER BY id"
 
 // openMySQL has one connection, so each statement meets what the one before has left in the session.
-func openMySQL(t *testing.T, dsn string) *sql.DB { return openMySQLWith(t, "mysql", dsn) }
+func openMySQL(t *testing.T, dsn string) *sql.DB {
+	return openMySQLWith(t, concordat.Driver("mysql"), dsn)
+}
 
 func openMySQLWith(t *testing.T, driver, dsn string) *sql.DB {
 	db, err := sql.Open(driver, dsn)
@@ -55,7 +57,7 @@ func freeSeat(ctx context.Context, tx *sql.Tx, seat int) error {
 
 // loseDeadlock makes the work, which has taken seat 1, the victim of a real deadlock. InnoDB keeps the larger rival.
 func loseDeadlock(t *testing.T, take func(seat int) error) error {
-	rival, err := openMySQL(t, mysqlDSN(t)).Begin()
+	rival, err := openMySQLWith(t, "mysql", mysqlDSN(t)).Begin()
 	must(t, err)
 	for seat := 100; seat < 150; seat++ {
 		must(t, takeSeat(t.Context(), rival, seat))
@@ -144,7 +146,7 @@ func TestServersGORMOpensItsSecondPoolAndRepeatsADeadlock(t *testing.T) {
 	observer, dsn := emptySeats(t), mysqlDSN(t)
 	db, err := gorm.Open(mysql.Open(dsn), &gorm.Config{PrepareStmt: true})
 	must(t, err)
-	service := concordat.New(concordat.GORM(db), concordat.Options{})
+	service := concordat.New(concordat.GORM(concordat.WatchGORM(db)), concordat.Options{})
 	service.On("seats", concordat.Work(func(_ context.Context, tx *gorm.DB, seat int) error {
 		take := func(seat int) error { return tx.Exec("INSERT INTO seats VALUES (?)", seat).Error }
 		if must(t, take(seat)); seat == 1 {
@@ -229,7 +231,7 @@ func TestServersBadInputNamesItsRemedy(t *testing.T) {
 	contains(t, problemOf(t, concordat.SQL(openMySQL(t, server+"/bare")), none), "call Install")
 	connector, err := mysqldriver.MySQLDriver{}.OpenConnector(mysqlDSN(t))
 	must(t, err)
-	traced := sql.OpenDB(tracedConnector{connector})
+	traced := sql.OpenDB(concordat.Connector(tracedConnector{connector}))
 	defer traced.Close()
 	contains(t, problemOf(t, concordat.SQL(traced), off), "concordat.MySQL")
 
@@ -298,12 +300,10 @@ func TestServersAnIgnoredDeadlockFailsALocalTransaction(t *testing.T) {
 			checkIgnoredDeadlocks(t, concordat.SQL(db), func(tx *sql.Tx) gorm.ConnPool { return tx })
 		})
 	}
-	for _, driver := range []string{"mysql", concordat.Driver("mysql")} {
-		t.Run("GORM on "+driver, func(t *testing.T) {
-			querierOf := func(tx *gorm.DB) gorm.ConnPool { return tx.Statement.ConnPool }
-			checkIgnoredDeadlocks(t, gormOnMySQL(t, driver), querierOf)
-		})
-	}
+	t.Run("GORM", func(t *testing.T) {
+		querierOf := func(tx *gorm.DB) gorm.ConnPool { return tx.Statement.ConnPool }
+		checkIgnoredDeadlocks(t, gormOnMySQL(t, concordat.Driver("mysql")), querierOf)
+	})
 }
 
 func gormOnMySQL(t *testing.T, driver string) concordat.Store[*gorm.DB] {
@@ -312,59 +312,38 @@ func gormOnMySQL(t *testing.T, driver string) concordat.Store[*gorm.DB] {
 	return concordat.GORM(db)
 }
 
-func checkUnwatchedPoolIsADoubt[Tx any](
-	t *testing.T, storeOn func(driver string) concordat.Store[Tx], take func(context.Context, Tx) error,
-) {
-	observer := emptySeats(t)
-	options, log := logged()
-	options.NoPreparedTransactions = true
-	must(t, newService(storeOn("mysql"), options).WithTx(t.Context(), take))
-	equal(t, []any{log.count("concordat.Driver"), column(t, observer, takenSeats)}, []any{1, []string{"1"}})
-
-	observer, options.Strict = emptySeats(t), true
-	contains(t, newService(storeOn("mysql"), options).WithTx(t.Context(), take), "concordat.Driver")
-	equal(t, column(t, observer, takenSeats), nil)
-	must(t, newService(storeOn(concordat.Driver("mysql")), options).WithTx(t.Context(), take))
+func TestServersNewRejectsAnUnwatchedPool(t *testing.T) {
+	plain := concordat.SQL(openMySQLWith(t, "mysql", mysqlDSN(t)))
+	contains(t, panicOf(func() { concordat.New(plain, concordat.Options{}) }), `concordat.Driver("mysql")`)
+	contains(t, panicOf(func() { concordat.New(gormOnMySQL(t, "mysql"), concordat.Options{}) }), "concordat.WatchGORM")
 }
 
-func TestServersALocalTransactionOnAnUnwatchedPoolIsADoubt(t *testing.T) {
-	t.Run("sql", func(t *testing.T) {
-		checkUnwatchedPoolIsADoubt(t,
-			func(driver string) concordat.Store[*sql.Tx] {
-				return concordat.SQL(openMySQLWith(t, driver, mysqlDSN(t)))
-			},
-			func(ctx context.Context, tx *sql.Tx) error { return takeSeat(ctx, tx, 1) })
-	})
-	t.Run("GORM", func(t *testing.T) {
-		checkUnwatchedPoolIsADoubt(t,
-			func(driver string) concordat.Store[*gorm.DB] { return gormOnMySQL(t, driver) },
-			func(_ context.Context, tx *gorm.DB) error { return tx.Exec("INSERT INTO seats VALUES (1)").Error })
-	})
+func TestServersAJoiningServiceWarnsOfItsLevel(t *testing.T) {
+	options, log := logged()
+	options.Name = "seats"
+	defer onMySQL(t, openMySQL(t, mysqlDSN(t)), options).Start().Stop()
+	eventually(t, "the service warns", func() bool { return log.count("above READ COMMITTED") == 1 })
 }
 
 func TestServersOnceWithGORMFailsAfterTheIgnoredDeadlockOfARow(t *testing.T) {
-	for _, driver := range []string{"mysql", concordat.Driver("mysql")} {
-		t.Run(driver, func(t *testing.T) {
-			observer := emptySeats(t)
-			service := newService(gormOnMySQL(t, driver), concordat.Options{NoPreparedTransactions: true})
-			record := concordat.Record{Topic: "seats", Time: time.Now()}
-			err := service.Once(t.Context(), driver, record, func(_ context.Context, tx *gorm.DB) error {
-				must(t, tx.Exec("INSERT INTO seats VALUES (1)").Error)
-				_ = loseDeadlock(t, func(seat int) error {
-					return tx.Raw("SELECT COUNT(*) FROM seats WHERE id >= ? FOR UPDATE", seat).Row().Scan(new(int))
-				})
-				_ = tx.Exec("INSERT INTO seats VALUES (2)")
-				return nil
-			})
-			equal(t, column(t, observer, takenSeats), nil)
-			contains(t, err, "eadlock")
-
-			must(t, service.Once(t.Context(), driver, record, func(_ context.Context, tx *gorm.DB) error {
-				return tx.Exec("INSERT INTO seats VALUES (3)").Error
-			}))
-			equal(t, column(t, observer, takenSeats), []string{"3"})
+	observer := emptySeats(t)
+	service := newService(gormOnMySQL(t, concordat.Driver("mysql")), concordat.Options{NoPreparedTransactions: true})
+	record := concordat.Record{Topic: "seats", Time: time.Now()}
+	err := service.Once(t.Context(), "rows", record, func(_ context.Context, tx *gorm.DB) error {
+		must(t, tx.Exec("INSERT INTO seats VALUES (1)").Error)
+		_ = loseDeadlock(t, func(seat int) error {
+			return tx.Raw("SELECT COUNT(*) FROM seats WHERE id >= ? FOR UPDATE", seat).Row().Scan(new(int))
 		})
-	}
+		_ = tx.Exec("INSERT INTO seats VALUES (2)")
+		return nil
+	})
+	equal(t, column(t, observer, takenSeats), nil)
+	contains(t, err, "eadlock")
+
+	must(t, service.Once(t.Context(), "rows", record, func(_ context.Context, tx *gorm.DB) error {
+		return tx.Exec("INSERT INTO seats VALUES (3)").Error
+	}))
+	equal(t, column(t, observer, takenSeats), []string{"3"})
 }
 
 func TestServersALocalTransactionSurvivesALockTimeoutAndDDL(t *testing.T) {

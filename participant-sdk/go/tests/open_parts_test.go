@@ -70,7 +70,7 @@ func handling(work func(*http.Request) error) http.Handler {
 
 // transact sends each "METHOD URL" in one transaction. It ends at the first status of 400 or above but 404.
 func (r *replica) transact(t *testing.T, requests ...string) error {
-	caller := concordat.NewClient(r.group.URL, concordat.ClientOptions{Strict: true})
+	caller := concordat.NewClient(r.group.URL, concordat.ClientOptions{})
 	client := &http.Client{Transport: &concordat.Transport{Base: r.Client().Transport}}
 	return caller.Transaction(t.Context(), defaults, func(ctx context.Context) error {
 		for _, one := range requests {
@@ -100,7 +100,11 @@ func placing(request *http.Request) func(context.Context, *sql.Tx) error {
 }
 
 func (r *replica) servePlacing(db *sql.DB) *concordat.Participants[*sql.Tx] {
-	service := serviceAt(r, "orders", concordat.SQL(db))
+	return r.servePlacingOn(concordat.SQL(db))
+}
+
+func (r *replica) servePlacingOn(store concordat.Store[*sql.Tx]) *concordat.Participants[*sql.Tx] {
+	service := serviceAt(r, "orders", store)
 	r.handler = service.Join(everything)(handling(func(request *http.Request) error {
 		return service.WithTx(request.Context(), placing(request))
 	}))
@@ -397,7 +401,7 @@ func TestBadSettingsForOpenPartsNameTheRemedy(t *testing.T) {
 	} {
 		contains(t, panicOf(func() { newService(concordat.SQL(db), concordat.Options{InstanceURL: address}) }), remedy)
 	}
-	service := r.servePlacing(db)
+	service := r.servePlacingOn(ownStore{db})
 	independent := concordat.Endpoints{Independent: []string{"POST /a"}}
 	contains(t, panicOf(func() { service.Join(independent) }), "list POST /a as Joining")
 	contains(t, r.transact(t, "POST "+r.URL+"/a", "POST "+r.URL+"/b"), "already-joined")

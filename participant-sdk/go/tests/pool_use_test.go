@@ -1,23 +1,41 @@
 package tests
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
 	"example.org/concordat.git/participant-sdk/go/concordattest"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"gorm.io/driver/postgres"
+	"gorm.io/gorm"
 )
 
-// prepareAndAbort returns how many warnings about the pool the function has caused, and the error of its prepare.
-func prepareAndAbort[Tx any](
-	t *testing.T, store concordat.Store[Tx], refuses bool, function concordat.Func[Tx],
-) (warnings int, err error) {
+const (
+	placeInFunction = "SELECT place()"
+	countOrders     = "SELECT count(*) FROM orders"
+)
+
+// withPlace has a stored function that writes.
+func withPlace(t *testing.T) *sql.DB {
+	db := database(t)
+	must(t, errorOf(db.Exec(`CREATE FUNCTION place() RETURNS int LANGUAGE sql
+		AS $$ INSERT INTO orders VALUES ('F-1', 1) RETURNING 1 $$`)))
+	t.Cleanup(func() { must(t, errorOf(db.Exec("DROP FUNCTION place"))) })
+	return db
+}
+
+// prepareAndAbort returns how many violations the function has logged, and the error of its prepare.
+func prepareAndAbort[Tx any](t *testing.T, store concordat.Store[Tx], function concordat.Func[Tx]) (int, error) {
 	options, log := logged()
-	options.Strict, options.RefusePoolWrites = true, refuses
 	service := newService(store, options).On("orders", function)
 	branch, err := concordattest.New(t, service).Prepare("orders", order)
 	if err == nil {
@@ -27,71 +45,276 @@ func prepareAndAbort[Tx any](
 	return log.count(`msg="concordat: bypass:`), err
 }
 
+func working[Tx any](do func(context.Context) error) concordat.Func[Tx] {
+	return concordat.Work(func(ctx context.Context, _ Tx, _ Order) error { return do(ctx) })
+}
+
 func insertOnPool(ctx context.Context, db *sql.DB) error {
 	return errorOf(db.ExecContext(ctx, insertOrder, order.ID, order.Quantity))
 }
 
-func TestRefusePoolWritesFailsAFunctionThatWritesThroughItsPool(t *testing.T) {
-	plain, db := database(t), watchedDatabase(t)
-	ignoresTheError := concordat.Work(func(ctx context.Context, _ *sql.Tx, _ Order) error {
-		_ = insertOnPool(ctx, db)
-		return nil
-	})
-	_, err := prepareAndAbort(t, concordat.SQL(db), true, ignoresTheError)
-	equal(t, placed(t, plain), nil)
-	contains(t, err, "bypass:")
+// onOneConnection runs the statements until one fails.
+func onOneConnection(ctx context.Context, db *sql.DB, statements ...string) error {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	for i := 0; i < len(statements) && err == nil; i++ {
+		_, err = conn.ExecContext(ctx, statements[i])
+	}
+	return err
 }
 
-func TestOtherUsesOfAPoolDoNotStopAFunction(t *testing.T) {
-	db, other := watchedDatabase(t), watchedDatabase(t)
-	work := func(do func(context.Context) error) concordat.Func[*sql.Tx] {
-		return concordat.Work(func(ctx context.Context, _ *sql.Tx, _ Order) error { return do(ctx) })
+func inTransaction(ctx context.Context, db *sql.DB, statement string) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
 	}
+	return cmp.Or(errorOf(tx.Exec(statement)), tx.Commit())
+}
+
+func TestNewRejectsAPoolThatItCannotWatch(t *testing.T) {
+	db, err := sql.Open("pgx", databaseURL(t))
+	must(t, err)
+	defer db.Close()
+	pool, err := pgxpool.New(t.Context(), databaseURL(t))
+	must(t, err)
+	defer pool.Close()
+	checkUnwatched(t, concordat.SQL(db), `sql.Open(concordat.Driver("pgx"), url)`)
+	checkUnwatched(t, concordat.Pgx(pool), "concordat.WatchPgx(config)")
+	checkUnwatched(t, concordat.GORM(gormOf(t, postgres.Config{DSN: databaseURL(t)})), "concordat.WatchGORM(db)")
+}
+
+func checkUnwatched[Tx any](t *testing.T, store concordat.Store[Tx], remedy string) {
+	for _, options := range []concordat.Options{{Name: "orders"}, {URL: nobody()}, {SecretFile: "secret"}} {
+		failure := panicOf(func() { concordat.New(store, options) })
+		contains(t, failure, "the pool is not watched")
+		contains(t, failure, remedy)
+	}
+	consumer := newService(store, concordat.Options{})
+	must(t, consumer.WithTx(t.Context(), func(context.Context, Tx) error { return nil }))
+	contains(t, panicOf(func() { consumer.On("orders", working[Tx](nil)) }), remedy)
+}
+
+func TestAWriteThroughAPoolFailsTheHandler(t *testing.T) {
+	db, other, pool := watchedDatabase(t), watchedDatabase(t), openPgx(t, "?pool_max_conns=1")
+	pq, err := sql.Open(concordat.Driver("postgres"), databaseURL(t)+"?sslmode=disable")
+	must(t, err)
+	defer pq.Close()
+	other.SetMaxOpenConns(1)
+	second := newService(concordat.SQL(other), concordat.Options{})
+	none := context.Background()
+	for name, write := range map[string]func(context.Context) error{
+		"its own pool":      func(ctx context.Context) error { return insertOnPool(ctx, db) },
+		"another pool":      func(ctx context.Context) error { return insertOnPool(ctx, other) },
+		"without a context": func(context.Context) error { return insertOnPool(none, db) },
+		"on a goroutine": func(ctx context.Context) error {
+			result := make(chan error)
+			go func() { result <- insertOnPool(ctx, db) }()
+			return <-result
+		},
+		"a stored function": func(ctx context.Context) error {
+			return other.QueryRowContext(ctx, placeInFunction).Scan(new(int))
+		},
+		"lib/pq":        func(ctx context.Context) error { return errorOf(pq.ExecContext(ctx, placeInFunction)) },
+		"a transaction": func(ctx context.Context) error { return inTransaction(ctx, other, placeInFunction) },
+		"BEGIN as SQL": func(ctx context.Context) error {
+			return onOneConnection(ctx, other, "BEGIN", placeInFunction, "COMMIT")
+		},
+		"another service":           func(ctx context.Context) error { return second.WithTx(ctx, place) },
+		"WithTx without a context":  func(context.Context) error { return second.WithTx(none, place) },
+		"pgxpool":                   func(ctx context.Context) error { return errorOf(pool.Exec(ctx, placeInFunction)) },
+		"pgxpool without a context": func(context.Context) error { return errorOf(pool.Exec(none, placeInFunction)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			plain := withPlace(t)
+			for _, ignoresTheError := range []bool{false, true} {
+				logged, err := prepareAndAbort(t, concordat.SQL(db), working[*sql.Tx](func(ctx context.Context) error {
+					if err := write(ctx); !ignoresTheError {
+						return err
+					}
+					return nil
+				}))
+				equal(t, placed(t, plain), nil)
+				contains(t, err, "bypass:")
+				equal(t, []any{logged, errors.Is(err, concordat.ErrTryLater)}, []any{1, false})
+			}
+			must(t, write(t.Context())) // the connection is no longer read-only
+			equal(t, len(placed(t, plain)), 1)
+		})
+	}
+}
+
+func TestOtherUsesOfAPoolDoNotStopAHandler(t *testing.T) {
+	db, pool := watchedDatabase(t), openPgx(t, "")
+	second, work := newService(concordat.SQL(db), concordat.Options{}), working[*sql.Tx]
 	write := func(ctx context.Context, _ *sql.Tx, _ Order) error { return insertOnPool(ctx, db) }
 	for name, c := range map[string]struct {
-		refuses        bool
-		warnings, rows int
-		function       concordat.Func[*sql.Tx]
+		rows     int
+		function concordat.Func[*sql.Tx]
 	}{
-		"Strict alone": {false, 1, 1, concordat.Work(write)},
-		"a reservation with outside effects": {true, 1, 1, concordat.Reserve(
+		"a reservation with outside effects": {1, concordat.Reserve(
 			concordat.Reservation[*sql.Tx, Order]{Reserve: write, ReleaseWhenBegun: true})},
-		"another pool": {true, 1, 1, work(func(ctx context.Context) error { return insertOnPool(ctx, other) })},
-		"Outside": {true, 0, 1, work(func(ctx context.Context) error {
-			return insertOnPool(concordat.Outside(ctx), db)
+		"Outside": {1, work(func(ctx context.Context) error { return insertOnPool(concordat.Outside(ctx), db) })},
+		"a transaction that begins in Outside": {1, work(func(ctx context.Context) error {
+			return inTransaction(concordat.Outside(ctx), db, placeInFunction)
 		})},
-		"a read": {true, 0, 0, work(func(ctx context.Context) error {
-			return db.QueryRowContext(ctx, "SELECT count(*) FROM orders").Scan(new(int))
+		"Outside after a read of pgxpool": {1, work(func(ctx context.Context) error {
+			return cmp.Or(pool.Ping(ctx), pool.QueryRow(ctx, countOrders).Scan(new(int)),
+				errorOf(pool.Exec(concordat.Outside(ctx), placeInFunction)))
 		})},
-		"a hook with the function's context": {true, 0, 1, work(func(ctx context.Context) error {
+		"reads": {0, work(func(ctx context.Context) error {
+			return cmp.Or(db.Ping(), db.QueryRow(countOrders).Scan(new(int)), inTransaction(ctx, db, countOrders))
+		})},
+		"a local setting after BEGIN as SQL": {0, work(func(ctx context.Context) error {
+			return onOneConnection(ctx, db, "BEGIN", "SET LOCAL app.one = 1", "SELECT current_setting('app.one')::int", "END")
+		})},
+		"a read of another service": {0, work(func(ctx context.Context) error {
+			return second.WithTx(ctx, func(_ context.Context, tx *sql.Tx) error { return errorOf(tx.Exec(countOrders)) })
+		})},
+		"the library's own statements": {0, work(func(ctx context.Context) error {
+			branch := concordat.CurrentBranch(ctx)
+			return errors.Join(branch.Publish(ctx, concordat.Event{Topic: "orders"}), branch.Fence(ctx, t.Name(), 1))
+		})},
+		"a hook with the function's context": {1, work(func(ctx context.Context) error {
 			ctx = context.WithoutCancel(ctx)
 			concordat.CurrentBranch(ctx).AfterAbort(func(context.Context) error { return insertOnPool(ctx, db) })
 			return nil
 		})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plain := database(t)
-			warnings, err := prepareAndAbort(t, concordat.SQL(db), c.refuses, c.function)
+			plain := withPlace(t)
+			logged, err := prepareAndAbort(t, concordat.SQL(db), c.function)
 			must(t, err)
-			equal(t, []int{warnings, len(placed(t, plain))}, []int{c.warnings, c.rows})
+			equal(t, []int{logged, len(placed(t, plain))}, []int{0, c.rows})
 		})
 	}
 }
 
-func TestAFunctionThatUsesThePoolOfPgxGetsAWarning(t *testing.T) {
-	config, err := pgxpool.ParseConfig(databaseURL(t))
+// pooledConn hides the process of the server, as a pooler does.
+type pooledConn struct{ net.Conn }
+
+func (c pooledConn) Read(data []byte) (int, error) {
+	count, err := c.Conn.Read(data)
+	if at := strings.Index(string(data[:count]), "K\x00\x00\x00\x0c"); at >= 0 && at+5 < count {
+		data[at+5] = 0xff
+	}
+	return count, err
+}
+
+func TestBehindAPoolerNoSessionBecomesReadOnly(t *testing.T) {
+	plain := withPlace(t)
+	config, err := pgxpool.ParseConfig(databaseURL(t) + "?sslmode=disable")
 	must(t, err)
+	dial := config.ConnConfig.DialFunc
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		return pooledConn{conn}, err
+	}
 	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
-	usesTheLibrary := func(ctx context.Context, _ pgx.Tx, _ Order) error {
-		branch := concordat.CurrentBranch(ctx)
-		return errors.Join(branch.Publish(ctx, concordat.Event{Topic: "orders"}), branch.Fence(ctx, t.Name(), 1))
+	var ofSession string
+	_, err = prepareAndAbort(t, concordat.Pgx(pool), working[pgx.Tx](func(ctx context.Context) error {
+		return cmp.Or(pool.QueryRow(ctx, "SHOW default_transaction_read_only").Scan(&ofSession),
+			errorOf(pool.Exec(ctx, placeInFunction)))
+	}))
+	contains(t, err, "bypass:")
+	equal(t, []any{ofSession, placed(t, plain)}, []any{"off", []string(nil)})
+}
+
+func TestJoinedWorkReadsThroughAPoolUntilItWrites(t *testing.T) {
+	plain, db, pool := withPlace(t), watchedDatabase(t), openPgx(t, "")
+	service, join := joinerOn(t, concordat.SQL(db))
+	write := func(ctx context.Context) error { return service.WithTx(ctx, place) }
+	for _, run := range []func(context.Context, string) error{
+		func(ctx context.Context, statement string) error { return errorOf(db.ExecContext(ctx, statement)) },
+		func(_ context.Context, statement string) error { return errorOf(db.Exec(statement)) },
+		func(ctx context.Context, statement string) error { return errorOf(pool.Exec(ctx, statement)) },
+	} {
+		contains(t, join(func(r *http.Request) error {
+			return cmp.Or(run(r.Context(), countOrders), write(r.Context()), pool.Ping(r.Context()), errOwn)
+		}), errOwn.Error())
+		contains(t, join(func(r *http.Request) error { return cmp.Or(write(r.Context()), run(r.Context(), countOrders)) }),
+			"bypass:")
+		contains(t, join(func(r *http.Request) error { _ = run(r.Context(), placeInFunction); return nil }), "bypass:")
 	}
-	usesThePool := func(ctx context.Context, _ pgx.Tx, _ Order) error { return errorOf(pool.Exec(ctx, "SELECT 1")) }
-	for expected, work := range []func(context.Context, pgx.Tx, Order) error{usesTheLibrary, usesThePool} {
-		warnings, err := prepareAndAbort(t, concordat.Pgx(pool), true, concordat.Work(work))
+	contains(t, join(func(r *http.Request) error { return errorOf(pool.Acquire(r.Context())) }), "bypass:")
+	contains(t, join(func(*http.Request) error { return write(context.Background()) }), "bypass:")
+	equal(t, placed(t, plain), nil)
+}
+
+func TestAJoinedRequestMayOnlyReadThroughThePool(t *testing.T) {
+	db := database(t)
+	_, join := joinerOn(t, concordat.SQL(db))
+	equal(t, join(func(*http.Request) error { return errorOf(db.Exec(countOrders)) }).Error(), "- ")
+}
+
+func TestTheContextOfGORMsHooksIsNotOutside(t *testing.T) {
+	db := database(t)
+	service, join := joinerOn(t, concordat.GORM(openGORM(t, db)))
+	contains(t, join(func(request *http.Request) error {
+		return service.WithTx(request.Context(), func(_ context.Context, tx *gorm.DB) error {
+			return insertOnPool(tx.Statement.Context, db)
+		})
+	}), "bypass:")
+	equal(t, placed(t, db), nil)
+}
+
+func TestAnOwnStoreOnAWatchedPoolWritesOnlyThroughItsTransaction(t *testing.T) {
+	db := database(t)
+	must(t, errorOf(prepareAndAbort(t, ownStore{db}, concordat.Work(insert))))
+	contains(t, errorOf(prepareAndAbort(t, ownStore{db}, working[*sql.Tx](func(ctx context.Context) error {
+		return insertOnPool(ctx, db)
+	}))), "bypass:")
+}
+
+func TestASessionLockOnThePoolIsReleasedAndFailsTheWriter(t *testing.T) {
+	plain, db := database(t), watchedDatabase(t)
+	service, join := joinerOn(t, concordat.SQL(db))
+	contains(t, join(func(request *http.Request) error {
+		ctx := request.Context()
+		conn, err := db.Conn(ctx)
 		must(t, err)
-		equal(t, warnings, expected)
-	}
+		defer conn.Close()
+		return cmp.Or(errorOf(conn.ExecContext(ctx, "SELECT pg_advisory_lock(7)")), service.WithTx(ctx, place),
+			errorOf(conn.ExecContext(ctx, "SELECT pg_advisory_unlock(7)")))
+	}), "pg_advisory_xact_lock")
+	equal(t, column(t, plain, "SELECT pg_try_advisory_xact_lock(7)"), []string{"true"})
+}
+
+func TestAHandlerMayGetButNeedsOutsideToSubmit(t *testing.T) {
+	url, sent := coordinator(t, done)
+	client, catalogue := concordat.NewClient(url, concordat.ClientOptions{}), httptest.NewServer(http.NotFoundHandler())
+	defer catalogue.Close()
+	contains(t, errorOf(services.Get(catalogue.URL)), "concordat.Outside(ctx)")
+	must(t, errorOf(prepare(t, concordat.SQL(database(t)), func(ctx context.Context, _ *sql.Tx) error {
+		contains(t, send(ctx, http.MethodGet, catalogue.URL), "404")
+		for _, err := range []error{
+			errorOf(client.Submit(ctx, "a", branches)), errorOf(client.Start(context.Background(), "b", branches)),
+			client.Saga(ctx, "c", defaults, nil), client.Transaction(ctx, defaults, nil),
+		} {
+			contains(t, err, "not begun: this transaction would stay")
+		}
+		return errorOf(client.Submit(concordat.Outside(ctx), "intended", branches))
+	})))
+	equal(t, len(*sent), 1)
+}
+
+func TestServersAStoredFunctionCannotWriteThroughThePool(t *testing.T) {
+	observer := emptySeats(t)
+	must(t, errorOf(observer.Exec(`CREATE FUNCTION take(seat int) RETURNS int READS SQL DATA
+		BEGIN INSERT INTO seats VALUES (seat); RETURN 1; END`)))
+	defer func() { must(t, errorOf(observer.Exec("DROP FUNCTION take"))) }()
+	pool := openMySQL(t, mysqlDSN(t))
+	service := onMySQL(t, openMySQL(t, mysqlDSN(t)), concordat.Options{}).
+		On("seats", concordat.Work(func(context.Context, *sql.Tx, any) error {
+			must(t, pool.QueryRow("SELECT count(*) FROM seats WHERE id > ?", 0).Scan(new(int)))
+			_ = pool.QueryRow("SELECT take(?)", 1).Scan(new(int))
+			return nil
+		}))
+	contains(t, errorOf(concordattest.New(t, service).Prepare("seats", nil)), "bypass:")
+	must(t, pool.QueryRow("SELECT take(2)").Scan(new(int)))
+	equal(t, column(t, observer, takenSeats), []string{"2"})
 }

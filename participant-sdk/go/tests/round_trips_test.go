@@ -47,7 +47,7 @@ func openTapped(t *testing.T, tracer pgx.QueryTracer, tap func(message string)) 
 	}
 	config.ConnConfig.Tracer = tracer
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
 	return pool

@@ -37,7 +37,7 @@ func (s Stock) take(response http.ResponseWriter, request *http.Request) {
 }
 
 func (s Stock) routes() http.Handler {
-	join := s.service.Join(concordat.Endpoints{Joining: []string{"POST /stock/{sku}/take"}})
+	join := s.service.Join(concordat.Endpoints{Required: []string{"POST /stock/{sku}/take"}})
 	router := http.NewServeMux()
 	router.HandleFunc("POST /stock/{sku}/take", s.take)
 	router.Handle("/v1/branches/", s.service)
@@ -45,7 +45,7 @@ func (s Stock) routes() http.Handler {
 	return join(router)
 }
 
-var services = &http.Client{Transport: &concordat.Transport{Strict: true}, Timeout: 15 * time.Second}
+var services = &http.Client{Transport: &concordat.Transport{}, Timeout: 15 * time.Second}
 
 func purchase(ctx context.Context, shop *concordat.Participants[*sql.Tx], stockURL, id string) error {
 	options := concordat.TransactionOptions{Timeout: 30 * time.Second}
@@ -97,8 +97,8 @@ func TestTheKitRunsJoinedTransactions(t *testing.T) {
 	must(t, purchase(t.Context(), shop, server.URL, "A-1"))
 	contains(t, purchase(t.Context(), shop, server.URL, "A-1"), "duplicate key")
 	equal(t, column(t, db, lamps), []string{"2"})
-	must(t, send(concordat.Outside(t.Context()), http.MethodPost, server.URL+"/stock/lamp/take"))
-	equal(t, column(t, db, lamps), []string{"1"})
+	contains(t, send(concordat.Outside(t.Context()), http.MethodPost, server.URL+"/stock/lamp/take"), "400")
+	equal(t, column(t, db, lamps), []string{"2"})
 }
 
 func TestAServiceWithoutFunctionsRegistersJoinsAndStops(t *testing.T) {

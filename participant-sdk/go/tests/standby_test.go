@@ -106,12 +106,12 @@ func checkCancelledWaits[Tx any](t *testing.T, proxy *proxy, store, second conco
 func TestNoAnswerFollowsACancelledWaitForTheStandby(t *testing.T) {
 	database(t)
 	openWith := func(t *testing.T, proxy *proxy, driver string) *sql.DB {
-		db, err := sql.Open(driver, proxy.url)
+		db, err := sql.Open(concordat.Driver(driver), proxy.url)
 		must(t, err)
 		t.Cleanup(func() { must(t, db.Close()) })
 		return db
 	}
-	for _, driver := range []string{"pgx", concordat.Driver("pgx"), "postgres"} {
+	for _, driver := range []string{"pgx", "postgres"} {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			proxy := newProxy(t)
@@ -131,7 +131,7 @@ func TestNoAnswerFollowsACancelledWaitForTheStandby(t *testing.T) {
 		must(t, err)
 		var hasNotice atomic.Bool
 		config.ConnConfig.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { hasNotice.Store(true) }
-		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 		must(t, err)
 		defer pool.Close()
 		checkCancelledWaits(t, proxy, concordat.Pgx(pool), nil)
@@ -142,7 +142,9 @@ func TestNoAnswerFollowsACancelledWaitForTheStandby(t *testing.T) {
 func TestADecisionLeavesASilentConnection(t *testing.T) {
 	database(t)
 	proxy := newProxy(t)
-	pool, err := pgxpool.New(t.Context(), proxy.url)
+	config, err := pgxpool.ParseConfig(proxy.url)
+	must(t, err)
+	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
 	branch := started(t, newService(concordat.Pgx(pool), concordat.Options{}))

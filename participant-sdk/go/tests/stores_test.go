@@ -20,7 +20,9 @@ import (
 )
 
 func openPgx(t *testing.T, parameters string) *pgxpool.Pool {
-	pool, err := pgxpool.New(t.Context(), databaseURL(t)+parameters)
+	config, err := pgxpool.ParseConfig(databaseURL(t) + parameters)
+	must(t, err)
+	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
 	must(t, err)
 	t.Cleanup(pool.Close)
 	return pool
@@ -60,9 +62,8 @@ func TestReasons(t *testing.T) {
 		On("garbles", failing(func(*sql.Tx) error { return errors.New("no\x00 \xff\nsecond line") })).
 		On("panics", failing(func(*sql.Tx) error { panic("out of range") })))
 	for participant, reason := range map[string]string{
-		"orders": `SQLSTATE 23505: duplicate key value violates unique constraint "orders_pkey"`,
-		"commits": "SQLSTATE 2D000: the work of a branch must not commit, " +
-			"and its connection must not be in autocommit mode",
+		"orders":     `SQLSTATE 23505: duplicate key value violates unique constraint "orders_pkey"`,
+		"commits":    "the work has ended its transaction: it must neither commit nor roll back",
 		"rolls-back": "the work has ended its transaction: it must neither commit nor roll back",
 		"garbles":    "no ?",
 		"panics":     "panic: out of range",

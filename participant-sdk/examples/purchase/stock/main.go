@@ -59,7 +59,6 @@ func serve(ctx context.Context, address string) error {
 		return err
 	}
 	options := concordat.Options{
-		Strict:       true,
 		Batches:      true,
 		Name:         "stock",
 		URL:          "http://" + address,
@@ -83,7 +82,7 @@ func serve(ctx context.Context, address string) error {
 	router.Handle(endpoint, take(service))
 	router.Handle("/v1/branches/", service)
 	router.HandleFunc("/readyz", service.Ready)
-	join := service.Join(concordat.Endpoints{Joining: []string{endpoint}})
+	join := service.Join(concordat.Endpoints{Required: []string{endpoint}})
 	failed := make(chan error, 1)
 	go func() { failed <- http.ListenAndServe(address, join(router)) }()
 	select {

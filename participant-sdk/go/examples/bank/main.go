@@ -44,7 +44,7 @@ func run(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	pool, err := db.DB()
+	pool, err := concordat.WatchGORM(db).DB()
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,6 @@ func run(ctx context.Context, address string) error {
 	pool.SetMaxIdleConns(10)
 
 	service := concordat.New(concordat.GORM(db), concordat.Options{
-		Strict:       true,
 		Batches:      true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,

@@ -12,7 +12,7 @@ import (
 
 func main() {
 	xid, sku, quantity := os.Args[1], os.Args[2], json.Number(os.Args[3])
-	client := concordat.NewClient(os.Getenv("CONCORDAT_COORDINATORS"), concordat.ClientOptions{Strict: true})
+	client := concordat.NewClient(os.Getenv("CONCORDAT_COORDINATORS"), concordat.ClientOptions{})
 	order := concordat.Branch{Participant: "orders", Payload: map[string]any{"order": xid, "quantity": quantity}}
 	stock := concordat.Branch{Participant: "inventory", Payload: map[string]any{"sku": sku, "quantity": quantity}}
 	submission := concordat.Submission{Branches: []concordat.Branch{order, stock}}

@@ -39,12 +39,11 @@ func main() {
 	ctx, address := context.Background(), "127.0.0.1:"+os.Getenv("PORT")
 	config := database.Config() // DATABASE_URL, with limits for a silent server
 	config.MaxConns = 16
-	pool, err := pgxpool.NewWithConfig(ctx, config)
+	pool, err := pgxpool.NewWithConfig(ctx, concordat.WatchPgx(config))
 	if err != nil {
 		log.Fatal(err)
 	}
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{
-		Strict:       true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          cmp.Or(os.Getenv("CONCORDAT_URL"), "http://"+address),
 		TokenFile:    os.Getenv("CONCORDAT_TOKEN_FILE"),

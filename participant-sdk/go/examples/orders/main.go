@@ -38,7 +38,7 @@ func main() {
 	if _, err := db.Exec("CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY, quantity int NOT NULL)"); err != nil {
 		log.Fatal(err)
 	}
-	service := concordat.New(concordat.SQL(db), concordat.Options{Strict: true, RefusePoolWrites: true, Batches: true,
+	service := concordat.New(concordat.SQL(db), concordat.Options{Batches: true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: cmp.Or(os.Getenv("CONCORDAT_URL"), "http://"+address),
 		SecretFile: os.Getenv("CONCORDAT_SECRET_FILE"), TokenFile: os.Getenv("CONCORDAT_TOKEN_FILE"),
 	}).On("orders", concordat.Step(place, cancel)).Start()

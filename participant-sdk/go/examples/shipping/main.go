@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -36,13 +37,15 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	service := concordat.New(concordat.Pgx(pool), concordat.Options{Strict: true})
+	service := concordat.New(concordat.Pgx(pool), concordat.Options{})
 	brokers := kgo.SeedBrokers(strings.Split(os.Getenv("KAFKA_BROKERS"), ",")...)
+	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS")) // without it, no record is parked
 	options := franz.Options{
-		Group:      cmp.Or(os.Getenv("CONSUMER"), "shipping"),
-		Topics:     []string{"outbox.event.order"},
-		Kafka:      []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
-		StartAtEnd: os.Getenv("START") == "latest",
+		Group:       cmp.Or(os.Getenv("CONSUMER"), "shipping"),
+		Topics:      []string{"outbox.event.order"},
+		Kafka:       []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
+		StartAtEnd:  os.Getenv("START") == "latest",
+		MaxAttempts: attempts,
 	}
 	if err := franz.Consume(ctx, service, options, ship); err != nil {
 		log.Fatal(err)

@@ -74,12 +74,12 @@ func serve(program Program[Order, Trip], address string) error {
 	if program.SecretFile == "" {
 		return errors.New("set CONCORDAT_SECRET_FILE to the file of `concordat participant secret NAME --group-secret-file FILE`")
 	}
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+	db, err := sql.Open(concordat.Driver("pgx"), os.Getenv("DATABASE_URL"))
 	if err != nil {
 		return err
 	}
 	steps := concordat.New(concordat.SQL(db), concordat.Options{
-		Strict: true, Batches: true,
+		Batches:      true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://" + address, SecretFile: program.SecretFile,
 	}).On("rooms", concordat.Step(book, cancel)).On("flights", concordat.Step(book, cancel)).Start()
 	if _, err := db.Exec(tables); err != nil {

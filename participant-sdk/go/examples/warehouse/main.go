@@ -48,12 +48,10 @@ func main() {
 	db, address := open(10, false), "127.0.0.1:"+os.Getenv("PORT")
 	decisions := open(4, true) // with multi-statements a commit needs one round trip
 	service := concordat.New(concordat.SQL(db), concordat.Options{
-		Strict:           true,
-		RefusePoolWrites: true,
-		Batches:          true,
-		Coordinators:     os.Getenv("CONCORDAT_COORDINATORS"),
-		URL:              "http://" + address,
-		SecretFile:       os.Getenv("CONCORDAT_SECRET_FILE"),
+		Batches:      true,
+		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
+		URL:          "http://" + address,
+		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),
 	}).WithDecisionPool(concordat.SQL(decisions)).On("warehouse", concordat.Work(take)).Start()
 	if err := service.Install(context.Background()); err != nil {
 		log.Fatal(err)

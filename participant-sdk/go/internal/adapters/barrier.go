@@ -97,14 +97,16 @@ func (r watchedRows) ColumnTypeLength(index int) (length int64, isKnown bool) {
 	return 0, false
 }
 
-func (c *watchedConn) note(err error) error { return c.barrier.Load().note(err, c.peek) }
+func (c *watchedConn) note(err error) error {
+	return c.guard.Explain(c.barrier.Load().note(err, c.peek))
+}
 
 func (c *watchedConn) noteResult(result driver.Result, err error) (driver.Result, error) {
 	return result, c.note(err)
 }
 
 func (c *watchedConn) noteRows(rows driver.Rows, err error) (driver.Rows, error) {
-	if own, canWrap := rows.(mysqlRows); canWrap && err == nil && c.barrier.Load() != nil {
+	if own, canWrap := rows.(mysqlRows); canWrap && err == nil && (c.barrier.Load() != nil || c.guard != nil) {
 		return watchedRows{own, c}, nil
 	}
 	return rows, c.note(err)

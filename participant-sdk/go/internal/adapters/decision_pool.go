@@ -61,7 +61,7 @@ func (p *DecisionPool) releaseIdle(areLost bool) {
 
 // Query repeats the statement if its connection is lost.
 func (p *DecisionPool) Query(ctx context.Context, to any, statement string, values ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, DecisionTimeout)
+	ctx, cancel := context.WithTimeout(Unguarded(ctx), DecisionTimeout)
 	defer cancel()
 	p.mutex.Lock()
 	lender := p.lender

@@ -3,6 +3,7 @@ package adapters
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"reflect"
 	"regexp"
@@ -35,40 +36,54 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 		handle := db.WithContext(context.WithoutCancel(ctx)) // has its own copy of the statement
 		markHooks := func() func() { return mark(ctx) }
 		connPool := &gormTransaction{
-			tx.tx, &tx.Guard, tx.Guard.edition.Load(), tx.isMySQL, markHooks, map[string]func(){}, &Watch{}, tx.note,
-		}
-		if !tx.watch.SeesStatements {
-			tx.watch.SeesStatements, connPool.seer = true, &tx.watch
+			tx.tx, &tx.Guard, tx.Guard.edition.Load(), tx.isMySQL, markHooks, map[string]func(){},
 		}
 		connPoolOf(handle).Set(reflect.ValueOf(connPool))
 		return handle
 	}
 	queryIn := func(handle DB) QueryFunc { return querySQL(connPoolOf(handle).Interface().(sqlQuerier)) }
-	if dialect, isNamed := any(db).(interface{ Name() string }); isNamed && dialect.Name() == "mysql" {
-		return NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse).unless(checkGORM(db))
-	}
 	store := NewSQLStore(pool, handleOf, queryIn, refuse)
-	if _, isWatched := pool.Driver().(WatchedDriver); isWatched {
-		store.Warnings = ignoredByGORM(db)
+	if dialect, isNamed := any(db).(interface{ Name() string }); isNamed && dialect.Name() == "mysql" {
+		store = NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse)
+	} else if setting := ignoredByGORM(db); setting != "" {
+		store.Flaw = "GORM's pool ignores " + setting + " because of DriverName: remove DriverName, and " + watchGORM
+	}
+	if store.Unwatched != "" {
+		store.Unwatched = watchGORM
 	}
 	return store.unless(checkGORM(db))
 }
 
-// ignoredByGORM warns of the settings that GORM applies to pgx only if it has no DriverName.
-func ignoredByGORM(db any) (warnings []string) {
+const watchGORM = "call concordat.WatchGORM(db) directly after gorm.Open"
+
+// ignoredByGORM names a setting that GORM would apply to pgx if it did not have the name of a WatchedDriver.
+func ignoredByGORM(db any) string {
 	config := shared.Field(reflect.ValueOf(db), "Dialector", "Config")
-	if shared.TextOf(shared.Field(config, "DriverName")) == "" {
-		return nil
-	}
-	const remedy = ": configure pgx yourself, and give GORM a Conn that is opened with concordat.Connector"
 	zone := timeZoneInDSN.FindStringSubmatch(shared.TextOf(shared.Field(config, "DSN")))
-	if zone != nil && zone[1] != "UTC" {
-		warnings = append(warnings, "with a DriverName, GORM reads timestamp columns as UTC despite TimeZone"+remedy)
+	if !strings.HasPrefix(shared.TextOf(shared.Field(config, "DriverName")), "concordat-") {
+		return ""
+	} else if zone != nil && zone[1] != "UTC" {
+		return "TimeZone"
 	}
-	if isSimple, _ := shared.As[bool](shared.Field(config, "PreferSimpleProtocol")); isSimple {
-		warnings = append(warnings, "with a DriverName, GORM ignores PreferSimpleProtocol"+remedy)
+	for _, name := range []string{"PreferSimpleProtocol", "OptionOpenDB"} {
+		if setting := shared.Field(config, name); setting.IsValid() && !setting.IsZero() {
+			return name
+		}
 	}
-	return warnings
+	return ""
+}
+
+// WatchPool wraps the connector of a pool that nothing uses yet. GORM keeps its settings for pgx in that connector,
+// and neither GORM nor database/sql exports it.
+func WatchPool(pool *sql.DB) bool {
+	field := shared.Field(reflect.ValueOf(pool), "connector")
+	if _, isWatched := pool.Driver().(WatchedDriver); isWatched || !hasType(field, "driver.Connector") {
+		return isWatched
+	}
+	(&MySQLPool{DB: pool}).CloseIdle(context.Background())
+	connector := (*driver.Connector)(field.Addr().UnsafePointer())
+	*connector = &WatchedConnector{*connector}
+	return pool.Stats().OpenConnections == 0
 }
 
 // mysqlPoolOfGORM reads the settings with which GORM has opened the pool. GORM ignores them if it was given a Conn.
@@ -102,8 +117,6 @@ type gormTransaction struct {
 	isMySQL   bool
 	markHooks func() (drop func())
 	dropHooks map[string]func() // by the name of the savepoint
-	seer      *Watch            // is never on if the driver shows the statements
-	note      func(rows *sql.Rows, err error)
 }
 
 func (t *gormTransaction) GetDBConn() (*sql.DB, error) { return nil, errOtherConnection }
@@ -113,29 +126,25 @@ func (t *gormTransaction) Commit() error { return t.guard.abandon(t.edition) }
 func (t *gormTransaction) Rollback() error { return t.guard.abandon(t.edition) }
 
 func (t *gormTransaction) ExecContext(ctx context.Context, statement string, values ...any) (sql.Result, error) {
-	t.lockFor(ctx, statement, values)
+	t.lockFor(statement)
 	defer t.guard.unlock()
 	result, err := t.tx.ExecContext(ctx, statement, values...)
 	if err == nil {
 		t.followSavepoints(statement)
 	}
-	return result, t.watch(nil, err)
+	return result, t.watch(err)
 }
 
 // lockFor takes the guard. It keeps a statement that ends the transaction from MySQL, which only XA would reject.
-func (t *gormTransaction) lockFor(ctx context.Context, statement string, values []any) {
-	if !t.guard.lockFor(t.edition) {
-		return // its *sql.Tx has ended
-	}
-	t.seer.see(ctx, statement, values, peekSQL(t.tx))
-	if t.isMySQL && endingStatement.MatchString(statement) {
+func (t *gormTransaction) lockFor(statement string) {
+	if t.guard.lockFor(t.edition) && t.isMySQL && endingStatement.MatchString(statement) {
 		t.guard.end()
 	}
 }
 
 // watch makes all statements fail with the error that has made MySQL roll the transaction back, such as a deadlock.
-func (t *gormTransaction) watch(rows *sql.Rows, err error) error {
-	if t.note(rows, err); t.isMySQL && err != nil && t.edition == t.guard.edition.Load() {
+func (t *gormTransaction) watch(err error) error {
+	if t.isMySQL && err != nil && t.edition == t.guard.edition.Load() {
 		t.guard.noticeEnd()
 	}
 	if t.isMySQL && t.guard.hasEnded {
@@ -155,22 +164,22 @@ func (t *gormTransaction) followSavepoints(statement string) {
 }
 
 func (t *gormTransaction) QueryContext(ctx context.Context, statement string, values ...any) (*sql.Rows, error) {
-	t.lockFor(ctx, statement, values)
+	t.lockFor(statement)
 	defer t.guard.unlock()
 	rows, err := t.tx.QueryContext(ctx, statement, values...)
-	return rows, t.watch(rows, err)
+	return rows, t.watch(err)
 }
 
 func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row {
-	t.lockFor(ctx, statement, values)
+	t.lockFor(statement)
 	defer t.guard.unlock()
 	row := t.tx.QueryRowContext(ctx, statement, values...)
-	_ = t.watch(nil, row.Err()) // the row keeps its error
+	_ = t.watch(row.Err()) // the row keeps its error
 	return row
 }
 
 func (t *gormTransaction) PrepareContext(ctx context.Context, statement string) (*sql.Stmt, error) {
-	t.lockFor(ctx, statement, nil)
+	t.lockFor(statement)
 	defer t.guard.unlock()
 	return t.tx.PrepareContext(ctx, statement)
 }

@@ -30,6 +30,7 @@ func NewMySQLStore[Tx any](
 ) *Store[Tx] {
 	store := NewSQLStore(pool.DB, handleOf, queryIn, refuse)
 	store.MySQL, store.Lender, store.queryPool = pool, nil, pool.query
+	store.Unwatched = strings.Replace(store.Unwatched, "pgx", "mysql", 1)
 	transactor := func(isBare bool) TransactFunc[Tx] {
 		return func(ctx context.Context, work func(Transaction[Tx]) error) error {
 			return pool.transact(ctx, refuse, isBare, func(tx *MySQLTransaction) error {

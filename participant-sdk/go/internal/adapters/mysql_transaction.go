@@ -45,10 +45,6 @@ func (t *MySQLTransaction) judge(err error) error {
 	return shared.JudgeMySQL(err)
 }
 
-// SeesErrors is true if the library notices each deadlock of the work. That needs a WatchedDriver even with GORM,
-// because a *sql.Row shows the errors among its rows only to the caller of Scan.
-func (t *MySQLTransaction) SeesErrors() bool { return t.watched != nil }
-
 // Check is the WorkEnding of work that is not prepared.
 func (t *MySQLTransaction) Check(context.Context) error { return t.Guard.check() }
 
@@ -204,11 +200,10 @@ func (t *MySQLTransaction) reset(ctx context.Context) (err error) {
 		err = send(ctx, nil, "XA ROLLBACK "+t.xaID)
 	case !t.IsEndSent:
 		err = send(ctx, nil, "ROLLBACK")
-	case t.isPreparing && (t.watched == nil || !t.watched.detaches):
+	case t.isPreparing && !t.watched.detaches:
 		// This fails if the session has kept its prepared branch. A setting decides that, so one check is enough.
-		if err = send(ctx, nil, "ROLLBACK"); t.watched != nil {
-			t.watched.detaches = err == nil
-		}
+		err = send(ctx, nil, "ROLLBACK")
+		t.watched.detaches = err == nil
 	}
 	if err == nil && t.isAutocommitOff {
 		err = send(ctx, nil, "SET autocommit = @concordat_autocommit")

@@ -54,6 +54,10 @@ func NewPgxStore[
 		Transact: own.transact, queryPool: queryPgx[Row, Tag](pool), queryIn: queryIn, connections: connections,
 		Lender: lenderOfPgx(reflect.ValueOf(pool)), isFull: isFull,
 	}
+	if !isWatchedPgx(own.pool) {
+		own.Unwatched = "open it with pgxpool.NewWithConfig(ctx, concordat.WatchPgx(config)), " +
+			"and give a wrapper of the pool its method Config"
+	}
 	handle := &pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{}
 	missingHook := checkPgx[Tx, Row, Tag](own.pool, handle)
 	if missingHook == nil && own.Lender != nil && hasType(own.pool, "*pgxpool.Pool") { // a wrapper's methods must run
@@ -78,11 +82,7 @@ type pgxStore[
 // watchPool returns the context in which the transaction takes its connection.
 func watchPool(ctx context.Context) (context.Context, *Watch) {
 	watch := &Watch{SeesStatements: true}
-	ctx = context.WithValue(ctx, watchKey{}, watch)
-	return context.WithValue(ctx, PoolUserKey{}, PoolUser(func(PoolUse) error {
-		watch.SeesPool = true
-		return nil
-	})), watch
+	return context.WithValue(Unguarded(ctx), watchKey{}, watch), watch
 }
 
 func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]) transact(
@@ -145,12 +145,10 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		}).(Tx)
 	}
 	open := Transaction[Tx]{Handle: newHandle(ctx), TxAccess: access, CloseHandle: guard.closeHandle}
+	open.NewHandle = newHandle
+	open.Revoke = func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }
 	if s.pool.Type().String() != "*pgxpool.Pool" {
 		access.Watch.BorrowingHook = "a wrapper of the pool"
-	}
-	if access.Watch.SeesPool {
-		open.NewHandle = newHandle
-		open.Revoke = func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }
 	}
 	if err := work(open); err != nil {
 		if guard.closeHandle(); shared.IsReadOnlyServer(err) && !guard.hasEnded {

@@ -18,6 +18,10 @@ func NewSQLStore[Tx any](
 	db *sql.DB, handleOf func(context.Context, *sqlTransaction) Tx, queryIn func(Tx) QueryFunc, refuse refuseFunc,
 ) *Store[Tx] {
 	store := &Store[Tx]{}
+	if _, isWatched := db.Driver().(WatchedDriver); !isWatched {
+		store.Unwatched = `open it with sql.Open(concordat.Driver("pgx"), url), with the name of your driver, ` +
+			"or with sql.OpenDB(concordat.Connector(connector))"
+	}
 	var bare TransactFunc[Tx]
 	transact := func(ctx context.Context, isBare bool, work func(Transaction[Tx]) error) (err error) {
 		conn, err := db.Conn(ctx)
@@ -154,9 +158,7 @@ type sqlTransaction struct {
 	isMySQL bool
 	watch   Watch
 	watched *watchedConn // nil unless the pool has a WatchedDriver
-
-	barrier  barrier
-	lastRows *sql.Rows // of GORM's newest query on MySQL, unless the pool is watched; the guard protects it
+	barrier barrier
 }
 
 // start gets the *sql.Tx. It is bare only if that is wanted and possible.
@@ -178,8 +180,7 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 		return err
 	}
 	if t.watched != nil {
-		t.watch.SeesStatements, t.watch.SeesPool, t.watch.BorrowingHook = true, true, t.watched.borrowingHook
-		t.watch.Pool = t.watched.pool
+		t.watch.SeesStatements, t.watch.BorrowingHook = true, t.watched.borrowingHook
 		t.watched.owner.Store(&t.watch)
 	}
 	if isBare && t.watched != nil && (t.isMySQL || t.canBeBare()) {
@@ -190,7 +191,7 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 		t.unwatch()
 		return err
 	}
-	t.querier, t.Guard.inspect, t.Guard.rollback, t.Guard.loss = t.tx, t.inspect, t.rollback, t.loss
+	t.querier, t.Guard.inspect, t.Guard.rollback, t.Guard.loss = t.tx, t.inspect, t.rollback, t.barrier.loss
 	t.barrier.state, t.barrier.refuse = t.state, t.Guard.Refuse
 	t.setBarrier(&t.barrier)
 	return nil
@@ -201,21 +202,6 @@ func (t *sqlTransaction) setBarrier(barrier *barrier) {
 	if t.watched != nil {
 		t.watched.barrier.Store(barrier)
 	}
-}
-
-// note tells the barrier the result of one of GORM's statements, unless the driver has done that. rows may be nil.
-func (t *sqlTransaction) note(rows *sql.Rows, err error) {
-	if t.isMySQL && t.watched == nil {
-		t.lastRows = rows
-		_ = t.barrier.note(err, peekSQL(t.tx))
-	}
-}
-
-func (t *sqlTransaction) loss() error {
-	if t.lastRows != nil && t.lastRows.Err() != nil {
-		t.note(nil, t.lastRows.Err())
-	}
-	return t.barrier.loss()
 }
 
 // commitTx is the library's own commit.

@@ -36,7 +36,7 @@ type Transaction[Tx any] struct {
 	TxAccess
 	CloseHandle func() // waits for statements under way, and lets no further one through the handle
 	// Revoke follows CloseHandle. All handles then fail, and the transaction is open again, for the library and for the
-	// result of NewHandle. Both are nil unless the pool is watched.
+	// result of NewHandle. Both are nil unless the store is built in, and its pool is watched.
 	Revoke    func(ctx context.Context) error
 	NewHandle func(ctx context.Context) Tx
 }
@@ -46,7 +46,8 @@ type TransactFunc[Tx any] func(ctx context.Context, work func(Transaction[Tx]) e
 
 // Store is what SQL, Pgx and GORM have in common.
 type Store[Tx any] struct {
-	Warnings []string // about the configuration of the pool
+	// Unwatched says how to open the pool, unless it is watched. Flaw is a reason not to use the pool at all.
+	Unwatched, Flaw string
 
 	Transact    TransactFunc[Tx]
 	bare        atomic.Pointer[TransactFunc[Tx]]

@@ -8,13 +8,24 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"strings"
 	"sync/atomic"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // database/sql hands out a *sql.Tx, which nothing can wrap. So these types wrap the driver beneath it.
 
-var errOldDriver = errors.New("concordat: this driver lacks the methods with a context: open it without Driver")
+var errOldDriver = errors.New("concordat: this driver lacks the methods with a context: use a newer one")
+
+// BeginReadOnly is valid on PostgreSQL and MySQL.
+const BeginReadOnly = "START TRANSACTION READ ONLY"
+
+var (
+	beginsTx = regexp.MustCompile(`(?i)^\s*(BEGIN|START|XA\s+START)\b`)
+	endsTx   = regexp.MustCompile(`(?i)^\s*(COMMIT|END|ABORT|ROLLBACK)(\s+(WORK|TRANSACTION))?[\s;]*$`)
+)
 
 // WatchedDriver shows the statements of a joined transaction, and each use of the pool beside it.
 type WatchedDriver struct{ driver.Driver }
@@ -43,9 +54,8 @@ func (c namedConnector) Driver() driver.Driver { return c.driver }
 type WatchedConnector struct{ driver.Connector }
 
 func (c *WatchedConnector) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := watched(c.Connector.Connect(ctx))
+	conn, err := watched(c.Connector.Connect(Unguarded(ctx))) // a watched pgxpool may be beneath
 	if own, isOpen := conn.(*watchedConn); isOpen {
-		own.pool = c
 		own.borrowingHook = cmp.Or(own.borrowingHook, hookOfConnector(c.Connector))
 	}
 	return conn, err
@@ -70,13 +80,17 @@ type contextConn interface {
 
 type watchedConn struct {
 	contextConn
-	pool          *WatchedConnector
 	borrowingHook string
 	owner         atomic.Pointer[Watch]   // nil unless a store's transaction has the connection
 	barrier       atomic.Pointer[barrier] // nil unless the *sql.Tx of that transaction is open
 
 	keepsTx atomic.Bool // the library is closing a *sql.Tx whose transaction goes on
 	kept    driver.Tx   // that transaction, until the next BeginTx
+
+	// These fields describe the application's use of a connection without an owner.
+	guard             *PoolGuard // of the open transaction, or of the last statement
+	isInTx, isOutside bool
+	isReadOnly        bool // the library has sent BeginReadOnly, and has not committed
 
 	// Only the owner uses these fields.
 	hasBatches bool
@@ -101,7 +115,10 @@ func watched(conn driver.Conn, err error) (driver.Conn, error) {
 }
 
 // Unwrap returns the driver's own connection, for sql.Conn.Raw.
-func (c *watchedConn) Unwrap() driver.Conn { return c.contextConn }
+func (c *watchedConn) Unwrap() driver.Conn {
+	_ = c.endReadOnly() // it fails only with its connection
+	return c.contextConn
+}
 
 func unwrapped(driverConn any) any {
 	if conn, isWatched := driverConn.(*watchedConn); isWatched {
@@ -110,10 +127,41 @@ func unwrapped(driverConn any) any {
 	return driverConn
 }
 
+// checkUse asks the guard about a statement of the pool. A transaction that has begun in Outside has no guard.
+func (c *watchedConn) checkUse(ctx context.Context, statement string, begins bool) error {
+	if c.isInTx {
+		if c.isInTx = !endsTx.MatchString(statement); !c.isInTx || c.isOutside {
+			return nil
+		}
+		return cmp.Or(PoolGuardOf(ctx), c.guard).Check(PoolUse{Statement: statement, IsOpaque: c.guard == nil})
+	}
+	c.guard, c.isOutside = PoolGuardOf(ctx), begins && shared.Lookup(ctx, PoolGuardKey{}) == true
+	err := cmp.Or(c.endReadOnly(), c.guard.Check(PoolUse{Statement: statement}))
+	c.isInTx = begins && err == nil
+	return err
+}
+
+// endReadOnly precedes the next use of the connection, because only then the rows of the last one are closed.
+func (c *watchedConn) endReadOnly() (err error) {
+	if c.isReadOnly && !c.isInTx {
+		ctx, cancel := WithSilenceLimit(context.Background())
+		defer cancel()
+		_, err = c.contextConn.ExecContext(ctx, "COMMIT", nil)
+		c.isReadOnly = err != nil
+	}
+	return err
+}
+
 func (c *watchedConn) see(ctx context.Context, statement string, named []driver.NamedValue) error {
 	owner := c.owner.Load()
 	if owner == nil {
-		return tellPoolUser(ctx, PoolUse{c.pool, statement})
+		wasInTx := c.isInTx
+		err := c.checkUse(ctx, statement, beginsTx.MatchString(statement))
+		if err == nil && !wasInTx && c.guard.ForbidsWrites() {
+			_, err = c.contextConn.ExecContext(ctx, BeginReadOnly, nil)
+			c.isReadOnly = true
+		}
+		return err
 	}
 	if err := c.barrier.Load().check(); err != nil {
 		return err
@@ -173,12 +221,14 @@ func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (dr
 		return kept, nil
 	}
 	if c.owner.Load() == nil {
-		if err := tellPoolUser(ctx, PoolUse{c.pool, "BEGIN"}); err != nil {
+		if err := c.checkUse(ctx, "", true); err != nil {
 			return nil, err
 		}
+		options.ReadOnly = options.ReadOnly || c.guard.ForbidsWrites()
 	}
 	tx, err := c.contextConn.BeginTx(ctx, options)
 	if err != nil {
+		c.isInTx = false
 		return nil, err
 	}
 	return keepableTx{tx, c}, nil
@@ -190,10 +240,13 @@ type keepableTx struct {
 	conn *watchedConn
 }
 
-func (t keepableTx) Commit() error { return t.conn.barrier.Load().commit(t.Tx.Commit, t.Tx.Rollback) }
+func (t keepableTx) Commit() error {
+	t.conn.isInTx = false
+	return t.conn.barrier.Load().commit(t.Tx.Commit, t.Tx.Rollback)
+}
 
 func (t keepableTx) Rollback() error {
-	if t.conn.keepsTx.Load() {
+	if t.conn.isInTx = false; t.conn.keepsTx.Load() {
 		t.conn.kept = t
 		return nil
 	}
@@ -224,9 +277,11 @@ func (c *watchedConn) ResetSession(ctx context.Context) error {
 	return nil
 }
 
+// IsValid is called when the connection returns to its pool.
 func (c *watchedConn) IsValid() bool {
+	c.guard, c.isInTx = nil, false
 	validator, canTell := c.contextConn.(driver.Validator)
-	return c.kept == nil && (!canTell || validator.IsValid())
+	return c.endReadOnly() == nil && c.kept == nil && (!canTell || validator.IsValid())
 }
 
 func (c *watchedConn) CheckNamedValue(value *driver.NamedValue) error {

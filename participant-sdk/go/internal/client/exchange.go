@@ -72,6 +72,7 @@ func (c *Nodes) tryToReturn() {
 // failure says what a request without a sufficient answer has done.
 type failure struct {
 	XID, Reason string
+	Code        string // of the problem that has ended the requests
 	Kind        error
 	IsRejected  bool // the request is at fault, and not an outage
 }
@@ -223,6 +224,6 @@ func (e *Exchange) classify(response shared.HTTPResponse, found *Document) verdi
 	if found.Retryable || response.Accepted() { // a 200 without a state is the page of a proxy
 		return tryNextNode
 	}
-	e.Failure.IsRejected = !found.IsOutage()
+	e.Failure.IsRejected, e.Failure.Code = !found.IsOutage(), found.Code
 	return stopRequests
 }

@@ -1,11 +1,9 @@
 package client
 
 import (
-	"log/slog"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -18,11 +16,6 @@ const ReservedXID = "an xid that ends like .2 is reserved for a run after a conf
 
 // RunNumber ends the xid of a run that follows a conflict.
 var RunNumber = regexp.MustCompile(`\.([2-9]|[1-9][0-9]{1,8})$`)
-
-var WarnUnreserved = sync.OnceFunc(func() {
-	slog.Warn("concordat: conflict retries take the xids XID.2, XID.3 and so on, which other transactions must not have: " +
-		"set ReserveRetryXIDs on each client")
-})
 
 // IsReasonForgotten is true if the group remembers only that a participant has refused.
 func (d *Document) IsReasonForgotten() bool {

@@ -17,8 +17,6 @@ const (
 	maxKeyBytes     = 4096
 	maxTypeBytes    = 255
 	maxHeadersBytes = 8192
-	relayBytes      = 1_000_000 // a default relay sends no larger record
-	envelopeBytes   = 500       // what the relay and Kafka add to a record
 )
 
 var (
@@ -33,34 +31,29 @@ type Event struct {
 	Payload              []byte // nil for a tombstone
 }
 
-// Check returns an error if the relay cannot send the event. Flaws are what version 0.5.0 has let pass.
-func (e Event) Check(maxPayloadBytes int) (flaws []string, err error) {
+// Check returns an error if the relay cannot send the event as it is.
+func (e Event) Check(maxPayloadBytes int) error {
 	switch {
 	case e.Topic == "":
-		return nil, errors.New("concordat: the event has no topic")
+		return errors.New("concordat: the event has no topic")
 	case !validTopic.MatchString(e.Topic):
-		return nil, errors.New("concordat: the topic is invalid: use up to 249 letters, digits, '.', '_' and '-'")
+		return errors.New("concordat: the topic is invalid: use up to 249 letters, digits, '.', '_' and '-'")
 	case len(e.Key) > maxKeyBytes || len(e.Type) > maxTypeBytes:
-		return nil, fmt.Errorf("concordat: the key of an event may have %d bytes, and its type %d",
-			maxKeyBytes, maxTypeBytes)
+		return fmt.Errorf("concordat: the key of an event may have %d bytes, and its type %d", maxKeyBytes, maxTypeBytes)
 	case e.ID != "" && !validID.MatchString(e.ID):
-		return nil, errors.New("concordat: the ID of an event must be a UUID")
+		return errors.New("concordat: the ID of an event must be a UUID")
 	case len(e.Payload) > maxPayloadBytes:
-		flaws = append(flaws, fmt.Sprintf("the payload of an event may have %d bytes: "+
-			"if the relay takes more, raise MaxPayloadBytes", maxPayloadBytes))
-		if len(e.Payload)+len(e.Key)+len(e.Type)+len(e.headersJSON())+envelopeBytes > relayBytes {
-			return nil, errors.New("concordat: " + flaws[0])
-		}
-	}
-	if len(e.headersJSON())+2*len(e.Headers)-1 > maxHeadersBytes { // the database adds spaces
-		flaws = append(flaws, fmt.Sprintf("the headers of an event may have %d bytes as JSON", maxHeadersBytes))
+		return fmt.Errorf("concordat: the payload of an event may have %d bytes: "+
+			"if the relay takes more, raise MaxPayloadBytes", maxPayloadBytes)
+	case len(e.headersJSON())+2*len(e.Headers)-1 > maxHeadersBytes: // the database adds spaces
+		return fmt.Errorf("concordat: the headers of an event may have %d bytes as JSON", maxHeadersBytes)
 	}
 	for _, name := range []string{"id", "ce_id", "outbox-created-at"} {
 		if _, isSet := e.Headers[name]; isSet {
-			flaws = append(flaws, "the relay drops the header "+name+": set Event.ID to identify an event")
+			return errors.New("concordat: the relay drops the header " + name + ": set Event.ID to identify an event")
 		}
 	}
-	return flaws, nil
+	return nil
 }
 
 // Values returns the parameters of the INSERT: id, topic, key, type, headers and payload.

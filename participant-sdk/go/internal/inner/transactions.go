@@ -19,17 +19,18 @@ const turnTimeout = 5 * time.Second
 
 var (
 	overlap = &shared.Doubt{Kind: "overlap", Text: "a transaction has begun while another one of the request was " +
-		"open, so both share one: give the inner one the context of the outer one, or let that end first"}
+		"open: give the inner one the context of the outer one, or let that end first"}
 	oldSnapshot = &shared.Doubt{Kind: "old-snapshot", Text: "a transaction reads the snapshot of an earlier one: " +
-		"use one transaction or READ COMMITTED, or declare the endpoint's Isolation"}
-	earlyUnlock = &shared.Doubt{Kind: "early-unlock", Text: "a session lock of the database ends before the " +
-		"request's writes commit: lock the rows with FOR UPDATE"}
+		"use one transaction or READ COMMITTED, or declare the endpoint's isolation in Endpoints.Isolation"}
+	EarlyUnlock = &shared.Doubt{Kind: "early-unlock", Text: "a session lock of the database ends before the request's " +
+		"writes commit: use pg_advisory_xact_lock in WithTx, or on MySQL lock the rows and drop GET_LOCK"}
 	unclearSetting = &shared.Doubt{Kind: "unclear-setting", Text: "a setting of an earlier transaction may outlive " +
-		"its commit: open the pool with concordat.Driver, do not call tx.Conn, give set_config a plain name, and " +
+		"its commit: use concordat.SQL, Pgx or GORM, do not call tx.Conn, give set_config a plain name, and " +
 		"set each name either locally or for the session"}
 
 	// Work that only notifies takes no step, so its rollback would lose the notification.
 	errNotifies = errors.New("PostgreSQL cannot prepare a notification: publish an event, or notify in AfterCommit")
+	errClosed   = errors.New("concordat: the work of this transaction has ended")
 
 	// StrongerLevel is the doubt about a level that comes too late.
 	StrongerLevel = &shared.Doubt{Kind: "stronger-level", Text: "a transaction asks for a stronger isolation level " +
@@ -43,10 +44,10 @@ type Session interface {
 	// Restart really commits a transaction that has not written, and joins again.
 	Restart(ctx context.Context, level sql.IsolationLevel) error
 	// Begin precedes an inner transaction. Observe precedes each of its statements, unless the handle is blind.
-	Begin(ctx context.Context, isBlind bool) error
+	Begin(ctx context.Context) error
 	Observe(ctx context.Context, statement Statement, peek adapters.PeekFunc) error
 	// Commit does what a COMMIT does, except that it keeps the transaction open.
-	Commit(ctx context.Context, isStrict bool) (hasUnclearSetting bool, err error)
+	Commit(ctx context.Context) (hasUnclearSetting bool, err error)
 	HasWritten(ctx context.Context) (bool, error)
 	// Send runs a statement of the library between those of the handle.
 	Send(ctx context.Context, statement string) error
@@ -80,11 +81,11 @@ func LevelOf(name string) sql.IsolationLevel {
 
 // Transactions are those of one part. Any goroutine may use them.
 type Transactions struct {
-	session                    Session
-	usual                      sql.IsolationLevel // of the connection
-	isMySQL, isBlind, isStrict bool
-	doubt                      func(*shared.Doubt) error // fails the part if it returns an error
-	turn                       chan struct{}
+	session          Session
+	usual            sql.IsolationLevel // of the connection
+	isMySQL, isBlind bool
+	doubt            func(*shared.Doubt) error // fails the part
+	turn             chan struct{}
 
 	steps   sync.Mutex // orders the library's own statements, and guards all fields up to the next mutex
 	level   sql.IsolationLevel
@@ -113,12 +114,12 @@ type observations struct {
 	doubtsUnlock bool
 }
 
-// New takes a session that has just joined. A blind handle does not show its statements.
-func New(session Session, isBlind, isStrict bool, doubt func(*shared.Doubt) error) *Transactions {
+// New takes a session that has just joined. A blind handle does not show its statements, and is on PostgreSQL.
+func New(session Session, isBlind bool, doubt func(*shared.Doubt) error) *Transactions {
 	opening := session.Opening()
 	usual := LevelOf(opening.Level)
 	return &Transactions{
-		session: session, usual: usual, level: usual, isMySQL: opening.IsMySQL, isBlind: isBlind, isStrict: isStrict,
+		session: session, usual: usual, level: usual, isMySQL: opening.IsMySQL, isBlind: isBlind,
 		doubt: doubt, turn: make(chan struct{}, 1),
 	}
 }
@@ -126,7 +127,7 @@ func New(session Session, isBlind, isStrict bool, doubt func(*shared.Doubt) erro
 // Next returns the transactions of a further request, after Close. The first of them commits the last one of t.
 func (t *Transactions) Next(doubt func(*shared.Doubt) error) *Transactions {
 	t.session.NextRequest()
-	next := New(t.session, t.isBlind, true, doubt)
+	next := New(t.session, t.isBlind, doubt)
 	next.level, next.isUsed, next.isHeld, next.writers = t.Level(), true, true, 1
 	t.observe(func(seen *observations) { next.seen.hasRead, next.isStale = seen.hasRead, seen.hasRead || !t.isMySQL })
 	return next
@@ -160,11 +161,10 @@ func (t *Transactions) Level() sql.IsolationLevel {
 
 // Run runs the work as a transaction of the application. The context must not end.
 func (t *Transactions) Run(ctx context.Context, level sql.IsolationLevel, work func() error) error {
-	if t.takeTurn() {
-		defer func() { <-t.turn }()
-	} else if err := t.doubt(overlap); err != nil {
-		return err
+	if !t.takeTurn() {
+		return t.doubt(overlap)
 	}
+	defer func() { <-t.turn }()
 	if err := t.begin(ctx, level); err != nil {
 		return err
 	}
@@ -202,15 +202,13 @@ func (t *Transactions) begin(ctx context.Context, asked sql.IsolationLevel) erro
 	t.steps.Lock()
 	defer t.steps.Unlock()
 	level := cmp.Or(asked, t.usual)
-	if t.open == 0 {
-		if err := t.beginAlone(ctx, level); err != nil {
-			return err
-		}
+	if t.open > 0 { // only after Close
+		return errClosed
 	}
-	if level > t.level {
-		if err := t.doubt(StrongerLevel); err != nil {
-			return err
-		}
+	if err := t.beginAlone(ctx, level); err != nil {
+		return err
+	} else if level > t.level {
+		return t.doubt(StrongerLevel)
 	}
 	t.open++
 	return nil
@@ -228,7 +226,7 @@ func (t *Transactions) beginAlone(ctx context.Context, level sql.IsolationLevel)
 		err = t.commit(ctx)
 	}
 	if err == nil {
-		err = t.session.Begin(ctx, t.isBlind)
+		err = t.session.Begin(ctx)
 	}
 	if err != nil {
 		return err
@@ -241,7 +239,7 @@ func (t *Transactions) beginAlone(ctx context.Context, level sql.IsolationLevel)
 		seen.doubtsLock = !t.isMySQL && !t.isUsed && !t.isWhole && t.level > sql.LevelReadCommitted
 	})
 	t.isUsed = true
-	if isOld && (t.isBlind || !t.isMySQL) {
+	if isOld && !t.isMySQL {
 		return t.doubt(oldSnapshot)
 	}
 	return nil
@@ -258,8 +256,8 @@ func (t *Transactions) renew(ctx context.Context, level sql.IsolationLevel) erro
 }
 
 func (t *Transactions) commit(ctx context.Context) error {
-	isUnclear, err := t.session.Commit(ctx, t.isStrict)
-	if err == nil && (isUnclear || t.isBlind && !t.isMySQL) {
+	isUnclear, err := t.session.Commit(ctx)
+	if err == nil && (isUnclear || t.isBlind) {
 		return t.doubt(unclearSetting)
 	}
 	return err
@@ -322,12 +320,6 @@ func (t *Transactions) Writers(ctx context.Context) (int, error) {
 	if t.open > 0 || !t.hasEnd {
 		return t.writers, nil
 	}
-	if t.isLent && !t.isStrict { // the application may have rows open, and a question would then fail the part
-		t.observe(func(seen *observations) { t.hasEnd = seen.isDirty || t.writers > 0 })
-		if !t.hasEnd {
-			return 0, nil
-		}
-	}
 	t.observe(func(seen *observations) { seen.isOn = false })
 	defer t.observe(func(seen *observations) { seen.isOn = t.isLent })
 	err := t.settle(ctx)
@@ -360,12 +352,12 @@ func (t *Transactions) Watch(ctx context.Context, text string, values []any, pee
 	err := t.session.Observe(ctx, statement, peek)
 	switch {
 	case statement.Unlocks && seen.doubtsUnlock:
-		err = cmp.Or(t.doubt(earlyUnlock), err)
+		err = cmp.Or(t.doubt(EarlyUnlock), err)
 	case statement.LocksTable && seen.doubtsLock, t.isMySQL && statement.readsSnapshot() && seen.doubtsRead:
 		seen.doubtsRead = false
 		err = cmp.Or(t.doubt(oldSnapshot), err)
 	}
-	if statement.Notifies && t.isStrict {
+	if statement.Notifies {
 		err = cmp.Or(err, errNotifies)
 	}
 	seen.isDirty = seen.isDirty || statement.Effect >= Locks

@@ -45,14 +45,15 @@ func newForwarder(serviceURL string, settings *tls.Config) *http.Transport {
 	}
 }
 
-// Wrap only forwards. It leaves faults in the headers to the Middleware. It calls beforeJoin when a request that
+// Wrap only forwards. It leaves faults in the headers to the Middleware. It calls judge when a request that
 // continues an open part uses the pool outside the Middleware.
-func (r *Replica) Wrap(next http.Handler, beforeJoin adapters.PoolUser) http.Handler {
+func (r *Replica) Wrap(next http.Handler, judge func(adapters.PoolUse) error) http.Handler {
 	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		tickets, _ := ticketsOf(request.Header)
 		if own, owner, _ := r.route(request, tickets); own != nil {
-			ctx := context.WithValue(WithScope(request.Context(), beforeJoining{}), adapters.PoolUserKey{}, beforeJoin)
-			serveWithContext(ctx, next, response, request)
+			hasEnded := func() bool { return request.Context().Err() != nil }
+			guard := &adapters.PoolGuard{Judge: judge, HasEnded: hasEnded, IsMiddleware: true}
+			serveWithContext(context.WithValue(request.Context(), adapters.PoolGuardKey{}, guard), next, response, request)
 		} else if owner == "" {
 			next.ServeHTTP(response, request)
 		} else if request.ContentLength > 0 && checkBody(request) != nil {

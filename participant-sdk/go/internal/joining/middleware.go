@@ -80,7 +80,7 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 		case len(xids) == 0 && endpoint.isRequired:
 			writeProblem(response, errNoHeader)
 		case len(xids) == 0 && isListed:
-			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{IsListed: true})
+			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{})
 			serveWithContext(ctx, next, response, request)
 		case len(xids) == 0:
 			ctx := context.WithValue(request.Context(), scopeContextKey{}, &ordinaryRequest{})

@@ -46,7 +46,7 @@ type Part struct {
 	XID, Endpoint, Access string
 	Callers               []string
 	Blocks                Blocks
-	HasCalled             atomic.Bool
+	HasCalled             atomic.Bool        // the work has called a service, or used a watched pool or Outside
 	HasUnavailableCallee  atomic.Bool        // a call has got 503
 	IsRedirect            bool               // the handler has answered with 3xx
 	WorkErr               error              // what the application's own function has returned
@@ -146,12 +146,9 @@ func (p *Part) Enter(inner *Part, replica *Replica) (err error) {
 	return err
 }
 
-// Doubt raises a doubt. If it returns an error, the part fails. A further request is always strict.
+// Doubt raises a doubt, which fails the part.
 func (p *Part) Doubt(doubt *shared.Doubt) error {
 	err := p.Doubts.Raise(doubt)
-	if p.Ticket != nil {
-		err = doubt
-	}
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.doubt = cmp.Or(p.doubt, err)
@@ -209,21 +206,15 @@ func (p *Part) Chain() []string {
 	return append(slices.Clip(p.Callers), p.Nodes.Name)
 }
 
-// The scope of a context is a *part, an *ordinaryRequest, beforeJoining, outside, or absent.
+// The scope of a context is a *part, an *ordinaryRequest, outside, or absent.
 type (
 	scopeContextKey struct{}
 	Outside         struct{}
-	beforeJoining   struct{}
 )
 
-// IsBeforeJoining is true in middleware that runs before a request continues its open part.
-func IsBeforeJoining(ctx context.Context) bool {
-	return shared.Lookup(ctx, scopeContextKey{}) == beforeJoining{}
-}
-
-// WithScope also hides the local transaction and the pool's user of the scope before.
+// WithScope also hides the local transaction and the pool's guard of the scope before.
 func WithScope(ctx context.Context, scope any) context.Context {
-	ctx = context.WithValue(context.WithValue(ctx, LocalWorkContextKey{}, Outside{}), adapters.PoolUserKey{}, Outside{})
+	ctx = context.WithValue(adapters.Unguarded(ctx), LocalWorkContextKey{}, Outside{})
 	return context.WithValue(ctx, scopeContextKey{}, scope)
 }
 
@@ -233,10 +224,7 @@ func PartOf(ctx context.Context) *Part {
 }
 
 // ordinaryRequest is a request that belongs to no transaction.
-type ordinaryRequest struct {
-	Transactions atomic.Int32
-	IsListed     bool
-}
+type ordinaryRequest struct{ Transactions atomic.Int32 }
 
 func OrdinaryOf(ctx context.Context) *ordinaryRequest {
 	found, _ := shared.Lookup(ctx, scopeContextKey{}).(*ordinaryRequest)

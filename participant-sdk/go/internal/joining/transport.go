@@ -36,8 +36,8 @@ func (p *Part) Call(base http.RoundTripper, request *http.Request) (response *ht
 	if !onlyReads {
 		p.HasCalled.Store(true)
 		failure = p.Blocks.Run(name, attempt)
-	} else if failure = p.read(name, attempt); failure == nil && !isSent {
-		return base.RoundTrip(request) // another server must not see the transaction
+	} else {
+		failure = p.read(name, attempt)
 	}
 	if !isSent {
 		return nil, Unsent(request, failure)

@@ -72,7 +72,7 @@ func (d *Decisions) KeepIdle(connections int) {
 
 // withConn repeats the function if its connection is lost, because the server may have closed all idle ones.
 func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, adapters.DecisionTimeout)
+	ctx, cancel := context.WithTimeout(adapters.Unguarded(ctx), adapters.DecisionTimeout)
 	defer cancel()
 	patient, stop := adapters.WithCancelDelay(ctx)
 	defer stop()

@@ -61,13 +61,7 @@ func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
 	return s.tx.SendTogether(ctx, append(ending, s.opened.Begin...))
 }
 
-// Begin assumes locks behind a blind handle.
-func (s *session) Begin(ctx context.Context, isBlind bool) error {
-	if !isBlind {
-		return nil
-	}
-	return s.Observe(ctx, inner.Statement{Effect: inner.Locks}, s.tx.Peek)
-}
+func (s *session) Begin(context.Context) error { return nil }
 
 func (s *session) Observe(ctx context.Context, statement inner.Statement, peek adapters.PeekFunc) error {
 	if s.shown = max(s.shown, statement.Effect); s.shown == inner.Writes || s.writes != nil {
@@ -88,7 +82,7 @@ func countWrites(ctx context.Context, peek adapters.PeekFunc) (sum int, err erro
 }
 
 // Commit has nothing to do, because MySQL has neither local settings nor deferred constraints.
-func (s *session) Commit(context.Context, bool) (bool, error) { return false, nil }
+func (s *session) Commit(context.Context) (bool, error) { return false, nil }
 
 func (s *session) HasWritten(ctx context.Context) (bool, error) {
 	if s.shown != inner.Writes && s.writes != nil {

@@ -113,7 +113,7 @@ func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
 	return s.tx.Between(ctx, nil, s.opened.Commit+"; BEGIN ISOLATION LEVEL "+level.String()+"; "+s.opened.Rejoin)
 }
 
-func (s *session) Begin(ctx context.Context, _ bool) (err error) {
+func (s *session) Begin(ctx context.Context) (err error) {
 	s.request, s.scope = s.since(s.request), newScope()
 	if s.catalog, err = s.db.readCatalog(ctx); err != nil {
 		return err
@@ -166,9 +166,11 @@ func remember(ctx context.Context, values map[string]string, names []string, pee
 	return json.Unmarshal([]byte(text), &values)
 }
 
-func (s *session) Commit(ctx context.Context, isStrict bool) (hasUnclearSetting bool, err error) {
-	if err := s.runDeferred(ctx, isStrict); err != nil {
-		return false, err
+func (s *session) Commit(ctx context.Context) (hasUnclearSetting bool, err error) {
+	if s.catalog.Defer != "" {
+		if err := s.tx.Between(ctx, nil, runDeferred); err != nil {
+			return false, err
+		}
 	}
 	differing, err := countChanged(ctx, s.tx.Between, compareSettings, s.unclear)
 	if err == nil {
@@ -180,19 +182,6 @@ func (s *session) Commit(ctx context.Context, isStrict bool) (hasUnclearSetting 
 		}
 	}
 	return differing > 0 || s.hasHidden, err
-}
-
-// runDeferred leaves a violation to the prepare, unless the service is strict.
-func (s *session) runDeferred(ctx context.Context, isStrict bool) error {
-	switch {
-	case s.catalog.Defer == "":
-		return nil
-	case isStrict:
-		return s.tx.Between(ctx, nil, runDeferred)
-	case s.tx.Between(ctx, nil, "SAVEPOINT concordat_check; "+runDeferred+"; RELEASE concordat_check") == nil:
-		return nil
-	}
-	return s.tx.Between(ctx, nil, "ROLLBACK TO concordat_check; RELEASE concordat_check")
 }
 
 // countChanged lists the user and the role first, because they decide which settings may change.

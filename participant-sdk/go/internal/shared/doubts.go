@@ -26,31 +26,22 @@ func (d *Doubt) Error() string { return d.Kind + ": " + d.Text }
 
 // Doubts counts doubts, and logs each once for its place in the application's code.
 type Doubts struct {
-	IsStrict bool
-	Log      *slog.Logger
-	Count    func(kind string) // may be nil
+	Log   *slog.Logger
+	Count func(kind string) // may be nil
 
 	mutex  sync.Mutex
 	logged map[string]bool
 }
 
-// Raise returns the doubt if it is an error, and otherwise nil.
+// Raise counts and logs the doubt, and returns it.
 func (d *Doubts) Raise(doubt *Doubt) error {
-	d.Report(doubt)
-	if d.IsStrict {
-		return doubt
-	}
-	return nil
-}
-
-// Report counts and logs a doubt that is no error even in strict mode.
-func (d *Doubts) Report(doubt *Doubt) {
 	if d.Count != nil {
 		d.Count(doubt.Kind)
 	}
 	if place := placeInApplication(); d.isNew(doubt.Kind + place) {
 		d.Log.Warn("concordat: "+doubt.Error(), "place", place)
 	}
+	return doubt
 }
 
 func (d *Doubts) isNew(key string) bool {

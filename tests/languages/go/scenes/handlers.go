@@ -86,7 +86,7 @@ func (h *handlerRun[Tx]) one(ctx context.Context, a action) (value any, err erro
 		})
 	case "task":
 		h.detached.Go(func() { h.task(context.WithoutCancel(ctx), a[1].(string), a[2].(string)) })
-	case "save":
+	case "save", "insert":
 		err = h.block(ctx, nil, func(ctx context.Context) error { return h.insert(ctx, *h.tx, a[1].(string)) })
 	case "try":
 		_, _ = h.all(ctx, a.from(1))

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
@@ -116,12 +117,21 @@ func (s *service[Tx]) evaluate(ctx context.Context, tx Tx, a action) (value any,
 	switch a[0] {
 	case "call":
 		return s.callEndpoint(ctx, a[1].(string), a[2].(string), a[3])
+	case "block", "bypass", "write":
+		return (&handlerRun[Tx]{service: s, tx: &tx}).one(ctx, a)
 	case "echo":
 		return a[1], nil
 	case "answer":
 		return nil, nil
 	case "no-context":
-		return s.evaluate(context.Background(), tx, a[1].([]any))
+		var running sync.WaitGroup
+		running.Go(func() { value, err = s.evaluate(context.Background(), tx, a[1].([]any)) })
+		running.Wait()
+		return value, err
+	case "submit":
+		branch := concordat.Branch{Participant: "peer", Payload: struct{}{}}
+		_, err = s.client.Submit(ctx, a[1].(string), concordat.Submission{Branches: []concordat.Branch{branch}})
+		return "committed", err
 	case "outside":
 		return s.evaluate(concordat.Outside(ctx), tx, a[1].([]any))
 	case "transaction":

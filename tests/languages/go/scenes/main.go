@@ -33,7 +33,6 @@ type settings struct {
 	Database, Participant string
 	Coordinators          []string
 	Groups                groupList
-	Strict                bool
 	SecretFile            string `json:"secret_file"`
 	InstanceURL           string `json:"instance_url"`
 	TokenFile             string `json:"token_file"`
@@ -175,7 +174,7 @@ func (i *Item) AfterCreate(*gorm.DB) error {
 }
 
 func openGORM(dialect gorm.Dialector, prepareStmt bool) library[*gorm.DB] {
-	db := must(gorm.Open(dialect, &gorm.Config{PrepareStmt: prepareStmt, Logger: logger.Discard}))
+	db := concordat.WatchGORM(must(gorm.Open(dialect, &gorm.Config{PrepareStmt: prepareStmt, Logger: logger.Discard})))
 	must(db.DB()).SetMaxOpenConns(poolSize)
 	exec := func(_ context.Context, tx *gorm.DB, statement string, values ...any) error {
 		return tx.Exec(statement, values...).Error
@@ -205,7 +204,7 @@ func serveStore(name string, store settings) error {
 	case "pgx":
 		return serve(openPgx(store.Database), store, withChi)
 	case "gorm", "gorm-prepared":
-		dialect := postgres.New(postgres.Config{DriverName: concordat.Driver("pgx"), DSN: store.Database})
+		dialect := postgres.Open(store.Database)
 		return serve(openGORM(dialect, name == "gorm-prepared"), store, withEcho)
 	case "sql-mysql", "sql-mariadb":
 		return serve(openMySQL(store), store, withServeMux)

@@ -36,15 +36,15 @@ type script struct {
 func serve[Tx any](library library[Tx], settings settings, framework framework) error {
 	s := &service[Tx]{library: library, insertNote: settings.bind("INSERT INTO note VALUES ($1)")}
 	options := concordat.Options{Grace: 300 * time.Millisecond, PoolTimeout: 8 * time.Second, StopTimeout: time.Minute}
-	options.MaxPrepares, options.Batches, options.Strict = places, true, settings.Strict
+	options.MaxPrepares, options.Batches = places, true
 	options.MaxQueued = 64
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	options.SecretFile, options.TokenFile = settings.SecretFile, settings.TokenFile
 	options.InstanceURL = settings.InstanceURL
-	ofClient := concordat.ClientOptions{Strict: settings.Strict, TokenFile: settings.TokenFile}
+	ofClient := concordat.ClientOptions{TokenFile: settings.TokenFile}
 	s.client = concordat.NewClient(options.Coordinators, ofClient)
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
-	s.http = &http.Client{Transport: &concordat.Transport{Strict: settings.Strict}, Timeout: 30 * time.Second}
+	s.http = &http.Client{Transport: &concordat.Transport{}, Timeout: 30 * time.Second}
 	if settings.Groups != nil {
 		options.Groups, options.Coordinators = settings.Groups.groups(), ""
 		options.URL = fmt.Sprintf("http://127.0.0.1:%d", settings.Port)
