@@ -6,6 +6,8 @@
 
 #include <concordat/mysql.hpp>
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 namespace concordat {
@@ -13,11 +15,15 @@ namespace {
 
 constexpr const char* begin_read_only = "START TRANSACTION READ ONLY";
 
+std::unexpected<MysqlError> bypass() {
+    return std::unexpected(MysqlError{0, wire::raise_bypass("MysqlDatabase")});
+}
+
 std::unexpected<MysqlError> error_of(const mysql::SqlError& error, bool may_write) {
     constexpr unsigned write_in_read_only_transaction = 1792;
-    return std::unexpected(!may_write && error.code == write_in_read_only_transaction
-                               ? MysqlError{0, wire::raise_bypass("MysqlDatabase")}
-                               : mysql::public_error(error));
+    return !may_write && error.code == write_in_read_only_transaction
+               ? bypass()
+               : std::unexpected(mysql::public_error(error));
 }
 
 } // namespace
@@ -42,6 +48,12 @@ std::expected<MysqlResult, MysqlError> MysqlDatabase::run(const MysqlStatement& 
     }
     const mysql::Query query{.sql = std::move(text->sql), .is_call = text->verb == "CALL"};
     const bool may_write = !client::works_for_a_branch();
+    // DDL would end the read-only transaction, and then run.
+    constexpr std::array reading{"SELECT", "WITH", "TABLE",   "VALUES",  "DO",
+                                 "CALL",   "SHOW", "EXPLAIN", "DESCRIBE"};
+    if (!may_write && std::ranges::find(reading, text->verb) == reading.end()) {
+        return bypass();
+    }
     auto answers = impl_->ask(may_write ? mysql::Queries{query}
                                         : mysql::Queries{{begin_read_only}, query, {"COMMIT"}});
     if (!answers) {
