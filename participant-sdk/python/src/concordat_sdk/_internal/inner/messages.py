@@ -16,7 +16,10 @@ HIGH_LEVEL = (
     "configure READ COMMITTED, or declare the endpoint's `isolation`"
 )
 INTERRUPTED = "a statement of the work was interrupted: wait for each statement"
-NESTED = "this statement runs inside another transaction that has written or locked: commit that one first"
+NESTED = (
+    "this statement runs inside another transaction that has written or locked: "
+    "use that one, commit it first, or put the statement into concordat_sdk.outside()"
+)
 OLD_SNAPSHOT = (
     f"at {{}} this transaction would read the snapshot of an earlier one: configure READ COMMITTED, or {ONE_LEVEL}"
 )
