@@ -8,6 +8,7 @@ from contextlib import closing
 import matrix
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
 from kafka import KafkaBroker
 from language import Language
 from postgres import UNSYNCED, PostgresCluster
@@ -21,10 +22,12 @@ PATIENCE = 300
 class Shop:
     """Runs tests/languages/java/src/listeners."""
 
-    def __init__(self, java, cluster, broker, log, is_strict):
-        self.cluster, self.log, self.is_strict = cluster, log, is_strict
+    def __init__(self, java, cluster, broker, log):
+        self.cluster, self.log = cluster, log
         self.bootstrap = broker.bootstrap
         self.producer = Producer({"bootstrap.servers": broker.bootstrap})
+        admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+        admin.create_topics([NewTopic("split", 2)])["split"].result(PATIENCE)
         cluster.create_database("shop")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
         self.sql("CREATE TABLE effect (consumer text, topic text, value text)")
@@ -35,7 +38,6 @@ class Shop:
             "UNREADABLE=odd",
             *java.command("consumer")[:-1],
             "listeners.Listeners",
-            f"--concordat.strict={is_strict}",
             f"--KAFKA_BROKERS={broker.bootstrap}",
             f"--spring.datasource.url=jdbc:postgresql://127.0.0.1:{cluster.port}/shop?user={cluster.user}",
         ]
@@ -44,8 +46,10 @@ class Shop:
     def sql(self, text):
         return self.cluster.execute("shop", text)
 
-    def send(self, topic, value, age=0, **headers):
-        self.producer.produce(topic, value, headers=headers, timestamp=int((time.time() - age) * 1000))
+    def send(self, topic, value, age=0, partition=0, **headers):
+        self.producer.produce(
+            topic, value, partition=partition, headers=headers, timestamp=int((time.time() - age) * 1000)
+        )
         self.producer.flush(PATIENCE)
 
     def wait(self, condition, what):
@@ -92,7 +96,7 @@ def shop(request, tmp_path_factory):
     properties = {"num.partitions": "1", "auto.create.topics.enable": "true"}
     properties |= {f"transaction.state.log.{name}": "1" for name in ("replication.factor", "min.isr", "num.partitions")}
     with PostgresCluster(settings=UNSYNCED) as cluster, KafkaBroker(properties) as broker:
-        made = Shop(java, cluster, broker, tmp_path_factory.mktemp("listeners") / "log", request.param == "current")
+        made = Shop(java, cluster, broker, tmp_path_factory.mktemp("listeners") / "log")
         try:
             made.program.start()
             yield made
@@ -101,7 +105,7 @@ def shop(request, tmp_path_factory):
             made.producer = None
 
 
-def test_a_listener_waits_for_the_database_and_parks_poison_only_without_strict(shop):
+def test_a_listener_waits_for_the_database_and_blocks_at_poison(shop):
     def have_tried(count):
         return all(shop.printed(f"attempt of {name}") >= count for name in LISTENERS)
 
@@ -113,22 +117,46 @@ def test_a_listener_waits_for_the_database_and_parks_poison_only_without_strict(
 
     earlier = max(shop.printed(f"attempt of {name}") for name in LISTENERS)
     shop.send("order", "poison")
-    if shop.is_strict:
-        shop.send("order", "second")
-        shop.wait(lambda: have_tried(earlier + SPRINGS_ATTEMPTS + 1), "all listeners repeat the poison")
-        assert (shop.blocked(), shop.applied("second")) == (dict.fromkeys(LISTENERS, 1), 0)
-        assert "plain on order[0] has been blocked at offset 1" in shop.inbox("status")
-        assert shop.sql("SELECT concordat_inbox_health(NULL)::json ->> 'blocked_seconds'") != [("0",)]
-        for name in LISTENERS[:3]:
-            shop.inbox("discard", f"--consumer={name}", "--topic=order", "--partition=0", "--offset=1")
-        shop.wait(lambda: shop.applied("second") == 3, "three listeners skip the discarded record")
-        shop.sql("ALTER TABLE effect DROP CONSTRAINT sound")
-        shop.wait(lambda: shop.applied("poison") == 1, "the fourth applies it after the repair")
-    else:
-        shop.wait(lambda: shop.parked("poison") == LISTENERS, "the error handlers park it")
-        shop.send("order", "second")
+    shop.send("order", "second")
+    shop.wait(lambda: have_tried(earlier + SPRINGS_ATTEMPTS + 1), "all listeners repeat the poison")
+    assert (shop.blocked(), shop.applied("second")) == (dict.fromkeys(LISTENERS, 1), 0)
+    assert "plain on order[0] has been blocked at offset 1" in shop.inbox("status")
+    assert shop.sql("SELECT concordat_inbox_health(NULL)::json ->> 'blocked_seconds'") != [("0",)]
+    for name in LISTENERS[:3]:
+        shop.inbox("discard", f"--consumer={name}", "--topic=order", "--partition=0", "--offset=1")
+    shop.wait(lambda: shop.applied("second") == 3, "three listeners skip the discarded record")
+    shop.sql("ALTER TABLE effect DROP CONSTRAINT sound")
+    shop.wait(lambda: shop.applied("poison") == 1, "the fourth applies it after the repair")
     shop.wait(lambda: not shop.blocked(), "the failures end")
     shop.wait(lambda: shop.applied("second") == len(LISTENERS), "all listeners go on")
+
+
+def test_a_failure_outside_once_blocks_only_its_partition_until_it_is_discarded(shop):
+    def status():
+        return shop.inbox("status")
+
+    shop.send("split", "odd", partition=0)
+    shop.wait(lambda: "split on split[0] has been blocked at offset 0" in status(), "the partition shows as blocked")
+    shop.send("split", "behind", partition=0)
+    shop.send("split", "beside", partition=1)
+    shop.wait(lambda: shop.applied("beside"), "the other partition goes on")
+    earlier = shop.printed("attempt of split")
+    shop.wait(lambda: shop.printed("attempt of split") > earlier + SPRINGS_ATTEMPTS, "the listener repeats the record")
+    assert (shop.applied("behind"), shop.parked("odd")) == (0, ())
+    shop.inbox("discard", "--consumer=split", "--topic=split", "--partition=0", "--offset=0")
+    shop.wait(lambda: shop.applied("behind") and not shop.blocked(), "the listener skips the discarded record")
+
+
+def test_a_listener_skips_the_records_of_an_aborted_kafka_transaction(shop):
+    producer = Producer({"bootstrap.servers": shop.bootstrap, "transactional.id": "aborting"})
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    producer.produce("split", "aborted", partition=1)
+    producer.flush(PATIENCE)
+    producer.abort_transaction(PATIENCE)
+    shop.send("split", "after", partition=1)
+    shop.wait(lambda: shop.applied("after"), "the listener passes the transaction")
+    assert shop.applied("aborted") == 0
 
 
 def test_a_record_from_the_second_retry_topic_is_not_applied_again(shop):
@@ -141,7 +169,15 @@ def test_a_record_from_the_second_retry_topic_is_not_applied_again(shop):
     assert shop.applied("paid") == len(shop.sql("SELECT 1 FROM effect WHERE topic = 'payment-retry-1'")) == 2
 
 
-def test_a_record_that_fails_outside_once_is_parked_and_applied_after_a_rewind(shop):
+def test_with_a_limit_a_record_is_parked_and_applied_after_a_rewind(shop):
+    shop.program.terminate(PATIENCE)
+    shop.program.command.append("--concordat.listener.max-attempts=3")
+    shop.program.start()
+    shop.sql("ALTER TABLE effect ADD CONSTRAINT clean CHECK (value <> 'dirty')")
+    earlier = [shop.printed(f"attempt of {name}") + 3 for name in LISTENERS]
+    shop.send("order", "dirty")
+    shop.wait(lambda: shop.parked("dirty") == LISTENERS, "the failures of once() count as attempts")
+    assert [shop.printed(f"attempt of {name}") for name in LISTENERS] == earlier
     shop.send("order", "odd")
     shop.wait(lambda: shop.parked("odd") == LISTENERS, "all listeners park the order")
     assert not shop.sql("SELECT 1 FROM concordat_inbox_parked WHERE position('in a listener: ' IN reason) <> 1")

@@ -20,8 +20,6 @@ final class Read {
             Map.of(
                     Trait.HIDES_SETTING,
                     "hides_setting",
-                    Trait.BUILDS_SETTING,
-                    "hides_setting",
                     Trait.UNLOCKS,
                     "unlocks",
                     Trait.NOTIFIES,

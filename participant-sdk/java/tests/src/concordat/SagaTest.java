@@ -117,14 +117,20 @@ class SagaTest {
     }
 
     @Test
-    void strictImpliesRequireOutside() {
-        Client strict = node.builder().strict(true).build();
-        strict.joining("shop")
-                .transaction(
-                        "checkout",
-                        none ->
-                                assertThatThrownBy(() -> strict.saga("inner", this::trip))
-                                        .hasMessageContaining("would stay"));
+    void theSwitchesCannotBeTurnedOff() {
+        Callees callees = Callees.of("stock");
+        assertThat(callees.strict(true).isStrict()).isTrue();
+        node.builder().requireOutside(true).build();
+        List<Runnable> settings =
+                List.of(
+                        () -> node.builder().strict(false),
+                        () -> node.builder().requireOutside(false),
+                        () -> callees.strict(false),
+                        () -> Participants.builder(null).strict(false));
+        for (Runnable setting : settings) {
+            assertThatThrownBy(setting::run)
+                    .hasMessageContainingAll("cannot be turned off", "runOutside");
+        }
     }
 
     @Test

@@ -40,7 +40,7 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     Client client() {
-        return builder().requireOutside(true).build();
+        return builder().build();
     }
 
     Client.Builder builder() {

@@ -55,8 +55,8 @@ class BreakerTest {
                 .target(new Target.HardCodedTarget<>(Account.class, "account", Peer.URL));
     }
 
-    private static String run(boolean isStrict, Supplier<String> call) {
-        Joining joining = Client.builder(Peer.URL).strict(isStrict).build().joining("shop");
+    private static String run(Supplier<String> call) {
+        Joining joining = Client.builder(Peer.URL).build().joining("shop");
         try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
             return joining.transaction("purchase", none -> call.get());
         }
@@ -64,16 +64,14 @@ class BreakerTest {
 
     @Test
     void theTransactionReachesTheThreadOfTheBreaker() {
-        assertThat(run(true, account(false)::debit)).matches("[0-9a-f]{32}");
+        assertThat(run(account(false)::debit)).matches("[0-9a-f]{32}");
     }
 
     @Test
     void aCallThatWasNotSentHasNoReceipt() {
-        assertThatThrownBy(() -> run(false, account(true)::debit))
+        assertThatThrownBy(() -> run(account(true)::debit))
                 .isInstanceOf(Aborted.class)
                 .hasMessageContaining("account.debit was not sent");
-        assertThatThrownBy(() -> run(true, account(true)::balance))
-                .hasMessageContaining("no-receipt:");
-        assertThat(run(false, account(true)::balance)).isEqualTo("fallback");
+        assertThatThrownBy(() -> run(account(true)::balance)).hasMessageContaining("no-receipt:");
     }
 }

@@ -287,37 +287,29 @@ class DatabasesTest {
                                     .hasMessageContaining("rolled back");
                             assertThat(money()).containsExactly(99, 98, 100);
 
-                            // On the same database, and in an outside block, REQUIRES_NEW commits
-                            // by itself.
+                            // On the same database, REQUIRES_NEW needs an outside block.
                             Runnable apart =
                                     () ->
                                             transact(
                                                     TransactionDefinition.PROPAGATION_REQUIRES_NEW,
                                                     this::debit);
+                            Runnable inArchive =
+                                    () ->
+                                            transact(
+                                                    TransactionDefinition.PROPAGATION_REQUIRED,
+                                                    apart);
+                            for (Runnable work : List.of(apart, () -> on("archive", inArchive))) {
+                                assertThatThrownBy(() -> rehearse(work))
+                                        .hasStackTraceContaining("bypass:");
+                            }
+                            Runnable outside = () -> TransactionContext.runOutside(apart::run);
                             assertThatThrownBy(
                                             () ->
                                                     rehearse(
-                                                            () -> {
-                                                                apart.run();
-                                                                on(
-                                                                        "archive",
-                                                                        () ->
-                                                                                transact(
-                                                                                        TransactionDefinition
-                                                                                                .PROPAGATION_REQUIRED,
-                                                                                        apart));
-                                                                on(
-                                                                        "archive",
-                                                                        () ->
-                                                                                TransactionContext
-                                                                                        .runOutside(
-                                                                                                apart
-                                                                                                        ::run));
-                                                                throw new IllegalStateException(
-                                                                        "no");
-                                                            }))
+                                                            PurseApplication.failingAfter(
+                                                                    () -> on("archive", outside))))
                                     .hasMessage("no");
-                            assertThat(money()).containsExactly(98, 96, 100);
+                            assertThat(money()).containsExactly(99, 97, 100);
                         });
     }
 
@@ -332,7 +324,6 @@ class DatabasesTest {
                 .withBean(
                         PersistenceManagedTypes.class,
                         () -> PersistenceManagedTypes.of(Tenants.Purse.class.getName()))
-                .withPropertyValues("concordat.strict=true")
                 .run(
                         context -> {
                             beans = context;

@@ -10,14 +10,17 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
 
+import concordat.JoiningDataSource;
 import concordat.TransactionContext;
 import concordat.spring.GlobalTransactional;
+import concordat.spring.ParticipantsAutoConfiguration;
+import concordat.spring.SpringTransactions;
 
 import jakarta.persistence.EntityManagerFactory;
 
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.parallel.Isolated;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
@@ -31,7 +34,6 @@ import store.Databases;
 import store.NeedsDatabase;
 
 import java.util.List;
-import java.util.logging.Logger;
 
 import javax.sql.DataSource;
 
@@ -40,14 +42,15 @@ import javax.sql.DataSource;
  * would be lost if the library only lent a connection through the pool.
  */
 @NeedsDatabase
-@Isolated("it filters the library's logger")
 class EnclosingTransactionTest extends PurseApplication {
     static class Caller {
         @GlobalTransactional
         public void bare(Runnable work) {
             work.run();
         }
+    }
 
+    static class TransactionalCaller {
         @GlobalTransactional
         @Transactional
         public void transactional(Runnable work) {
@@ -76,7 +79,7 @@ class EnclosingTransactionTest extends PurseApplication {
     @Test
     void aGlobalMethodNeedsNoLocalTransaction() {
         run(
-                withJpa(application(true)).withBean(Caller.class),
+                withJpa(application()).withBean(Caller.class),
                 () -> {
                     beans.getBean(Caller.class)
                             .bare(
@@ -91,33 +94,29 @@ class EnclosingTransactionTest extends PurseApplication {
                 });
     }
 
+    private ApplicationContextRunner withArchive(Class<?> caller) {
+        return withJpa(application())
+                .withBean(caller)
+                .withConfiguration(AutoConfigurations.of(TransactionAutoConfiguration.class))
+                .withBean("archive", DataSource.class, () -> Cluster.withPurses(Databases.empty()))
+                .withPropertyValues("concordat.joining.databases.archive=archive");
+    }
+
     @Test
-    void withSeveralDatabasesTheStartNamesEachGlobalMethodWithoutOne() {
-        var application =
-                withJpa(application(true))
-                        .withBean(Caller.class)
-                        .withConfiguration(
-                                AutoConfigurations.of(TransactionAutoConfiguration.class))
-                        .withBean(
-                                "archive",
-                                DataSource.class,
-                                () -> Cluster.withPurses(Databases.empty()))
-                        .withPropertyValues("concordat.joining.databases.archive=archive");
-        Logger logger = Logger.getLogger("concordat");
-        logger.setFilter(line -> heard.add(line.getMessage()));
-        try {
-            run(
-                    application,
-                    () -> {
-                        beans.getBean(Caller.class).transactional(() -> entity().money--);
-                        assertThat(money()).isEqualTo(99);
-                    });
-        } finally {
-            logger.setFilter(null);
-        }
-        assertThat(heard.toString())
-                .contains("Caller.bare", "add @Transactional")
-                .doesNotContain("Caller.transactional");
+    void withSeveralDatabasesAGlobalMethodWithoutOneStopsTheStart() {
+        withArchive(Caller.class)
+                .run(
+                        context ->
+                                assertThat(context)
+                                        .getFailure()
+                                        .hasMessageContainingAll(
+                                                "Caller.bare", "add @Transactional"));
+        run(
+                withArchive(TransactionalCaller.class),
+                () -> {
+                    beans.getBean(TransactionalCaller.class).transactional(() -> entity().money--);
+                    assertThat(money()).isEqualTo(99);
+                });
     }
 
     @Test
@@ -128,7 +127,7 @@ class EnclosingTransactionTest extends PurseApplication {
                     assertThatThrownBy(() -> call(failingAfter(this::debit))).hasMessage("no");
                     assertThat(entity().money).isEqualTo(100);
                 };
-        run(withJpa(application(true)), () -> inView(controller));
+        run(withJpa(application()), () -> inView(controller));
     }
 
     @Test
@@ -144,7 +143,7 @@ class EnclosingTransactionTest extends PurseApplication {
                     audit.run();
                 };
         run(
-                withJpa(application(true)),
+                withJpa(application()),
                 () -> {
                     assertThat(request(() -> inView(handler))).isEmpty();
                     rehearsal.abort(xid);
@@ -158,11 +157,13 @@ class EnclosingTransactionTest extends PurseApplication {
                 () -> {
                     afterCompletion(heard::add);
                     transact(PROPAGATION_SUPPORTS, () -> afterCompletion(heard::add));
-                    new TransactionTemplate(new JdbcTransactionManager(sql.getDataSource()))
+                    new TransactionTemplate(
+                                    SpringTransactions.watch(
+                                            new JdbcTransactionManager(sql.getDataSource())))
                             .executeWithoutResult(status -> afterCompletion(heard::add));
                 };
         run(
-                application(false),
+                application(),
                 () -> {
                     request(handler);
                     rehearsal.abort(xid);
@@ -171,23 +172,37 @@ class EnclosingTransactionTest extends PurseApplication {
     }
 
     @Test
-    void withoutStrictABareChangeIsStoredAndNotSupportedCommitsByItself() {
+    void aBareChangeIsDroppedAndAWriteInNotSupportedIsRefused() {
         run(
-                withJpa(application(false)),
+                withJpa(application()),
                 () -> {
                     request(() -> entity().money--);
                     rehearsal.commit(xid);
                     begin();
-                    request(() -> transact(PROPAGATION_NOT_SUPPORTED, this::audit));
+                    assertThat(request(() -> transact(PROPAGATION_NOT_SUPPORTED, this::audit)))
+                            .contains("bypass:");
                     rehearsal.abort(xid);
-                    assertThat(List.of(money(), audits())).containsExactly(99, 1);
+                    assertThat(List.of(money(), audits())).containsExactly(100, 0);
                 });
     }
 
     @Test
-    void aFinalDataSourceJoins() {
+    void aFinalDataSourceNeedsAWrapper() {
+        application(new FinalPool(url()))
+                .run(
+                        context ->
+                                assertThat(context)
+                                        .getFailure()
+                                        .hasMessageContaining("new JoiningDataSource(pool)"));
+        new ApplicationContextRunner()
+                .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
+                .withBean(DataSource.class, () -> new FinalPool(url()))
+                .withBean(
+                        JdbcTransactionManager.class,
+                        () -> new JdbcTransactionManager(new FinalPool(url())))
+                .run(withoutHandlers -> assertThat(withoutHandlers).hasNotFailed());
         run(
-                application(false, new FinalPool(url())),
+                application(new JoiningDataSource(new FinalPool(url()))),
                 () -> {
                     assertThat(request(this::debit)).isEmpty();
                     rehearsal.abort(xid);
@@ -196,9 +211,21 @@ class EnclosingTransactionTest extends PurseApplication {
     }
 
     @Test
+    void aFinalManagerStopsTheStartOfEndpoints() {
+        application()
+                .withBean(StrictTest.FinalManager.class)
+                .withPropertyValues("concordat.joining.required-endpoints=/pay")
+                .run(
+                        context ->
+                                assertThat(context)
+                                        .getFailure()
+                                        .hasStackTraceContaining("a class that is not final"));
+    }
+
+    @Test
     void aPropagationThatCannotJoinGetsItsRemedy() {
         run(
-                withJpa(application(true)),
+                withJpa(application()),
                 () -> {
                     assertThat(request(() -> transact(PROPAGATION_NEVER, this::debit)))
                             .contains("part-failed", "use SUPPORTS");

@@ -20,12 +20,12 @@ import java.net.URI;
 
 /** Calls to listed services from servlet filters, such as one that checks a login. */
 class FiltersTest {
-    private static final String REFUSAL = "would commit by itself";
+    private static final String REFUSAL = "in no running transaction";
 
     private final MockHttpServletRequest request = new MockHttpServletRequest("POST", "/pay");
 
     private static void call(String method) {
-        assertThat(OutgoingCall.begin(method, URI.create("http://auth/token"), true)).isEmpty();
+        assertThat(OutgoingCall.begin(method, URI.create("http://auth/token"))).isEmpty();
     }
 
     private void pass(Filter filter) throws Exception {

@@ -2,6 +2,7 @@ package joined;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import concordat.Aborted;
 import concordat.Joining;
@@ -56,14 +57,13 @@ class GuardsTest {
             BulkheadRegistry.of(BulkheadConfig.custom().maxConcurrentCalls(0).build());
     private ApplicationContext beans;
 
-    private void inApplication(boolean isStrict, Runnable test) {
+    private void inApplication(Runnable test) {
         var limits =
                 TimeLimiterRegistry.of(TimeLimiterConfig.custom().timeoutDuration(LONG).build());
         new ApplicationContextRunner()
                 .withConfiguration(AutoConfigurations.of(JoiningAutoConfiguration.class))
                 .withPropertyValues(
                         "concordat.coordinators=" + Peer.URL,
-                        "concordat.strict=" + isStrict,
                         "concordat.joining.clients=account," + Peer.URL + "/stock")
                 .withBean(CircuitBreakerRegistry.class, () -> breakers)
                 .withBean(RateLimiterRegistry.class, () -> limiters)
@@ -86,11 +86,11 @@ class GuardsTest {
         }
     }
 
-    /** Returns the kinds of the doubts that a part without `strict` counts. */
+    /** Returns the kinds of the doubts that a part counts. */
     private static List<String> doubtsOf(Supplier<String> work) {
         List<String> kinds = new CopyOnWriteArrayList<>();
         var origin = new Part.Origin("purchase", Part.Access.WRITE, null, header -> null);
-        Part part = new Part("x", "shop", origin, new Doubts(false, kinds::add));
+        Part part = new Part("x", "shop", origin, new Doubts(kinds::add));
         Scopes.Scope outer = Scopes.enter(part);
         try {
             work.get();
@@ -98,7 +98,8 @@ class GuardsTest {
             Scopes.enter(outer);
         }
         part.end();
-        part.checkCalls();
+        Throwable failure = catchThrowable(part::checkCalls);
+        assertThat(failure == null).isEqualTo(kinds.isEmpty());
         return kinds;
     }
 
@@ -170,9 +171,8 @@ class GuardsTest {
     }
 
     @Test
-    void withStrictAHiddenCallAborts() {
+    void aHiddenCallAborts() {
         inApplication(
-                true,
                 () ->
                         eachHiddenCall(
                                 call -> {
@@ -190,9 +190,8 @@ class GuardsTest {
     }
 
     @Test
-    void withoutStrictAHiddenCallIsOneDoubt() {
+    void aHiddenCallIsOneDoubt() {
         inApplication(
-                false,
                 () ->
                         eachHiddenCall(
                                 call -> assertThat(doubtsOf(call)).containsExactly("no-receipt")));
@@ -201,7 +200,6 @@ class GuardsTest {
     @Test
     void aFailureThatEndsTheWorkIsNoDoubt() {
         inApplication(
-                true,
                 () ->
                         assertThatThrownBy(
                                         () ->
@@ -230,7 +228,6 @@ class GuardsTest {
     @Test
     void theTransactionReachesTheThreadOfTheFactory() {
         inApplication(
-                true,
                 () -> {
                     assertThat(transact(() -> inFactory("closed", this::take))).matches(XID);
                     assertThat(transact(() -> inFactory("closed", this::count))).matches(XID);
@@ -242,14 +239,19 @@ class GuardsTest {
     }
 
     @Test
-    void withoutStrictReadsOnThatThreadStayUnchanged() {
+    void aHandlerReadsOnThatThreadButSendsNoWrite() {
         inApplication(
-                false,
                 () -> {
-                    assertThat(transact(() -> inFactory("closed", this::take))).matches(XID);
                     assertThat(transact(() -> inFactory("closed", account("account")::debit)))
                             .matches(XID);
-                    assertThat(transact(() -> inFactory("closed", this::count))).isEqualTo("none");
+                    assertThat(inFactory("closed", this::count)).isEqualTo("fallback");
+                    Scopes.Scope outer = Scopes.enter(new Scopes.Handler(new Doubts(kind -> {})));
+                    try {
+                        assertThat(inFactory("closed", this::count)).isEqualTo("none");
+                        assertThat(inFactory("closed", this::take)).isEqualTo("fallback");
+                    } finally {
+                        Scopes.enter(outer);
+                    }
                 });
     }
 
@@ -277,7 +279,6 @@ class GuardsTest {
     @Test
     void theBreakersOfFeignGetNoFurtherDoubt() {
         inApplication(
-                false,
                 () -> {
                     assertThat(doubtsOf(account("account")::balance)).isEmpty();
                     assertThat(doubtsOf(account(open("account").getName())::balance)).hasSize(1);

@@ -42,6 +42,7 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
@@ -77,9 +78,9 @@ class PlainTest {
     private int debit(Connection connection) throws SQLException {
         Databases.execute(connection, "SELECT 1");
         Branch.current().afterCommit(() -> heard.add("commit"));
-        OutgoingCall.begin("GET", URI.create(url()))
-                .orElseThrow()
-                .addHeaders(name -> false, (name, value) -> heard.add(name + ": " + value));
+        OutgoingCall call = OutgoingCall.begin("GET", URI.create(url())).orElseThrow();
+        call.addHeaders(name -> false, (name, value) -> heard.add(name + ": " + value));
+        call.answered(200, Map.of("Concordat-Steps", List.of("-")));
         return 1;
     }
 
@@ -168,7 +169,6 @@ class PlainTest {
         try (Participants spring =
                 Participants.builder(pool)
                         .coordinators(Peer.URL)
-                        .strict(true)
                         .transactions(new SpringTransactions(manager, pool))
                         .build()) {
             Joining joining = spring.joining("nested");
@@ -204,12 +204,11 @@ class PlainTest {
                 .withBean("pool", DruidDataSource.class, () -> druid)
                 .withBean(JdbcTransactionManager.class, () -> new JdbcTransactionManager(druid))
                 .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
-                .withPropertyValues("concordat.strict=true")
                 .run(
                         beans -> {
                             DataSource pool = beans.getBean(DruidDataSource.class);
-                            Participants strict = beans.getBean(Participants.class);
-                            strict.on(
+                            Participants service = beans.getBean(Participants.class);
+                            service.on(
                                     "druid",
                                     Object.class,
                                     (connection, none) -> {
@@ -221,7 +220,7 @@ class PlainTest {
                                         }
                                         return null;
                                     });
-                            assertThatThrownBy(() -> new Rehearsal(strict).step("druid", 1))
+                            assertThatThrownBy(() -> new Rehearsal(service).step("druid", 1))
                                     .hasMessageContaining("bypass:");
                         });
     }

@@ -67,11 +67,11 @@ abstract class PurseApplication {
         return pool;
     }
 
-    ApplicationContextRunner application(boolean isStrict) {
-        return application(isStrict, pool());
+    ApplicationContextRunner application() {
+        return application(pool());
     }
 
-    ApplicationContextRunner application(boolean isStrict, DataSource pool) {
+    ApplicationContextRunner application(DataSource pool) {
         return new ApplicationContextRunner()
                 .withConfiguration(
                         AutoConfigurations.of(
@@ -83,7 +83,6 @@ abstract class PurseApplication {
                         "concordat.coordinators=" + Peer.URL,
                         "concordat.url=",
                         "concordat.grace=1h",
-                        "concordat.strict=" + isStrict,
                         "concordat.joining.name=" + id);
     }
 

@@ -19,6 +19,7 @@ import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.JoiningRehearsal;
 import concordat.Participants;
+import concordat.TransactionContext;
 import concordat.feign.JoiningCapability;
 import concordat.http.JdkRoutes;
 import concordat.http.JoiningFilter;
@@ -441,7 +442,11 @@ class ReplicasTest {
             }
         }
         beforeDebit = own -> Database.query(own, "SELECT set_true()");
-        assertThat(debitTwice()).contains("unclear-setting");
+        Replica owner = replica(options -> options);
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(owner.bank)) {
+            assertThat(send(Peer.HTTP, owner.url, rehearsal.begin(), "-").body())
+                    .contains("unclear-setting");
+        }
     }
 
     @Test
@@ -578,30 +583,34 @@ class ReplicasTest {
         String url = "http://127.0.0.1:" + server.getAddress().getPort();
         Callees callees = Callees.of(url);
         assertThat(
-                        List.of(
-                                http.send(
-                                                Peer.request("GET", url)
-                                                        .headers(
-                                                                "concordat-open",
-                                                                "-",
-                                                                "Concordat-Forwarded",
-                                                                "1")
-                                                        .build(),
-                                                BodyHandlers.ofString())
-                                        .body(),
-                                Feign.builder()
-                                        .addCapability(new JoiningCapability(callees))
-                                        .target(Copying.class, url)
-                                        .get(),
-                                RestClient.builder()
-                                        .requestInterceptor(new JoiningInterceptor(callees))
-                                        .build()
-                                        .get()
-                                        .uri(url)
-                                        .header("concordat-open", "-")
-                                        .header("Concordat-Forwarded", "1")
-                                        .retrieve()
-                                        .body(String.class)))
+                        TransactionContext.callOutside(
+                                () ->
+                                        List.of(
+                                                http.send(
+                                                                Peer.request("GET", url)
+                                                                        .headers(
+                                                                                "concordat-open",
+                                                                                "-",
+                                                                                "Concordat-Forwarded",
+                                                                                "1")
+                                                                        .build(),
+                                                                BodyHandlers.ofString())
+                                                        .body(),
+                                                Feign.builder()
+                                                        .addCapability(
+                                                                new JoiningCapability(callees))
+                                                        .target(Copying.class, url)
+                                                        .get(),
+                                                RestClient.builder()
+                                                        .requestInterceptor(
+                                                                new JoiningInterceptor(callees))
+                                                        .build()
+                                                        .get()
+                                                        .uri(url)
+                                                        .header("concordat-open", "-")
+                                                        .header("Concordat-Forwarded", "1")
+                                                        .retrieve()
+                                                        .body(String.class))))
                 .allMatch(names -> names.contains("Host") && !names.contains("Concordat"));
     }
 

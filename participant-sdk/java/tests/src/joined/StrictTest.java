@@ -53,7 +53,7 @@ import java.util.function.Consumer;
 
 import javax.sql.DataSource;
 
-/** Strict handlers with JdbcTemplate and MyBatis, beyond the comparing suite. */
+/** Handlers with JdbcTemplate and MyBatis, beyond the comparing suite. */
 @NeedsDatabase
 class StrictTest {
     private static final DataSource MAIN = withPurse();
@@ -109,7 +109,6 @@ class StrictTest {
         try (Participants service =
                 Participants.builder(pool)
                         .coordinators(Peer.URL)
-                        .strict(true)
                         .transactions(new SpringTransactions(manager, pool))
                         .build()) {
             Joining joining = service.joining("purse");
@@ -262,6 +261,15 @@ class StrictTest {
     }
 
     @Test
+    void aComputedSettingIsRefusedOnlyIfALaterTransactionWouldHaveIt() throws Exception {
+        String set = "SELECT set_config(lower('app.admin'), 'on', true)";
+        assertThat(joined(() -> List.of(set, set + "; " + DEBIT).forEach(this::inBlock))).isEmpty();
+        assertThat(joined(() -> List.of(set + "; " + DEBIT, MONEY).forEach(this::inBlock)))
+                .contains("unclear-setting:");
+        assertThat(money(MAIN)).isEqualTo(99);
+    }
+
+    @Test
     void aManagerThatIsNotWatchedIsADoubt() throws Exception {
         block = new TransactionTemplate(new JdbcTransactionManager(pool));
         block.setIsolationLevel(TransactionDefinition.ISOLATION_SERIALIZABLE);
@@ -305,7 +313,7 @@ class StrictTest {
     @Test
     void beansKeepTheirClassesAndTheirBehaviour() {
         for (Class<? extends OwnManager> type : List.of(OwnManager.class, FinalManager.class)) {
-            for (String setting : List.of("concordat.strict=false", "concordat.joining.name=a")) {
+            for (String setting : List.of("concordat.batches=false", "concordat.joining.name=a")) {
                 HikariDataSource hikari = new HikariDataSource();
                 hikari.setDataSource(MAIN);
                 hikari.setMaximumPoolSize(2);

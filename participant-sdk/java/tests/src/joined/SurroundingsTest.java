@@ -15,6 +15,7 @@ import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
+import concordat.TransactionContext;
 import concordat.http.JdkRoutes;
 
 import org.junit.jupiter.api.Test;
@@ -81,7 +82,7 @@ class SurroundingsTest extends PurseApplication {
     }
 
     private ApplicationContextRunner service() throws IOException {
-        return application(true)
+        return application()
                 .withBean(SimpleAsyncTaskExecutor.class, () -> new SimpleAsyncTaskExecutor())
                 .withUserConfiguration(Caching.class, Cached.class)
                 .withBean(
@@ -134,7 +135,7 @@ class SurroundingsTest extends PurseApplication {
     }
 
     private static void callListedService() {
-        assertThat(OutgoingCall.begin("POST", URI.create(Peer.URL), true)).isEmpty();
+        assertThat(OutgoingCall.begin("POST", URI.create(Peer.URL))).isEmpty();
     }
 
     @Test
@@ -165,7 +166,7 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
-    void atRepeatableReadAFilterReadsOnItsOwnConnectionWithAWarning() throws IOException {
+    void atRepeatableReadAFilterReadsOnlyInAnOutsideBlock() throws IOException {
         run(
                 service(),
                 () -> {
@@ -174,12 +175,36 @@ class SurroundingsTest extends PurseApplication {
                                     beans.getBean(PlatformTransactionManager.class));
                     template.setIsolationLevel(TransactionTemplate.ISOLATION_REPEATABLE_READ);
                     request(() -> template.executeWithoutResult(status -> debit()));
-                    assertThat(request(() -> heard.add(money()), () -> {})).isEmpty();
-                    rehearsal.commit(xid);
+                    Runnable outside = () -> heard.add(TransactionContext.callOutside(this::money));
+                    assertThat(request(outside, () -> {})).isEmpty();
+                    Runnable catching =
+                            () ->
+                                    assertThatThrownBy(this::money)
+                                            .hasMessageContaining("unseen-write:");
+                    assertThat(request(catching, () -> heard.add("handler"))).isNotEmpty();
                     assertThat(heard).containsExactly(100);
-                    assertThat(money()).isEqualTo(99);
+                    assertThat(money()).isEqualTo(100);
                     assertThat(beans.getBean(Participants.class).metrics())
                             .contains("kind=\"unseen-write\"} 1");
+                });
+    }
+
+    @Test
+    void aFilterCannotReadAfterItsOwnWrite() throws IOException {
+        Runnable filter =
+                () ->
+                        transact(
+                                PROPAGATION_REQUIRED,
+                                () -> {
+                                    audit();
+                                    money();
+                                });
+        run(
+                service(),
+                () -> {
+                    request(this::debit);
+                    assertThatThrownBy(() -> request(filter, this::debit))
+                            .hasMessageContaining("unseen-write:");
                 });
     }
 
@@ -204,7 +229,7 @@ class SurroundingsTest extends PurseApplication {
                 };
         run(service(), test);
         run(
-                application(true)
+                application()
                         .withUserConfiguration(Caching.class, Cached.class)
                         .withBean(CacheManager.class, () -> new ConcurrentMapCacheManager()),
                 test);
@@ -331,7 +356,7 @@ class SurroundingsTest extends PurseApplication {
                             });
                 };
         run(
-                application(true),
+                application(),
                 () -> {
                     call(work);
                     assertThatThrownBy(() -> call(failingAfter(work))).hasMessage("no");
@@ -367,7 +392,7 @@ class SurroundingsTest extends PurseApplication {
             other.start();
             await().atMost(Duration.ofMinutes(1)).until(() -> other.problem().isEmpty());
             run(
-                    application(true)
+                    application()
                             .withPropertyValues(
                                     "concordat.coordinators=" + Cluster.NODE.url(),
                                     "concordat.secret-file=" + secret),
@@ -395,7 +420,7 @@ class SurroundingsTest extends PurseApplication {
                     afterCompletion(heard::add);
                 };
         run(
-                application(true),
+                application(),
                 () -> {
                     request(
                             () -> {
@@ -522,30 +547,21 @@ class SurroundingsTest extends PurseApplication {
     }
 
     @Test
-    void aFurtherRequestMayWaitForATaskThatReadsButNotForOneThatWrites() throws IOException {
+    void aFurtherRequestCannotWaitForATask() throws IOException {
         Runnable handler =
-                () -> assertThatThrownBy(this::finishTask).hasMessageContaining("bypass:");
+                () ->
+                        assertThatThrownBy(this::finishTask)
+                                .hasMessageContaining("waits for the outcome");
         run(
                 service(),
                 () -> {
-                    var read = new CompletableFuture<Integer>();
-                    debitAndStart(
-                            () -> {
-                                read.complete(money());
-                                gate.acquireUninterruptibly();
-                                sql.update(
-                                        "UPDATE purse SET money = ? WHERE id = ?",
-                                        read.join() - 10,
-                                        id);
-                            });
-                    gate.release();
-                    assertThat(request(() -> read.orTimeout(1, TimeUnit.MINUTES).join())).isEmpty();
-                    rehearsal.commit(xid);
-                    assertThatThrownBy(this::finishTask).hasStackTraceContaining("could overwrite");
+                    debitAndStart(() -> heard.add(money()));
+                    assertThat(request(handler)).contains("unseen-write:");
+                    assertThat(heard).isEmpty();
                     begin();
                     debitAndStart(this::audit);
-                    assertThat(request(handler)).contains("request's thread");
-                    assertThat(List.of(money(), audits())).containsExactly(99, 0);
+                    assertThat(request(handler)).contains("bypass:", "request's thread");
+                    assertThat(List.of(money(), audits())).containsExactly(100, 0);
                 });
     }
 

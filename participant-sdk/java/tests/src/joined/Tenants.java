@@ -59,7 +59,7 @@ import java.util.concurrent.CompletableFuture;
 
 import javax.sql.DataSource;
 
-/** A strict service with a router, JPA, a cache, an executor and a filter that writes. */
+/** A service with a router, JPA, a cache, an executor and a filter that writes. */
 @Configuration(proxyBeanMethods = false)
 @EnableAsync
 @EnableCaching

@@ -17,6 +17,7 @@ import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.TryLater;
 import concordat.UnknownRecord;
+import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Listeners;
 import concordat.internal.events.Outages;
 import concordat.internal.inbox.Cursor;
@@ -65,8 +66,8 @@ interface EventCases {
         return new JdbcTemplate(database());
     }
 
-    private Events events(boolean isStrict) {
-        return Participants.builder(database()).strict(isStrict).build().events();
+    private Events events() {
+        return Participants.builder(database()).build().events();
     }
 
     private static JsonNode vectors(String kind) throws IOException {
@@ -110,7 +111,7 @@ interface EventCases {
 
     @Test
     default void publishFollowsTheVectors() throws Exception {
-        Events events = events(false);
+        Events events = events();
         try (Connection connection = database().getConnection()) {
             connection.setAutoCommit(false);
             String key = Database.isMysql(connection) ? "event_key" : "key";
@@ -139,7 +140,7 @@ interface EventCases {
         Event event = Event.of("order", "a").withId(id).withKeyBytes(new byte[1]).withKey(null);
         try (Connection connection = database().getConnection()) {
             connection.setAutoCommit(false);
-            assertThat(events(false).publish(connection, event.withType("t"))).isEqualTo(id);
+            assertThat(events().publish(connection, event.withType("t"))).isEqualTo(id);
             assertThat(stored(connection, id, "payload")).isEqualTo("61");
             assertThat(stored(connection, id, Database.isMysql(connection) ? "event_key" : "key"))
                     .isNull();
@@ -149,13 +150,12 @@ interface EventCases {
     }
 
     @Test
-    default void onlyStrictRefusesWhatReleasedProgramsPublish() throws Exception {
+    default void aFlawedEventIsRefused() throws Exception {
         Event bytes = Event.of("order", new byte[] {0});
         Event huge = Event.of("order", "a".repeat(1_000_001));
         try (Connection connection = database().getConnection()) {
             Event plain = Event.of("order", 1);
-            events(false).publish(connection, plain);
-            assertThatThrownBy(() -> events(true).publish(connection, plain))
+            assertThatThrownBy(() -> events().publish(connection, plain))
                     .hasMessageContaining("autocommit");
             connection.setAutoCommit(false);
             for (Event event :
@@ -163,12 +163,9 @@ interface EventCases {
                             bytes,
                             plain.withHeader("id", "7"),
                             Event.of("order", "a".repeat(900_001)))) {
-                events(false).publish(connection, event);
-                assertThatThrownBy(() -> events(true).publish(connection, event)).hasNoCause();
+                assertThatThrownBy(() -> events().publish(connection, event)).hasNoCause();
             }
-            assertThat(stored(connection, events(false).publish(connection, bytes), "payload"))
-                    .isEqualTo("2241413d3d22");
-            assertThatThrownBy(() -> events(false).publish(connection, huge))
+            assertThatThrownBy(() -> events().publish(connection, huge))
                     .hasMessageContaining("maxPayloadBytes");
             Participants.builder(database())
                     .maxPayloadBytes(2_000_000)
@@ -199,7 +196,7 @@ interface EventCases {
 
     @Test
     default void onceFollowsTheVectors() throws Exception {
-        Events events = events(true);
+        Events events = events();
         for (JsonNode vector : vectors("once")) {
             String name = vector.get("name").asText();
             var applied = Json.array();
@@ -211,7 +208,7 @@ interface EventCases {
     }
 
     @Test
-    default void aBinaryIdThatAReleasedConsumerHasStoredIsSkipped() throws Exception {
+    default void aBinaryIdThatAReleasedConsumerHasStoredIsUnknown() throws Exception {
         var record = recordOf(Json.parse("{\"time_ms\": " + System.currentTimeMillis() + "}"));
         record.headers().add("id", new byte[] {-1});
         try (Connection connection = database().getConnection()) {
@@ -227,11 +224,12 @@ interface EventCases {
                             """;
             Database.query(connection, seen, record.timestamp(), "\uFFFD");
         }
-        assertThat(events(false).once("upgraded", record, none -> {})).isFalse();
+        assertThatThrownBy(() -> events().once("upgraded", record, none -> {}))
+                .isInstanceOf(UnknownRecord.class);
     }
 
     @Test
-    default void anUnknownRecordIsSkippedUnlessStrict() throws Exception {
+    default void anUnknownRecordIsRefused() throws Exception {
         String partition = new Database(database()).use(Database::isMysql) ? "part" : "partition";
         sql().execute(
                         "INSERT INTO concordat_inbox_position (consumer, topic, "
@@ -239,12 +237,11 @@ interface EventCases {
                                 + ", next_offset, newest_ms, updated_at)"
                                 + " VALUES ('late', 'order', 0, 9, 0, now())");
         var record = new KafkaRecord("order", 0, 3, 1_000_000_000_000L, Map.of());
-        assertThatThrownBy(() -> events(true).once("late", record, none -> {}))
+        Participants service = Participants.builder(database()).build();
+        assertThatThrownBy(() -> service.events().once("late", record, none -> {}))
                 .isInstanceOf(UnknownRecord.class)
                 .hasMessageContaining("offset 3 of order[0]")
                 .matches(Outages::isOutage);
-        Participants service = Participants.builder(database()).build();
-        assertThat(service.events().once("late", record, none -> {})).isFalse();
         assertThat(service.metrics()).contains("result=\"unknown\"} 1");
     }
 
@@ -270,7 +267,7 @@ interface EventCases {
                         String server = Database.isMysql(connection) ? "mysql" : "postgresql";
                         Databases.execute(connection, vector.get(server).asText());
                     };
-            assertThatThrownBy(() -> events(false).once("failing", record, failing))
+            assertThatThrownBy(() -> events().once("failing", record, failing))
                     .as(vector.toString())
                     .matches(thrown -> Outages.isOutage(thrown) == vector.get("waits").asBoolean());
         }
@@ -280,15 +277,17 @@ interface EventCases {
     default void aListenersFailureEndsWhenAnyProcessAppliesOrParksTheRecord() {
         var applied = new KafkaRecord("applied", 0, 0, 1, Map.of());
         var parked = new KafkaRecord("parked", 0, 0, 1, Map.of());
-        Events first = events(true);
+        Events first = events();
         for (KafkaRecord record : List.of(applied, parked)) {
             Listeners.storeFailure(failOnce(first, "blocked", record));
         }
-        Listeners.review(first);
+        sql().update(
+                        "UPDATE concordat_inbox_state SET error_at = error_at - INTERVAL '11' SECOND WHERE consumer = 'blocked'");
+        Listeners.of(first).review();
         assertThat(blockedTopics("blocked")).hasSize(2);
-        Events second = events(true);
+        Events second = events();
         second.once("blocked", applied, none -> {});
-        Listeners.review(second);
+        Listeners.of(second).review();
         assertThat(blockedTopics("blocked")).containsExactly("parked");
         second.park("blocked", parked, new IllegalStateException("no credit"));
         assertThat(blockedTopics("blocked")).isEmpty();
@@ -297,7 +296,7 @@ interface EventCases {
 
     @Test
     default void aListenersFailureExpires() {
-        Events events = events(true);
+        Events events = events();
         for (String minutes : List.of("5", "16")) {
             var record = new KafkaRecord(minutes, 0, 0, 1, Map.of());
             Listeners.storeFailure(failOnce(events, "quiet", record));
@@ -305,13 +304,35 @@ interface EventCases {
                     "UPDATE concordat_inbox_state SET error_at = error_at - INTERVAL '%s' MINUTE WHERE topic = ?";
             sql().update(age.formatted(minutes), minutes);
         }
-        Listeners.review(events);
+        Listeners.of(events).review();
         assertThat(blockedTopics("quiet")).containsExactly("5");
     }
 
     @Test
+    default void aFailureOutsideOnceEndsWithADiscardOrSoonAfterItsLastAttempt() {
+        Listeners.Reports reports = Listeners.of(events());
+        var record = InboxRecord.of(new KafkaRecord("discarded", 0, 4, 1, Map.of()));
+        var other = InboxRecord.of(new KafkaRecord("recovered", 0, 4, 1, Map.of()));
+        Exception failure = new IllegalStateException("unreadable");
+        assertThat(reports.block("outside", record, true, failure)).isTrue();
+        assertThat(reports.block("outside", other, false, failure)).isTrue();
+        reports.review();
+        assertThat(blockedTopics("outside")).hasSize(2);
+        events().park("outside", new KafkaRecord("discarded", 0, 4, 1, Map.of()), failure);
+        assertThat(reports.block("outside", record, true, failure)).isTrue();
+        sql().update(
+                        "UPDATE concordat_inbox_parked SET is_discarded = TRUE WHERE consumer = 'outside'");
+        assertThat(reports.block("outside", record, true, failure)).isFalse();
+        assertThat(blockedTopics("outside")).containsExactly("recovered");
+        sql().update(
+                        "UPDATE concordat_inbox_state SET error_at = error_at - INTERVAL '3' MINUTE WHERE consumer = 'outside'");
+        reports.review();
+        assertThat(blockedTopics("outside")).isEmpty();
+    }
+
+    @Test
     default void aFailureThatTheListenerCatchesBlocksNothing() {
-        failOnce(events(true), "catching", new KafkaRecord("order", 0, 0, 1, Map.of()));
+        failOnce(events(), "catching", new KafkaRecord("order", 0, 0, 1, Map.of()));
         Listeners.storeFailure(new TryLater(Duration.ZERO));
         assertThat(blockedTopics("catching")).isEmpty();
     }
@@ -366,7 +387,7 @@ interface EventCases {
                         null,
                         new Postgres(store, null, 0),
                         new Mysql(store, null, false, List.of(), System::nanoTime));
-        return new Inbox(dialects, store, metrics, new Doubts(false, kind -> {}));
+        return new Inbox(dialects, store, metrics, new Doubts(kind -> {}));
     }
 
     private static Cursor started(
@@ -456,9 +477,9 @@ interface EventCases {
     default void onceTakesARecordThatAListenerHasParked() {
         var record = consumed(3, 7);
         String parked = "SELECT 1 FROM concordat_inbox_parked WHERE consumer = 'listener'";
-        events(true).park("listener", record, new IllegalStateException("no credit"));
+        events().park("listener", record, new IllegalStateException("no credit"));
         assertThat(sql().queryForList(parked)).hasSize(1);
-        assertThat(events(true).once("listener", record, none -> {})).isTrue();
+        assertThat(events().once("listener", record, none -> {})).isTrue();
         assertThat(sql().queryForList(parked)).isEmpty();
     }
 

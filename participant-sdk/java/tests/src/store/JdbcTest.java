@@ -6,10 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.Branch;
+import concordat.Client;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.Reply;
+import concordat.Submission;
 import concordat.Transactions;
 import concordat.http.ServletRoutes;
 
@@ -216,8 +218,8 @@ class JdbcTest {
         execute(
                 "CREATE OR REPLACE FUNCTION restock() RETURNS void LANGUAGE sql"
                         + " AS $$ INSERT INTO stock VALUES ('desk', 1) $$");
-        Participants strict = Participants.builder(database).strict(true).build();
-        strict.on(
+        Participants locker = Participants.builder(database).build();
+        locker.on(
                 "locker",
                 String.class,
                 (connection, sql) -> {
@@ -226,10 +228,35 @@ class JdbcTest {
                     run(connection, "SELECT pg_advisory_unlock(80)");
                     return null;
                 });
-        try (Rehearsal shop = new Rehearsal(strict)) {
+        try (Rehearsal shop = new Rehearsal(locker)) {
             shop.prepare("locker", "SELECT * FROM stock").commit();
             assertThatThrownBy(() -> shop.prepare("locker", "SELECT restock()"))
-                    .hasMessageContaining("a session lock ends");
+                    .hasMessageContainingAll("a session lock ends", "pg_advisory_xact_lock");
+        }
+    }
+
+    @Test
+    void aHandlerBeginsNoOtherTransaction() {
+        Client client =
+                Client.builder("http://127.0.0.1:1").deadline(Duration.ofMillis(200)).build();
+        List<Runnable> beginnings =
+                List.of(
+                        () -> client.submit("inner", new Submission()),
+                        () -> client.saga("inner", saga -> 1),
+                        () -> client.joining(null).transaction("inner", none -> 1));
+        Participants nesting = Participants.builder(database).build();
+        nesting.on(
+                "nesting",
+                int.class,
+                (connection, number) -> {
+                    beginnings.get(number).run();
+                    return null;
+                });
+        try (Rehearsal shop = new Rehearsal(nesting)) {
+            for (int number : List.of(0, 1, 2)) {
+                assertThatThrownBy(() -> shop.prepare("nesting", number))
+                        .hasMessageContaining("callOutside");
+            }
         }
     }
 

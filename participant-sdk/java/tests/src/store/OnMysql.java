@@ -98,6 +98,17 @@ class OnMysql implements EventCases, WallCases {
         return Participants.builder(database).build().problem().orElse("");
     }
 
+    @Test
+    void aDriverThatReconnectsStopsTheStart() {
+        try (HikariDataSource pool = new HikariDataSource()) {
+            pool.setJdbcUrl(jdbcUrl());
+            pool.addDataSourceProperty("autoReconnect", "true");
+            try (Participants service = noting(Participants.builder(pool))) {
+                assertThatThrownBy(service::start).hasMessageContaining("autoReconnect");
+            }
+        }
+    }
+
     @Override
     public DataSource database() {
         return SHOP;

@@ -12,6 +12,7 @@ import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.Submission;
+import concordat.TransactionContext;
 
 import io.micrometer.core.instrument.MeterRegistry;
 
@@ -252,7 +253,7 @@ class StoreTest {
         bank.inWork =
                 () -> {
                     entities.find(Bank.Account.class, "b", LockModeType.OPTIMISTIC);
-                    try (Connection other = pool.getConnection()) {
+                    try (Connection other = TransactionContext.callOutside(pool::getConnection)) {
                         Databases.execute(
                                 other, "UPDATE account SET version = version + 1 WHERE id = 'b'");
                     } catch (SQLException e) {

@@ -64,7 +64,6 @@ interface WallCases {
                 .withBean(JdbcTransactionManager.class, () -> new JdbcTransactionManager(druid))
                 .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
                 .withPropertyValues(
-                        "concordat.strict=true",
                         "concordat.ignored-tables=legacy",
                         "concordat.coordinators=http://127.0.0.1:1")
                 .run(

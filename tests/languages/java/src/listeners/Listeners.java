@@ -98,6 +98,11 @@ public class Listeners {
         apply("kafka", record);
     }
 
+    @KafkaListener(id = "split", topics = "split")
+    void split(ConsumerRecord<String, String> record) {
+        apply("split", record);
+    }
+
     @RetryableTopic(sameIntervalTopicReuseStrategy = SameIntervalTopicReuseStrategy.MULTIPLE_TOPICS)
     @KafkaListener(id = "payments", topics = "payment")
     void pay(ConsumerRecord<String, String> record) {

@@ -1,5 +1,6 @@
 package scenes;
 
+import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
@@ -60,6 +61,10 @@ final class ClientCalls {
                                         one.path("name").asText(),
                                         one.path("participant").asText(),
                                         one.path("payload")));
+        if (call.has("metadata")) {
+            what.metadata(
+                    SceneService.JSON.convertValue(call.get("metadata"), new TypeReference<>() {}));
+        }
         return call.has("wait_for") ? what.waitFor(call.path("wait_for").asText()) : what;
     }
 

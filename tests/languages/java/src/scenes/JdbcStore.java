@@ -87,7 +87,6 @@ final class JdbcStore {
                 builder.grace(Duration.ofMillis(300))
                         .maxPrepares(4)
                         .batches(true)
-                        .strict(settings.strict())
                         .instanceUrl(settings.instanceUrl())
                         .secretFile(settings.secretFile())
                         .tokenFile(settings.tokenFile())
@@ -108,10 +107,7 @@ final class JdbcStore {
         service.reservation(settings.participant() + "-seats", JsonNode.class, new Seats(store));
         Joining joining = service.joining(settings.participant());
         Client client =
-                Client.builder(settings.coordinators())
-                        .strict(settings.strict())
-                        .tokenFile(settings.tokenFile())
-                        .build();
+                Client.builder(settings.coordinators()).tokenFile(settings.tokenFile()).build();
         store.join(new JoinedCalls(store, joining, client, sender), service);
         service.startRecovery();
         migrate(store.pool);

@@ -13,6 +13,7 @@ import concordat.NotBegun;
 import concordat.OutcomeUnknown;
 import concordat.Reply;
 import concordat.SagaStopped;
+import concordat.Submission;
 import concordat.TransactionContext;
 import concordat.TransactionOptions;
 
@@ -96,6 +97,10 @@ record JoinedCalls(Store store, Joining joining, Client client, Senders.Sender s
             case "outside" ->
                     TransactionContext.callOutside(
                             () -> store.evaluate(connection, action.path(1)));
+            case "submit" -> {
+                client.submit(action.path(1).asText(), new Submission().branch("peer", Map.of()));
+                yield "committed";
+            }
             case "no-context" -> {
                 FutureTask<Object> task =
                         new FutureTask<>(() -> store.evaluate(connection, action.path(1)));

@@ -25,7 +25,6 @@ public final class SceneService {
             String participant,
             String[] coordinators,
             List<Group> groups,
-            boolean strict,
             @JsonProperty("instance_url") String instanceUrl,
             @JsonProperty("secret_file") Path secretFile,
             @JsonProperty("token_file") Path tokenFile) {
@@ -54,17 +53,14 @@ public final class SceneService {
             for (var store : JSON.readTree(System.getenv("STORES")).properties()) {
                 Settings settings = JSON.treeToValue(store.getValue(), Settings.class);
                 switch (store.getKey().split("-")[0]) {
-                    case "jdbc" ->
-                            JdbcStore.start(settings, Store::new, Senders.jdk(settings.strict()));
+                    case "jdbc" -> JdbcStore.start(settings, Store::new, Senders.jdk());
                     // The library cannot copy a pool behind an unknown wrapper.
                     case "pinned" ->
                             JdbcStore.start(
                                     settings,
                                     pool -> new Store(new DelegatingDataSource(pool)),
-                                    Senders.feign(settings.strict()));
-                    case "mybatis" ->
-                            JdbcStore.start(
-                                    settings, MyBatisStore::new, Senders.feign(settings.strict()));
+                                    Senders.feign());
+                    case "mybatis" -> JdbcStore.start(settings, MyBatisStore::new, Senders.feign());
                     case "spring" -> SpringStore.start(settings, SpringStore.WithJdbc.class);
                     default -> SpringStore.start(settings, JpaStore.Application.class);
                 }

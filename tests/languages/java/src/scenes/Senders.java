@@ -48,8 +48,8 @@ final class Senders {
 
     private Senders() {}
 
-    static Sender jdk(boolean isStrict) {
-        HttpClient http = new JoiningHttpClient(Store.HTTP, LOOPBACK.strict(isStrict));
+    static Sender jdk() {
+        HttpClient http = new JoiningHttpClient(Store.HTTP, LOOPBACK);
         return (url, body) -> {
             HttpRequest.Builder request = HttpRequest.newBuilder(url).timeout(TIMEOUT);
             if (body != null) {
@@ -64,10 +64,10 @@ final class Senders {
         };
     }
 
-    static Sender feign(boolean isStrict) {
+    static Sender feign() {
         Api api =
                 Feign.builder()
-                        .addCapability(new JoiningCapability(Callees.of("peer").strict(isStrict)))
+                        .addCapability(new JoiningCapability(Callees.of("peer")))
                         .retryer(Retryer.NEVER_RETRY)
                         .options(new Request.Options(TIMEOUT, TIMEOUT, true))
                         .target(Target.EmptyTarget.create(Api.class, "peer"));

@@ -225,7 +225,6 @@ class SpringStore extends Store {
                                 + (settings.isPostgres() ? "flyway" : "mysql"),
                         "--concordat.joining.independent-endpoints="
                                 + String.join(",", settings.independentEndpoints()),
-                        "--concordat.strict=" + settings.strict(),
                         "--participant=" + settings.participant());
     }
 

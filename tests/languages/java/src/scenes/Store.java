@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import concordat.Branch;
 import concordat.Conflict;
 import concordat.Event;
+import concordat.Isolation;
 import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Refused;
@@ -190,7 +191,7 @@ class Store {
         return switch (action.path(0).asText()) {
             case "describe" -> describe(Branch.current());
             case "echo" -> action.path(1);
-            case "call", "answer", "no-context", "outside", "transaction" ->
+            case "call", "answer", "no-context", "outside", "submit", "transaction" ->
                     joined.evaluate(connection, action);
             default -> {
                 perform(connection, action);
@@ -219,7 +220,13 @@ class Store {
         String name = action.path(0).asText();
         String text = action.path(1).asText();
         switch (name) {
-            case "insert" -> insert(connection, text);
+            case "insert" -> {
+                if (connection == null) {
+                    blocks.block(Isolation.DEFAULT, own -> evaluate(own, action));
+                } else {
+                    insert(connection, text);
+                }
+            }
             case "sql" -> sql(connection, text);
             case "commit", "rollback" -> end(connection, name.equals("commit"));
             case "try" -> swallow(() -> evaluate(connection, action.path(1)));

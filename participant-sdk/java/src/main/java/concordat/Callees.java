@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Urls;
 
 import java.net.URI;
@@ -20,11 +21,7 @@ public final class Callees {
     private final Set<String> names = new HashSet<>();
     private final List<String> bases = new ArrayList<>();
 
-    private final boolean isStrict;
-
-    private Callees(boolean isStrict) {
-        this.isStrict = isStrict;
-    }
+    private Callees() {}
 
     /**
      * Lists base URLs such as `http://stock:8080/api`, and names of hosts or Feign clients.
@@ -32,7 +29,7 @@ public final class Callees {
      * @throws IllegalArgumentException an entry is neither
      */
     public static Callees of(String... entries) {
-        Callees callees = new Callees(false);
+        Callees callees = new Callees();
         for (String entry : entries) {
             if (NAME.matcher(entry).matches()) {
                 callees.names.add(entry.toLowerCase(Locale.ROOT));
@@ -49,17 +46,15 @@ public final class Callees {
         return callees;
     }
 
-    /** Returns a copy with which a hook also refuses a GET or HEAD that has no context. */
+    /** Has no effect, and rejects false. */
     public Callees strict(boolean isOn) {
-        Callees copy = new Callees(isOn);
-        copy.names.addAll(names);
-        copy.bases.addAll(bases);
-        return copy;
+        Doubts.requireOn("strict", isOn);
+        return this;
     }
 
-    /** Returns the argument for {@link OutgoingCall#begin(String, URI, boolean)}. */
+    /** Returns true. */
     public boolean isStrict() {
-        return isStrict;
+        return true;
     }
 
     /** Returns true if the URL is below a listed base URL, or its host is listed. */

@@ -11,22 +11,20 @@ import concordat.internal.client.Runs;
 import concordat.internal.client.States;
 import concordat.internal.client.Submitter;
 import concordat.internal.client.Submitter.Encoded;
+import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
-import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Token;
 import concordat.internal.shared.Urls;
 
-import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
 
 import javax.net.ssl.SSLContext;
@@ -45,16 +43,14 @@ public final class Client {
                     LockException::new);
 
     private static final String NESTED =
-            "this transaction would stay if the joined transaction around it aborts: "
+            "this transaction would stay if the transaction around it aborts: "
                     + "begin it in TransactionContext.callOutside()";
+    private static final String SILENT_RETRY = "jdk.httpclient.enableAllMethodRetry";
     private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final Exchange.Group group;
     private final PayloadCodec codec;
     private final boolean reservesRuns;
-    private final boolean requiresOutside;
-    private final Doubts doubts;
-    private final AtomicBoolean hasWarned = new AtomicBoolean();
 
     /**
      * Creates a client with the base URLs of all coordinator nodes.
@@ -66,6 +62,12 @@ public final class Client {
     }
 
     private Client(Builder options) {
+        if (System.getProperty(SILENT_RETRY, "false").matches("(?i)|true")) {
+            throw new IllegalStateException(
+                    "with "
+                            + SILENT_RETRY
+                            + " the JDK repeats submissions silently, so NotBegun could be wrong: remove that system property");
+        }
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -75,8 +77,6 @@ public final class Client {
                         EXCEPTIONS);
         codec = options.codec;
         reservesRuns = options.reservesRuns || options.isStrict;
-        requiresOutside = options.requiresOutside || options.isStrict;
-        doubts = new Doubts(options.isStrict, kind -> {});
     }
 
     /**
@@ -212,11 +212,8 @@ public final class Client {
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`
      */
     public Joining joining(String service) {
-        return new Joining(service, RemoteCoordination.of(group), null, null, doubts);
-    }
-
-    Doubts doubts() {
-        return doubts;
+        return new Joining(
+                service, RemoteCoordination.of(group), null, null, new Doubts(kind -> {}));
     }
 
     /** Runs {@link #saga(String, TransactionOptions, Saga.Program)} with the default options. */
@@ -237,7 +234,7 @@ public final class Client {
      */
     public <T, E extends Exception> T saga(
             String xid, TransactionOptions options, Saga.Program<T, E> program) throws E {
-        checkNew(xid, 0);
+        checkNew(xid);
         checkNotInterrupted(xid);
         return Saga.open(group, codec, xid, options).run(program);
     }
@@ -272,28 +269,27 @@ public final class Client {
         return XID.matcher(text).matches() && !text.equals(".") && !text.equals("..");
     }
 
-    private void checkNew(String xid, int conflictRetries) {
-        checkXid(xid);
-        if (TransactionContext.xid().isPresent()) {
-            if (requiresOutside) {
-                throw new NotBegun(xid, NESTED);
-            } else if (!hasWarned.getAndSet(true)) {
-                Log.LOG.log(Level.WARNING, xid + ": " + NESTED);
-            }
+    /** Throws in joined work, in a participant's function, and in their background tasks. */
+    static void checkNotNested(String xid) {
+        if (OtherConnection.currentDoubts() != null) {
+            throw new NotBegun(xid, NESTED);
         }
+    }
+
+    private void checkNew(String xid) {
+        checkXid(xid);
+        checkNotNested(xid);
         if (reservesRuns && Runs.isReserved(xid)) {
             throw new NotBegun(
                     xid,
                     "an xid that ends like .2 is reserved for a run after a conflict: "
                             + "use the first xid, or another form");
-        } else if (!reservesRuns && conflictRetries > 0) {
-            Runs.warnUnreserved();
         }
     }
 
     private Encoded encode(String xid, Submission what) {
         Encoded submission = what.encode(xid, codec);
-        checkNew(xid, submission.conflictRetries());
+        checkNew(xid);
         if (!XID.matcher(submission.xidOfRun(submission.conflictRetries() + 1)).matches()) {
             throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
         }
@@ -314,11 +310,7 @@ public final class Client {
 
     private CompletableFuture<Committed> carryOut(Encoded submission, boolean hasBegun) {
         Exchange exchange = new Exchange(group, submission.extraTime()).mayHaveBegun(hasBegun);
-        CompletableFuture<Committed> result = new Submitter(exchange, submission).submit();
-        if (reservesRuns) {
-            result = result.exceptionallyCompose(e -> Runs.explain(exchange, submission.xid(), e));
-        }
-        return cancelling(exchange, result);
+        return cancelling(exchange, new Submitter(exchange, submission).submit(reservesRuns));
     }
 
     /**
@@ -347,7 +339,6 @@ public final class Client {
         private String token;
         private Path tokenFile;
         private boolean reservesRuns;
-        private boolean requiresOutside;
         private boolean isStrict;
         private SSLContext tls;
         private Duration deadline = Duration.ofSeconds(30);
@@ -385,29 +376,24 @@ public final class Client {
         }
 
         /**
-         * Set it if any client uses conflict retries. Then no new xid may end like `.2`, and
-         * `status` and `abort` follow the runs.
+         * Makes `status` and `abort` follow the attempts after a conflict. No new xid may then end
+         * like `.2`.
          */
         public Builder reserveRetryXids(boolean isOn) {
             reservesRuns = isOn;
             return this;
         }
 
-        /**
-         * Makes a submission or saga inside joined work throw {@link NotBegun}. By default the
-         * client warns once.
-         */
+        /** Has no effect, and rejects false. */
         public Builder requireOutside(boolean isOn) {
-            requiresOutside = isOn;
+            Doubts.requireOn("requireOutside", isOn);
             return this;
         }
 
-        /**
-         * Makes each doubt in the transactions of {@link Client#joining} an error. It implies
-         * {@link #reserveRetryXids} and {@link #requireOutside}. The default is off.
-         */
+        /** Only implies {@link #reserveRetryXids}, and rejects false. */
         public Builder strict(boolean isOn) {
-            isStrict = isOn;
+            Doubts.requireOn("strict", isOn);
+            isStrict = true;
             return this;
         }
 

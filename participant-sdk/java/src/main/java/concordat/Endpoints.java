@@ -321,7 +321,8 @@ public final class Endpoints {
                                             ? own
                                             : explainPropagation(thrown));
             if (failure != null) {
-                Log.LOG.log(Level.WARNING, part.xid() + ": " + failure.getMessage());
+                Level level = part.doubts().hasNoted() ? Level.DEBUG : Level.WARNING;
+                Log.LOG.log(level, part.xid() + ": " + failure.getMessage());
                 exchange.reject(failure.reply());
             } else if (body.isTooLarge()) {
                 exchange.reject(Code.RESPONSE_TOO_LARGE.reply(ServerExchange.Body.TOO_LARGE));

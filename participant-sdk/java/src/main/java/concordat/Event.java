@@ -33,8 +33,7 @@ public record Event(
 
     /** Returns a copy with a key that is not text. Its payload is a {@link Payload}. */
     public Event withKeyBytes(byte[] value) {
-        return new Event(
-                topic, Payload.explicit(payload).withKey(value.clone()), null, type, headers);
+        return new Event(topic, Payload.of(payload).withKey(value.clone()), null, type, headers);
     }
 
     /**
@@ -42,7 +41,7 @@ public record Event(
      * with the same id.
      */
     public Event withId(UUID value) {
-        return new Event(topic, Payload.explicit(payload).withId(value), key, type, headers);
+        return new Event(topic, Payload.of(payload).withId(value), key, type, headers);
     }
 
     /** Returns a copy with this type, for example `order.placed`. */

@@ -2,7 +2,6 @@ package concordat;
 
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Listeners;
-import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
@@ -35,7 +34,7 @@ public final class Events {
     }
 
     static {
-        Listeners.setReview(events -> events.listeners.review());
+        Listeners.setInboxes(events -> events.listeners);
     }
 
     private final Dialects dialects;
@@ -44,7 +43,6 @@ public final class Events {
     private final Inbox inbox;
     private final ListenerState listeners;
     private final OutboxRules rules;
-    private final boolean isStrict;
 
     Events(
             Dialects dialects,
@@ -59,7 +57,6 @@ public final class Events {
         this.inbox = new Inbox(dialects, store, metrics, doubts);
         this.listeners = new ListenerState(inbox);
         this.rules = new OutboxRules(doubts, maxPayloadBytes);
-        this.isStrict = doubts.isStrict();
     }
 
     /**
@@ -106,7 +103,7 @@ public final class Events {
      *
      * @param record a ConsumerRecord of kafka-clients, or a {@link KafkaRecord}
      * @return false if the record was skipped
-     * @throws UnknownRecord with the option `strict`. Without it, such a record is skipped
+     * @throws UnknownRecord the inbox cannot know whether it has processed the record
      * @throws RuntimeException the effect or the database has failed. The record can be processed
      *     again
      */
@@ -122,12 +119,9 @@ public final class Events {
                     inbox.trimIfDue(hasJoined);
                 };
         try {
-            return unchecked(() -> inbox.once(scope, consumer, identity, isStrict, effect));
+            return unchecked(() -> inbox.once(scope, consumer, identity, effect));
         } catch (RuntimeException e) {
             listeners.noteFailure(consumer, identity, e);
-            if (isStrict) { // the listener repeats the record, which keeps the partition in order
-                Outages.mark(e);
-            }
             throw e;
         }
     }

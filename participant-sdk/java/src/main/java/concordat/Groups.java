@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.internal.client.Exchange;
 import concordat.internal.client.GroupList;
+import concordat.internal.shared.Doubts;
 
 import java.util.HashMap;
 import java.util.List;
@@ -123,7 +124,7 @@ public final class Groups {
 
     /** Does what {@link Client#joining} does. Each transaction is opened at a random group. */
     public Joining joining(String service) {
-        return new Joining(service, list.coordination(nodes), null, null, first().doubts());
+        return new Joining(service, list.coordination(nodes), null, null, new Doubts(kind -> {}));
     }
 
     private static String keyOf(String xid, String key) {

@@ -109,8 +109,7 @@ public final class HeldLock implements AutoCloseable {
     /**
      * Releases the locks, and waits for no answer. It may be called repeatedly.
      *
-     * @throws IllegalStateException with `strict`, joined work has written under the locks without
-     *     a fence
+     * @throws IllegalStateException joined work has written under the locks without a fence
      */
     @Override
     public void close() {

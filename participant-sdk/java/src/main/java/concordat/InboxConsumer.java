@@ -16,7 +16,7 @@ import java.util.function.Function;
 
 /**
  * Reads Kafka topics on one thread, and applies each record once. It waits while the database is
- * away, reads again what the database has lost, and parks a record whose handler keeps failing.
+ * away, reads again what the database has lost, and repeats a record until its handler succeeds.
  *
  * <p>Only this class needs kafka-clients. Spring Boot starts and stops such a bean. Thread-safe.
  */
@@ -33,7 +33,7 @@ public final class InboxConsumer implements AutoCloseable {
     private final List<String> topics;
     private final Handler handler;
     private String name;
-    private int maxAttempts = 10;
+    private int maxAttempts;
     private Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf; // null takes the id header
     private PollLoop loop; // null unless it runs
     private Thread thread;
@@ -62,7 +62,10 @@ public final class InboxConsumer implements AutoCloseable {
         return this;
     }
 
-    /** Sets how many failures park a record, before the start. The default is 10. 0 never parks. */
+    /**
+     * Sets how many failures park a record, before the start. Later records of its key then
+     * overtake it. The default is 0, which never parks.
+     */
     public synchronized InboxConsumer maxAttempts(int count) {
         if (count < 0) {
             throw new IllegalArgumentException("maxAttempts must not be negative");

@@ -171,6 +171,8 @@ public final class Joining {
                             ? work
                             : connection -> inPart(connection, level, false, work));
         }
+        String xid = coordinators.get().newXid();
+        Client.checkNotNested(xid);
         if (!(scope instanceof Scopes.Outside)
                 && store != null
                 && store.worker().events().isInTransaction()) {
@@ -184,10 +186,7 @@ public final class Joining {
                         ? endpoint.transactions()
                         : new AtomicInteger();
         AtomicReference<T> value = new AtomicReference<>();
-        Part part =
-                newPart(
-                        coordinators.get().newXid(),
-                        new Part.Origin(name, Part.Access.WRITE, level, header -> null));
+        Part part = newPart(xid, new Part.Origin(name, Part.Access.WRITE, level, header -> null));
         part.acceptTickets(List.of());
         part.setCallerHooks(new CallerHooks());
         open.incrementAndGet();

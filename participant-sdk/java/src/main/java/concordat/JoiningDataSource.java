@@ -12,8 +12,8 @@ import javax.sql.DataSource;
 
 /**
  * Shows the library the connections that the application takes from a pool. A write on one of them
- * during joined work or a participant's function is the doubt `bypass`, because it commits by
- * itself. Spring Boot watches its DataSource beans without this class. Thread-safe.
+ * during joined work or a participant's function is refused, because it would commit separately.
+ * Spring Boot watches its DataSource beans without this class. Thread-safe.
  */
 public final class JoiningDataSource implements DataSource {
     private final DataSource target;

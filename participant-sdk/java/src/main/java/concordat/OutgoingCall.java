@@ -1,6 +1,6 @@
 package concordat;
 
-import concordat.internal.shared.Guards;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
@@ -41,27 +41,28 @@ public final class OutgoingCall {
         this.isRead = isRead;
     }
 
-    /** Runs {@link #begin(String, URI, boolean)} without `strict`. */
-    public static Optional<OutgoingCall> begin(String method, URI url) {
-        return begin(method, url, false);
+    /** Runs {@link #begin(String, URI)}. `isStrict` has no effect, and must be true. */
+    public static Optional<OutgoingCall> begin(String method, URI url, boolean isStrict) {
+        Doubts.requireOn("strict", isStrict);
+        return begin(method, url);
     }
 
     /**
      * Begins a call in the context of this thread. Returns nothing if the call must be sent
      * unchanged.
      *
-     * @param isStrict a GET or HEAD needs a context too
      * @throws IllegalStateException the call needs a context, and the thread has none. Do not send
      *     it
      */
-    public static Optional<OutgoingCall> begin(String method, URI url, boolean isStrict) {
+    public static Optional<OutgoingCall> begin(String method, URI url) {
         String description = method + " " + url.getRawPath();
         boolean isRead = Part.isRead(method);
-        Scopes.Scope scope = Guards.scopeOfCall(isRead);
+        Scopes.Scope scope = Scopes.current();
         if (scope instanceof Part part
                 && (isRead ? part.beginRead(description) : part.begin(description))) {
             return Optional.of(new OutgoingCall(part, description, isRead));
-        } else if ((isRead && !isStrict)
+        } else if ((isRead && scope instanceof Scopes.Handler)
+                || (isRead && scope instanceof Scopes.Beside task && task.part() == null)
                 || scope instanceof Scopes.Outside
                 || (scope instanceof Scopes.Unjoined endpoint
                         && endpoint.transactions().get() == 0)) {
@@ -69,7 +70,8 @@ public final class OutgoingCall {
         }
         String problem =
                 description
-                        + " would commit by itself, because its thread is in no running transaction: "
+                        + (isRead ? " could read outdated rows" : " would commit by itself")
+                        + ", because its thread is in no running transaction: "
                         + "open one, pass it on with TransactionContext.wrap(), "
                         + "or make the call in TransactionContext.runOutside()";
         Log.LOG.log(Level.WARNING, problem); // a fallback may hide the exception

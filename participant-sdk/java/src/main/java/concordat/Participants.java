@@ -154,7 +154,7 @@ public final class Participants implements AutoCloseable {
                                 options.mayPrepare,
                                 options.ignoredTables,
                                 System::nanoTime));
-        doubts = new Doubts(options.isStrict, metrics::countDoubt);
+        doubts = new Doubts(metrics::countDoubt);
         events = new Events(database, store, codec, metrics, doubts, options.maxPayloadBytes);
         OwnParts ownParts = new OwnParts();
         Identity identity = new Identity(database);
@@ -166,7 +166,7 @@ public final class Participants implements AutoCloseable {
                         events,
                         codec,
                         doubts,
-                        Routers.below(pool, ofDecisions == null, options.isStrict),
+                        Routers.below(pool, ofDecisions == null, true),
                         ownParts,
                         Branch::new);
         protocol = new Protocol(worker, functions, metrics);
@@ -211,7 +211,6 @@ public final class Participants implements AutoCloseable {
                         identity,
                         new Facts(
                                 database,
-                                options.isStrict,
                                 groups == null ? 1 : groups.all().size(),
                                 group.requests(),
                                 recovery.registers(),
@@ -433,12 +432,14 @@ public final class Participants implements AutoCloseable {
     /**
      * Logs the problem, if there is one. Then it starts recovery, unless that runs, and registers
      * the participants.
+     *
+     * @throws IllegalStateException the driver reconnects silently
      */
     public void start() {
         problem()
                 .or(recovery::missingSecretFile)
                 .ifPresent(problem -> Log.LOG.log(Level.ERROR, problem));
-        readiness.warn(pool, decisions, maxPrepares);
+        readiness.checkStart(pool, decisions, maxPrepares);
         seconds.values().forEach(Participants::start);
         recovery.register();
         recovery.start();
@@ -588,7 +589,6 @@ public final class Participants implements AutoCloseable {
         private boolean growsWithPool;
         private int maxQueued = 64;
         private boolean takesBatches;
-        private boolean isStrict;
         private int maxPayloadBytes = OutboxRules.DEFAULT_PAYLOAD_BYTES;
         private boolean mayPrepare = true;
         private List<String> ignoredTables = List.of();
@@ -719,9 +719,9 @@ public final class Participants implements AutoCloseable {
             return this;
         }
 
-        /** Makes each doubt, and each warning of {@link Events}, an error. The default is off. */
+        /** Has no effect, and rejects false. */
         public Builder strict(boolean isOn) {
-            isStrict = isOn;
+            Doubts.requireOn("strict", isOn);
             return this;
         }
 

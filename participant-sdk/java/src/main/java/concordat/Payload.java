@@ -3,6 +3,7 @@ package concordat;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.shared.Json;
 
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.UUID;
 import java.util.function.Function;
@@ -51,15 +52,11 @@ public final class Payload {
             return payload;
         } else if (value instanceof String text) {
             return text(text);
+        } else if (value instanceof byte[] || value instanceof ByteBuffer) {
+            throw new IllegalStateException(
+                    "bare bytes become base64 in JSON: use Payload.bytes() or Payload.json()");
         }
         return value == null ? tombstone() : json(value);
-    }
-
-    static Payload explicit(Object value) {
-        if (OutboxRules.isBareBytes(value)) {
-            throw new IllegalStateException(OutboxRules.BARE_BYTES);
-        }
-        return of(value);
     }
 
     Payload withId(UUID value) {

@@ -5,6 +5,7 @@ import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.joining.JoinedStore;
 import concordat.internal.participant.Attempt;
+import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
@@ -14,15 +15,24 @@ import concordat.internal.postgres.Poolers;
 import concordat.internal.postgres.Postgres;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Reflection;
 import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.Optional;
+import java.util.regex.Pattern;
 
 import javax.sql.DataSource;
 
 /** Finds what is wrong with the settings of a service, and says how to correct it. Thread-safe. */
 final class Readiness {
+    private static final Pattern RECONNECTS =
+            Pattern.compile("(?i)\\b(autoReconnect|transactionReplay)=(true|yes)");
+    private static final String REPLACES_SESSION =
+            "with autoReconnect or transactionReplay the driver can continue a branch in a new session, outside its transaction: remove that option from the JDBC URL";
+
     private final Secrets secrets;
     private final Dialects dialects;
     private final Transactions store;
@@ -30,6 +40,8 @@ final class Readiness {
     private volatile Boolean hasAutocommit; // null until the store has given a connection
     private volatile String missingHook;
     private volatile boolean sharesPooler;
+    private volatile boolean reconnects;
+    private volatile boolean keepsSnapshots;
 
     Readiness(Secrets secrets, Dialects dialects, Transactions store, Functions functions) {
         this.secrets = secrets;
@@ -55,6 +67,9 @@ final class Readiness {
                         false,
                         (connection, flush) -> {
                             Pgjdbc.requireHooks(connection);
+                            if (Database.isMysql(connection)) {
+                                inspectMysql(connection);
+                            }
                             hasAutocommit = connection.getAutoCommit();
                         });
             } catch (Exception e) { // a full pool must not make the service unready
@@ -66,11 +81,35 @@ final class Readiness {
         }
         return Boolean.TRUE.equals(hasAutocommit)
                 ? Optional.of(Attempt.AUTOCOMMIT)
-                : Optional.ofNullable(missingHook);
+                : Optional.ofNullable(reconnects ? REPLACES_SESSION : missingHook);
     }
 
-    /** Logs the settings with which the service works, but not well. */
-    void warn(DataSource pool, DecisionConnections decisions, int maxPrepares) {
+    private void inspectMysql(Connection connection) throws SQLException {
+        // Connector/J's URL lacks the options that a pool passes as properties.
+        var properties = Reflection.get(connection.unwrap(Connection.class), "getProperties");
+        reconnects =
+                RECONNECTS.matcher(connection.getMetaData().getURL() + " " + properties).find();
+        keepsSnapshots =
+                connection.getTransactionIsolation() > Connection.TRANSACTION_READ_COMMITTED;
+    }
+
+    /** Throws for a setting that is unsafe, and logs those with which the service works badly. */
+    void checkStart(DataSource pool, DecisionConnections decisions, int maxPrepares) {
+        if (dialects.installed().isPresent()) {
+            storeProblem(); // another problem may have preceded it
+        }
+        if (reconnects) {
+            throw new IllegalStateException(REPLACES_SESSION);
+        } else if (store instanceof Database && !Pools.isWatched(pool)) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    "a handler's write through the pool would survive an abort unnoticed: wrap the pool in a JoiningDataSource");
+        }
+        if (functions.joins() && keepsSnapshots) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    "above READ COMMITTED, a joined endpoint that reads in two transactions fails with old-snapshot: set the pool to READ COMMITTED, or declare the endpoint's isolation");
+        }
         if (functions.joins()) {
             dialects.installed()
                     .map(Dialect::newTransaction)

@@ -8,6 +8,7 @@ import org.springframework.beans.factory.support.StaticListableBeanFactory;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfigurationImportListener;
 import org.springframework.core.env.Environment;
+import org.springframework.core.env.StandardEnvironment;
 import org.springframework.core.io.support.SpringFactoriesLoader;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
@@ -55,8 +56,12 @@ class BootVersionTest {
                     }
                 };
         ListenerErrorHandler.install(
-                new StaticListableBeanFactory(Map.of("registry", registry, "settings", SERVLET)));
+                new StaticListableBeanFactory(
+                        Map.of("registry", registry, "settings", new StandardEnvironment())),
+                0);
         assertThat(container.getCommonErrorHandler()).isInstanceOf(ListenerErrorHandler.class);
+        assertThat(container.getContainerProperties().getKafkaConsumerProperties())
+                .containsEntry("isolation.level", "read_committed");
     }
 
     @Test

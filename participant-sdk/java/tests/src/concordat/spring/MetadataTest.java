@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 class MetadataTest {
     private static Stream<String> properties(String prefix, Class<?> type) {
         return Stream.of(type.getRecordComponents())
+                .filter(one -> !one.getType().isRecord())
                 .map(
                         one -> {
                             DefaultValue given =
@@ -54,9 +55,13 @@ class MetadataTest {
         }
         assertThat(described)
                 .containsExactlyInAnyOrderElementsOf(
-                        Stream.concat(
+                        Stream.of(
                                         properties("concordat.", ConcordatProperties.class),
+                                        properties(
+                                                "concordat.listener.",
+                                                ConcordatProperties.Listener.class),
                                         properties("concordat.joining.", JoiningProperties.class))
+                                .flatMap(some -> some)
                                 .toList());
     }
 }

@@ -1,6 +1,9 @@
 package concordat.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import concordat.Client;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
@@ -36,6 +39,32 @@ class UnknownPropertiesTest {
     }
 
     @Test
+    void theSwitchesCannotBeTurnedOff() {
+        for (String name : List.of("concordat.strict", "concordat.require-outside")) {
+            new ApplicationContextRunner()
+                    .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
+                    .withPropertyValues(name + "=false")
+                    .run(
+                            context ->
+                                    assertThat(context)
+                                            .getFailure()
+                                            .hasStackTraceContaining(
+                                                    name + " cannot be turned off"));
+        }
+    }
+
+    @Test
+    void aClientRejectsSilentRetriesOfTheJdk() {
+        System.setProperty("jdk.httpclient.enableAllMethodRetry", "");
+        try {
+            assertThatThrownBy(() -> new Client("http://127.0.0.1:1"))
+                    .hasMessageContaining("remove that system property");
+        } finally {
+            System.clearProperty("jdk.httpclient.enableAllMethodRetry");
+        }
+    }
+
+    @Test
     void aWarningNamesTheNearestProperty() {
         assertThat(
                         warnings(
@@ -61,6 +90,9 @@ class UnknownPropertiesTest {
                                         "stock"),
                                 "concordat.stopTimeout=1s",
                                 "concordat.max_prepares=3",
+                                "concordat.listener.max-attempts=3",
+                                "concordat.strict=true",
+                                "concordat.require-outside=true",
                                 "concordat.ignored-tables[0]=old",
                                 "concordat.groups[0].name=a",
                                 "concordat.groups[0].coordinators=http://127.0.0.1:1",

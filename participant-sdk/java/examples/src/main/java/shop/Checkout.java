@@ -11,7 +11,7 @@ public class Checkout {
         var order = Map.of("order", args[0], "quantity", quantity);
         var goods = Map.of("sku", args[1], "quantity", quantity);
         String[] nodes = System.getenv("CONCORDAT_COORDINATORS").split(",");
-        Client transactions = Client.builder(nodes).strict(true).build();
+        Client transactions = new Client(nodes);
         try {
             transactions.submit(
                     args[0], new Submission().branch("orders", order).branch("inventory", goods));

@@ -4,6 +4,7 @@ import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.ConcordatSchema;
+import concordat.JoiningDataSource;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Tls;
@@ -29,11 +30,12 @@ public class Inventory {
         String secret = System.getenv("CONCORDAT_SECRET_FILE");
         String token = System.getenv("CONCORDAT_TOKEN_FILE");
         String url = System.getenv().getOrDefault("CONCORDAT_URL", "http://127.0.0.1:" + port);
-        HikariDataSource database = new HikariDataSource();
+        HikariDataSource pool = new HikariDataSource();
         // docs/operating/silent-machines.md explains the URL's options and the validation timeout.
-        database.setJdbcUrl(System.getenv("JDBC_DATABASE_URL"));
-        database.setMaximumPoolSize(16);
-        database.setValidationTimeout(1000);
+        pool.setJdbcUrl(System.getenv("JDBC_DATABASE_URL"));
+        pool.setMaximumPoolSize(16);
+        pool.setValidationTimeout(1000);
+        JoiningDataSource database = new JoiningDataSource(pool);
 
         Participants service =
                 Participants.builder(database)
@@ -43,7 +45,6 @@ public class Inventory {
                         .secretFile(secret == null ? null : Path.of(secret))
                         .tokenFile(token == null ? null : Path.of(token))
                         .batches(true)
-                        .strict(true)
                         .build();
         service.on(
                 "inventory",
@@ -78,7 +79,7 @@ public class Inventory {
         Runtime.getRuntime().addShutdownHook(new Thread(service::stop));
     }
 
-    private static void migrate(HikariDataSource database) throws SQLException {
+    private static void migrate(JoiningDataSource database) throws SQLException {
         try {
             ConcordatSchema.apply(database);
         } catch (SQLException e) {

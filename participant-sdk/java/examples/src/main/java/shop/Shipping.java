@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import concordat.Events;
 import concordat.InboxConsumer;
 
+import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
@@ -18,18 +19,25 @@ import java.util.Objects;
 @EnableAutoConfiguration
 public class Shipping {
     @Bean
-    InboxConsumer shipments(Events events, ConsumerFactory<?, ?> kafka, JdbcClient database) {
+    InboxConsumer shipments(
+            Events events,
+            ConsumerFactory<?, ?> kafka,
+            JdbcClient database,
+            @Value("${MAX_ATTEMPTS:0}") int maxAttempts) {
         ObjectMapper json = new ObjectMapper();
         return new InboxConsumer(
-                events,
-                kafka.getConfigurationProperties(),
-                List.of("outbox.event.order"),
-                (connection, record) -> {
-                    String order = json.readTree(record.value()).path("order").textValue();
-                    database.sql("INSERT INTO shipment (order_id) VALUES (?)")
-                            .param(Objects.requireNonNull(order, "the event names no order"))
-                            .update();
-                });
+                        events,
+                        kafka.getConfigurationProperties(),
+                        List.of("outbox.event.order"),
+                        (connection, record) -> {
+                            String order = json.readTree(record.value()).path("order").textValue();
+                            database.sql("INSERT INTO shipment (order_id) VALUES (?)")
+                                    .param(
+                                            Objects.requireNonNull(
+                                                    order, "the event names no order"))
+                                    .update();
+                        })
+                .maxAttempts(maxAttempts);
     }
 
     public static void main(String[] args) {

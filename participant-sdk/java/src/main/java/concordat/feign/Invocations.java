@@ -76,7 +76,7 @@ final class Invocations {
                 if (method.isDefault() || !methods.containsKey(method)) {
                     return breaker.invoke(proxy, method, arguments);
                 }
-                Scopes.Scope scope = Guards.scopeOfCall(reads.contains(method));
+                Scopes.Scope scope = Scopes.current();
                 if (scope == null) {
                     return Guards.watching(() -> breaker.invoke(proxy, method, arguments));
                 }

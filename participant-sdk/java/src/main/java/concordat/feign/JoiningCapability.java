@@ -84,8 +84,7 @@ public final class JoiningCapability implements Capability {
                         ? null
                         : template.feignTarget().name();
         return callees.containsName(name) || callees.contains(url)
-                ? OutgoingCall.begin(request.httpMethod().name(), url, callees.isStrict())
-                        .orElse(null)
+                ? OutgoingCall.begin(request.httpMethod().name(), url).orElse(null)
                 : null;
     }
 

@@ -78,8 +78,7 @@ public final class JoiningHttpClient extends HttpClient {
 
     private OutgoingCall begin(HttpRequest request) {
         return callees.contains(request.uri())
-                ? OutgoingCall.begin(request.method(), request.uri(), callees.isStrict())
-                        .orElse(null)
+                ? OutgoingCall.begin(request.method(), request.uri()).orElse(null)
                 : null;
     }
 

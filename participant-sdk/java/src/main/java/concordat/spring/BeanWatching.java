@@ -1,6 +1,7 @@
 package concordat.spring;
 
 import concordat.JoiningDataSource;
+import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.WatchedManager;
 import concordat.internal.adapters.WatchedPool;
 import concordat.internal.participant.OtherConnection;
@@ -13,11 +14,10 @@ import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.RawTargetAccess;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.aop.scope.ScopedObject;
 import org.springframework.beans.factory.config.BeanPostProcessor;
-import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.core.PriorityOrdered;
-import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 
 import java.lang.System.Logger.Level;
@@ -44,12 +44,7 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         Object getWrappedObject();
     }
 
-    private final ConfigurableListableBeanFactory beans;
-    private volatile Boolean watchesPools; // null before the first question
-
-    BeanWatching(ConfigurableListableBeanFactory beans) {
-        this.beans = beans;
-    }
+    private volatile String unwatched; // the name of a bean, or null
 
     /** A manager is copied before another post-processor hides it behind a proxy. */
     @Override
@@ -61,21 +56,27 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
     public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof DataSource pool
                 && !(pool instanceof JoiningDataSource)
-                && !(pool instanceof Watched)
-                && watchesPools()) {
-            return allowsProxy(pool) ? watch(pool) : warnOfUnwatched(pool, null);
+                && !(pool instanceof Watched)) {
+            Object watched = allowsProxy(pool) ? watch(pool) : pool;
+            // The target of a scoped proxy comes here when it is created.
+            if (!Pools.isWatched((DataSource) watched)
+                    && !(pool instanceof ScopedObject)
+                    && !name.equals(ParticipantsAutoConfiguration.DECISIONS)) {
+                unwatched = name;
+            }
+            return watched;
         }
         return WatchedManager.of(bean);
     }
 
-    private boolean watchesPools() {
-        if (watchesPools == null) {
-            Environment environment = beans.getBean(Environment.class);
-            watchesPools =
-                    JoiningProperties.isStrict(environment)
-                            || JoiningProperties.of(environment).isUsed(beans);
+    /** Only a service with handlers needs this. One that only submits may have any pool. */
+    void requireWatchedPools() {
+        if (unwatched != null) {
+            throw new IllegalStateException(
+                    "the library cannot see a handler's writes through the DataSource "
+                            + unwatched
+                            + ", which allows no proxy: let that bean's method return new JoiningDataSource(pool)");
         }
-        return watchesPools;
     }
 
     /** A final method would run on the empty fields of the proxy. */
@@ -105,18 +106,9 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         try {
             return proxies.getProxy(pool.getClass().getClassLoader());
         } catch (RuntimeException | LinkageError e) {
-            return warnOfUnwatched(pool, e);
+            Log.LOG.log(Level.DEBUG, "a pool allows no proxy", e);
+            return pool;
         }
-    }
-
-    private static DataSource warnOfUnwatched(DataSource pool, Throwable cause) {
-        Log.LOG.log(
-                Level.WARNING,
-                "writes through "
-                        + pool.getClass().getName()
-                        + " cannot be watched: wrap it in a JoiningDataSource",
-                cause);
-        return pool;
     }
 
     private static Object connect(DataSource pool, MethodInvocation call) throws SQLException {

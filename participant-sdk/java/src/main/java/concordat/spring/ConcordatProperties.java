@@ -6,6 +6,7 @@ import concordat.Groups;
 import concordat.Participants;
 import concordat.PayloadCodec;
 import concordat.Tls;
+import concordat.internal.shared.Doubts;
 
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
@@ -33,15 +34,28 @@ record ConcordatProperties(
         Integer maxPrepares,
         @DefaultValue("64") int maxQueued,
         boolean batches,
-        boolean strict,
+        Boolean strict,
         @DefaultValue("900000") int maxPayloadBytes,
         boolean reserveRetryXids,
-        boolean requireOutside,
+        Boolean requireOutside,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
         @DefaultValue("10s") Duration stopTimeout,
-        @DefaultValue("30s") Duration deadline) {
+        @DefaultValue("30s") Duration deadline,
+        @DefaultValue Listener listener) {
+    record Listener(@DefaultValue("0") int maxAttempts) {}
+
+    ConcordatProperties {
+        Doubts.requireOn("concordat.strict", !Boolean.FALSE.equals(strict));
+        Doubts.requireOn("concordat.require-outside", !Boolean.FALSE.equals(requireOutside));
+        reserveRetryXids |= strict != null;
+        if (listener.maxAttempts < 0) {
+            throw new IllegalArgumentException(
+                    "concordat.listener.max-attempts must not be negative");
+        }
+    }
+
     /** A service without a load balancer registers its own address. An empty URL registers none. */
     @Override
     public String url() {
@@ -62,7 +76,6 @@ record ConcordatProperties(
                 .maxPreparesByPool(maxPrepares == null)
                 .maxQueued(maxQueued)
                 .batches(batches)
-                .strict(strict)
                 .maxPayloadBytes(maxPayloadBytes)
                 .preparedTransactions(preparedTransactions)
                 .ignoredTables(ignoredTables.toArray(String[]::new))
@@ -77,8 +90,6 @@ record ConcordatProperties(
                 .tokenFile(tokenPath())
                 .tls(tls())
                 .reserveRetryXids(reserveRetryXids)
-                .requireOutside(requireOutside)
-                .strict(strict)
                 .deadline(deadline);
     }
 
@@ -91,8 +102,6 @@ record ConcordatProperties(
                                 .tls(tls())
                                 .deadline(deadline)
                                 .reserveRetryXids(reserveRetryXids)
-                                .requireOutside(requireOutside)
-                                .strict(strict)
                                 .codec(codec));
     }
 

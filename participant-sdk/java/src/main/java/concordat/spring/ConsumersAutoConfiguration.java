@@ -19,7 +19,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
-/** Runs the {@link InboxConsumer} beans, and lets Kafka listeners wait for the database. */
+/** Runs the {@link InboxConsumer} beans, and gives Kafka listeners the same rules. */
 @AutoConfiguration(after = ParticipantsAutoConfiguration.class)
 @ConditionalOnClass(name = "org.apache.kafka.clients.consumer.KafkaConsumer")
 public class ConsumersAutoConfiguration {
@@ -36,15 +36,16 @@ public class ConsumersAutoConfiguration {
     @Bean
     @ConditionalOnBean(Participants.class)
     @ConditionalOnClass(name = "org.springframework.kafka.listener.DefaultErrorHandler")
-    SmartLifecycle concordatListenerErrors(ListableBeanFactory beans) {
+    SmartLifecycle concordatListenerErrors(
+            ListableBeanFactory beans, ConcordatProperties settings) {
         var timer = new AtomicReference<ScheduledExecutorService>();
         Runnable start =
                 () -> {
                     timer.set(
                             Executors.newScheduledThreadPool(1, Threads.named("concordat-inbox")));
-                    ListenerErrorHandler.install(beans);
+                    ListenerErrorHandler.install(beans, settings.listener().maxAttempts());
                     for (Participants service : beans.getBeanProvider(Participants.class)) {
-                        Runnable review = () -> Listeners.review(service.events());
+                        Runnable review = Listeners.of(service.events())::review;
                         timer.get().scheduleWithFixedDelay(review, 5, 5, TimeUnit.SECONDS);
                     }
                 };

@@ -55,8 +55,7 @@ final class GuardWatching implements BeanPostProcessor {
         }
         try {
             if (Reflection.isInstance(bean, FACTORY)) {
-                return Factories.watch(
-                        bean, JoiningProperties.isStrict(beans.getBean(Environment.class)));
+                return Factories.watch(bean);
             } else if (isA(bean, BREAKERS)) {
                 Breakers.watch(bean);
                 return SilentBreakers.watch(bean);
@@ -165,7 +164,7 @@ final class GuardWatching implements BeanPostProcessor {
      * which a bulkhead calls from a further thread.
      */
     private static final class Factories {
-        static Object watch(Object factory, boolean isStrict) {
+        static Object watch(Object factory) {
             ProxyFactory proxies = new ProxyFactory(factory);
             proxies.setProxyTargetClass(true);
             proxies.addAdvice(
@@ -178,19 +177,17 @@ final class GuardWatching implements BeanPostProcessor {
                                                 && result instanceof CircuitBreaker breaker
                                         ? new WatchedBreaker(
                                                 breaker,
-                                                named("circuit breaker", call.getArguments()[0]),
-                                                isStrict)
+                                                named("circuit breaker", call.getArguments()[0]))
                                         : result;
                             });
             return proxies.getProxy(factory.getClass().getClassLoader());
         }
     }
 
-    private record WatchedBreaker(CircuitBreaker target, String guard, boolean isStrict)
-            implements CircuitBreaker {
+    private record WatchedBreaker(CircuitBreaker target, String guard) implements CircuitBreaker {
         @Override
         public <T> T run(Supplier<T> code, Function<Throwable, T> fallback) {
-            Supplier<T> carried = Guards.carry(code, isStrict);
+            Supplier<T> carried = Guards.carry(code);
             AtomicBoolean hasFallenBack = new AtomicBoolean();
             Function<Throwable, T> noted =
                     thrown -> {

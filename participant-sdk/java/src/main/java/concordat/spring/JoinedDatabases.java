@@ -3,12 +3,10 @@ package concordat.spring;
 import concordat.Joining;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
-import concordat.internal.shared.Log;
 
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 
-import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.util.Map;
 import java.util.TreeMap;
@@ -63,7 +61,7 @@ final class JoinedDatabases {
                     }
                     joining.addDatabase(name, known.get(key));
                 });
-        warnOfMethodsWithoutTransaction(beans);
+        requireLocalTransactions(beans);
     }
 
     /**
@@ -71,15 +69,14 @@ final class JoinedDatabases {
      * override the levels of inner methods, and roll back when the application catches their
      * exceptions.
      */
-    private static void warnOfMethodsWithoutTransaction(ConfigurableListableBeanFactory beans) {
+    private static void requireLocalTransactions(ConfigurableListableBeanFactory beans) {
         var local = new AnnotationTransactionAttributeSource(false);
         for (Method method : GlobalTransactionAdvisor.methodsOf(beans)) {
             if (local.getTransactionAttribute(method, method.getDeclaringClass()) == null) {
-                Log.LOG.log(
-                        Level.WARNING,
+                throw new IllegalStateException(
                         "with concordat.joining.databases, @GlobalTransactional begins no Spring transaction for "
                                 + method
-                                + ": add @Transactional if the method itself changes entities or publishes events, or they are lost");
+                                + ", so its changes to entities would be lost: add @Transactional, or call Joining.transaction() in place of the annotation");
             }
         }
     }

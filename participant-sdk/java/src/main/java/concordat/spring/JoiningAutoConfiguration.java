@@ -129,8 +129,8 @@ public class JoiningAutoConfiguration {
     }
 
     @Bean
-    static TaskScopes concordatTaskScopes(ConfigurableApplicationContext application) {
-        return new TaskScopes(application.getBeanFactory());
+    static TaskScopes concordatTaskScopes() {
+        return new TaskScopes();
     }
 
     /** An application without transactions or aspects may have nothing that creates proxies. */

@@ -59,10 +59,7 @@ public final class JoiningInterceptor implements ClientHttpRequestInterceptor, O
         }
         OutgoingCall call =
                 callees.contains(request.getURI())
-                        ? OutgoingCall.begin(
-                                        request.getMethod().name(),
-                                        request.getURI(),
-                                        callees.isStrict())
+                        ? OutgoingCall.begin(request.getMethod().name(), request.getURI())
                                 .orElse(null)
                         : null;
         if (call == null) {

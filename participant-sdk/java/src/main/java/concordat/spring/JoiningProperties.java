@@ -52,17 +52,16 @@ record JoiningProperties(
                 || !isolation.isEmpty();
     }
 
+    boolean needsWatchedManager() {
+        return isolation.isEmpty() && hasEndpoints() && databases.isEmpty() && !excludesDatabase();
+    }
+
     boolean excludesDatabase() {
         return Boolean.FALSE.equals(database);
     }
 
-    static boolean isStrict(Environment environment) {
-        return Binder.get(environment).bind("concordat.strict", Boolean.class).orElse(false);
-    }
-
     static Callees callees(Environment environment) {
-        return Callees.of(of(environment).clients.toArray(String[]::new))
-                .strict(isStrict(environment));
+        return Callees.of(of(environment).clients.toArray(String[]::new));
     }
 
     Endpoints endpointsOf(Joining joining) {

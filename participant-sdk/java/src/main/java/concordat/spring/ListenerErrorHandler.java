@@ -15,6 +15,7 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
 import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.core.env.Environment;
 import org.springframework.kafka.KafkaException;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
@@ -28,17 +29,21 @@ import org.springframework.kafka.support.ExponentialBackOffWithMaxRetries;
 import org.springframework.kafka.support.KafkaUtils;
 import org.springframework.util.backoff.BackOff;
 import org.springframework.util.backoff.BackOffExecution;
+import org.springframework.util.backoff.FixedBackOff;
 
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /**
- * Spring Kafka's default handling of errors, except that a record waits in an outage, or after a
- * strict once() has failed, and is parked where Spring would drop it.
+ * Lets a failed record block its partition. With a limit of attempts, a record waits only in an
+ * outage, and is parked where Spring would drop it.
  */
 final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final long PAUSE_MS = 1000;
@@ -50,21 +55,27 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
     /** The library's usual logger needs java.util.logging, which closes when a shutdown begins. */
     private static final Log LOG = LogFactory.getLog("concordat");
 
-    private ListenerErrorHandler(Supplier<Events> events) {
-        super((record, thrown) -> park(events, record, thrown), pauses());
+    /** `maxAttempts` 0 never parks. */
+    private record Rule(Supplier<Events> events, int maxAttempts) {}
+
+    private final Rule rule;
+
+    private ListenerErrorHandler(Rule rule) {
+        super((record, thrown) -> park(rule.events, record, thrown), pauses(rule));
+        this.rule = rule;
     }
 
-    /** An InboxConsumer has the same attempts and pauses. */
-    private static BackOff pauses() {
-        var pauses = new ExponentialBackOffWithMaxRetries(9);
+    /** An InboxConsumer has the same pauses. */
+    private static BackOff pauses(Rule rule) {
+        var pauses = new ExponentialBackOffWithMaxRetries(Math.max(0, rule.maxAttempts - 1));
         pauses.setInitialInterval(100);
         pauses.setMultiplier(2);
         pauses.setMaxInterval(5000);
         return pauses;
     }
 
-    /** Changes the listeners that have no error handler. They must not have started. */
-    static void install(ListableBeanFactory beans) {
+    /** Changes the listeners, which must not have started. An error handler of theirs stays. */
+    static void install(ListableBeanFactory beans, int maxAttempts) {
         // With several databases, the primary or the first one keeps the parked records.
         var services = beans.getBeanProvider(Participants.class);
         Supplier<Events> events =
@@ -72,30 +83,46 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         boolean hasProcessor = beans.getBeanNamesForType(AfterRollbackProcessor.class).length > 0;
         for (var registry : beans.getBeansOfType(KafkaListenerEndpointRegistry.class).values()) {
             for (MessageListenerContainer one : registry.getListenerContainers()) {
+                readCommitted(one, beans.getBean(Environment.class));
                 if (one instanceof AbstractMessageListenerContainer<?, ?> container
                         && container.getCommonErrorHandler() == null) {
-                    install(container, hasProcessor, events);
+                    install(container, hasProcessor, new Rule(events, maxAttempts));
                 }
             }
         }
     }
 
+    /** Spring Boot always gives the consumer factory a level, so the factory shows no choice. */
+    private static void readCommitted(MessageListenerContainer container, Environment environment) {
+        Properties own = container.getContainerProperties().getKafkaConsumerProperties();
+        String common = environment.getProperty("spring.kafka.consumer.isolation-level");
+        common =
+                environment.getProperty("spring.kafka.consumer.properties.isolation.level", common);
+        String chosen = own.getProperty("isolation.level", common);
+        if (chosen == null) {
+            own.setProperty("isolation.level", "read_committed");
+        } else if (chosen.matches("(?i).*uncommitted")) { // the listener may not use the inbox
+            LOG.warn(
+                    container.getListenerId()
+                            + " reads the records of aborted Kafka transactions: if it calls once(), set its isolation level to read_committed");
+        }
+    }
+
     private static <K, V> void install(
-            AbstractMessageListenerContainer<K, V> container,
-            boolean hasProcessor,
-            Supplier<Events> events) {
+            AbstractMessageListenerContainer<K, V> container, boolean hasProcessor, Rule rule) {
         ContainerProperties settings = container.getContainerProperties();
         if (Reflection.get(settings, "getKafkaAwareTransactionManager").isEmpty()
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
-            container.setCommonErrorHandler(new ListenerErrorHandler(events));
+            container.setCommonErrorHandler(new ListenerErrorHandler(rule));
         } else if (!hasProcessor
                 && container.getAfterRollbackProcessor().getClass()
                         == DefaultAfterRollbackProcessor.class) {
+            var usual =
+                    (DefaultAfterRollbackProcessor<? super K, ? super V>)
+                            container.getAfterRollbackProcessor();
+            usual.setBackOffFunction((record, thrown) -> new FixedBackOff(0, rule.maxAttempts - 1));
             container.setAfterRollbackProcessor(
-                    new AfterRollback<>(
-                            container.getAfterRollbackProcessor(),
-                            events,
-                            new ConcurrentHashMap<>()));
+                    new AfterRollback<>(usual, rule, new ConcurrentHashMap<>()));
         }
     }
 
@@ -105,7 +132,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
             List<ConsumerRecord<?, ?>> records,
             Consumer<?, ?> consumer,
             MessageListenerContainer container) {
-        if (rewindInOutage(thrown, records, consumer, container)) {
+        if (holds(rule, thrown, records, false, consumer, container)) {
             throw notHandled(thrown);
         }
         super.handleRemaining(thrown, records, consumer, container);
@@ -118,7 +145,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
             Consumer<?, ?> consumer,
             MessageListenerContainer container,
             Runnable listener) {
-        if (rewindInOutage(thrown, records, consumer, container)) {
+        if (holds(rule, thrown, records, records.count() > 1, consumer, container)) {
             throw notHandled(thrown);
         }
         super.handleBatch(thrown, records, consumer, container, listener);
@@ -156,32 +183,53 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         return new KafkaException("the record waits", KafkaException.Level.DEBUG, thrown);
     }
 
-    private static boolean rewindInOutage(
+    /**
+     * Rewinds to the records, and returns true, unless the failure counts as an attempt. With
+     * `isBatch` any of them may be the cause, and otherwise the first one is.
+     */
+    private static boolean holds(
+            Rule rule,
             Exception thrown,
             Iterable<? extends ConsumerRecord<?, ?>> records,
+            boolean isBatch,
             Consumer<?, ?> consumer,
             MessageListenerContainer container) {
-        if (!Outages.isOutage(thrown)) {
+        if (rule.maxAttempts > 0 && !Outages.isOutage(thrown)) {
             return false;
         }
-        Map<TopicPartition, Long> first = new HashMap<>();
-        for (ConsumerRecord<?, ?> record : records) {
-            first.putIfAbsent(
-                    new TopicPartition(record.topic(), record.partition()), record.offset());
+        Map<TopicPartition, ConsumerRecord<?, ?>> first = new LinkedHashMap<>();
+        records.forEach(one -> first.putIfAbsent(partitionOf(one), one));
+        first.forEach((partition, one) -> consumer.seek(partition, one.offset()));
+        boolean isStored = Listeners.storeFailure(thrown);
+        String name = Listeners.lastNameOr(container.getGroupId());
+        Throwable cause = causeOf(thrown);
+        for (var one : first.values().stream().limit(isBatch ? first.size() : 1).toList()) {
+            InboxRecord record = InboxRecord.of(one);
+            if (isStored || Listeners.of(rule.events.get()).block(name, record, !isBatch, cause)) {
+                LOG.warn(
+                        name
+                                + " repeats the records from "
+                                + record
+                                + ": "
+                                + Failure.of(cause).reason());
+                pause(container, partitionOf(one));
+            } else {
+                consumer.seek(partitionOf(one), one.offset() + 1);
+            }
         }
-        first.forEach(consumer::seek);
-        String reason = Failure.of(causeOf(thrown)).reason();
-        LOG.warn(container.getGroupId() + " repeats the records from " + first + ": " + reason);
-        Listeners.storeFailure(thrown);
-        pause(container, PAUSE_MS);
         return true;
     }
 
-    private static void pause(MessageListenerContainer container, long milliseconds) {
-        try {
-            ListenerUtils.stoppableSleep(container, milliseconds);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+    private static TopicPartition partitionOf(ConsumerRecord<?, ?> record) {
+        return new TopicPartition(record.topic(), record.partition());
+    }
+
+    /** The thread goes on with its other partitions. A pause of the application stays. */
+    private static void pause(MessageListenerContainer container, TopicPartition partition) {
+        if (!container.isPartitionPauseRequested(partition)) {
+            container.pausePartition(partition);
+            CompletableFuture.delayedExecutor(PAUSE_MS, TimeUnit.MILLISECONDS)
+                    .execute(() -> container.resumePartition(partition));
         }
     }
 
@@ -189,9 +237,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
 
     /** A container with transactions has this in place of an error handler. */
     private record AfterRollback<K, V>(
-            AfterRollbackProcessor<K, V> usual,
-            Supplier<Events> events,
-            Map<TopicPartition, Retries> retries)
+            AfterRollbackProcessor<K, V> usual, Rule rule, Map<TopicPartition, Retries> retries)
             implements AfterRollbackProcessor<K, V> {
         @Override
         public void process(
@@ -201,34 +247,41 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 Exception thrown,
                 boolean isRecoverable,
                 ContainerProperties.EOSMode mode) {
-            if (!rewindInOutage(thrown, records, consumer, container)) {
+            if (!holds(
+                    rule,
+                    thrown,
+                    records,
+                    !isRecoverable && records.size() > 1,
+                    consumer,
+                    container)) {
                 usual.process(records, consumer, container, thrown, isRecoverable, mode);
                 parkSkipped(records, consumer, thrown);
                 pauseAfter(records.get(0), container);
             }
         }
 
-        /**
-         * The usual processor has no pauses by default, and its settings may be the application's.
-         */
+        /** The usual processor makes no pauses. */
         private void pauseAfter(ConsumerRecord<K, V> record, MessageListenerContainer container) {
-            TopicPartition partition = new TopicPartition(record.topic(), record.partition());
             Retries current =
                     retries.merge(
-                            partition,
-                            new Retries(record.offset(), pauses().start()),
+                            partitionOf(record),
+                            new Retries(record.offset(), pauses(rule).start()),
                             (old, fresh) -> old.offset == fresh.offset ? old : fresh);
-            pause(container, Math.max(0, current.pauses.nextBackOff()));
+            try {
+                ListenerUtils.stoppableSleep(container, Math.max(0, current.pauses.nextBackOff()));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
         }
 
         /** The usual processor seeks back to each record that it has not given up. */
         private void parkSkipped(
                 List<ConsumerRecord<K, V>> records, Consumer<K, V> consumer, Exception thrown) {
             for (ConsumerRecord<K, V> record : records) {
-                TopicPartition partition = new TopicPartition(record.topic(), record.partition());
+                TopicPartition partition = partitionOf(record);
                 try {
                     if (consumer.position(partition) > record.offset()) {
-                        park(events, record, thrown);
+                        park(rule.events, record, thrown);
                     }
                 } catch (RuntimeException e) {
                     LOG.warn(
@@ -250,7 +303,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 Exception thrown,
                 boolean isRecoverable,
                 ContainerProperties.EOSMode mode) {
-            if (!rewindInOutage(thrown, batch, consumer, container)) {
+            if (!holds(rule, thrown, batch, batch.count() > 1, consumer, container)) {
                 usual.processBatch(
                         batch, records, consumer, container, thrown, isRecoverable, mode);
                 parkSkipped(records, consumer, thrown);

@@ -140,6 +140,7 @@ final class ParticipantMethods
                 .ifAvailable(JoiningStart::afterSingletonsInstantiated);
         started = participants.getIfAvailable();
         if (started != null && !started.names().isEmpty()) {
+            application.getBean(BeanWatching.class).requireWatchedPools();
             started.start();
             warnOfOpenInView();
         }

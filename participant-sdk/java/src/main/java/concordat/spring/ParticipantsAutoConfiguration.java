@@ -2,6 +2,7 @@ package concordat.spring;
 
 import concordat.Events;
 import concordat.Participants;
+import concordat.internal.adapters.WatchedManager;
 
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -14,6 +15,7 @@ import org.springframework.boot.context.properties.EnableConfigurationProperties
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.Environment;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
 
@@ -33,7 +35,7 @@ import javax.sql.DataSource;
 @EnableConfigurationProperties(ConcordatProperties.class)
 @ConditionalOnClass({DataSourceUtils.class, PlatformTransactionManager.class})
 public class ParticipantsAutoConfiguration {
-    private static final String DECISIONS = "concordatDecisions";
+    static final String DECISIONS = "concordatDecisions";
 
     /** Returns the application's second pool for decisions, or null. */
     static DataSource decisionPool(BeanFactory beans) {
@@ -48,6 +50,13 @@ public class ParticipantsAutoConfiguration {
             PlatformTransactionManager manager,
             ConcordatProperties settings,
             BeanFactory beans) {
+        if (!(manager instanceof WatchedManager.Watched)
+                && JoiningProperties.of(beans.getBean(Environment.class)).needsWatchedManager()) {
+            throw new IllegalStateException(
+                    "the library cannot see where the transactions of "
+                            + manager.getClass().getName()
+                            + " begin and end: use Spring's manager for JDBC or JPA, with a class that is not final, or list the endpoints only in concordat.joining.isolation");
+        }
         return settings.builder(database)
                 .decisions(decisionPool(beans))
                 .transactions(new SpringTransactions(manager, database))
@@ -63,8 +72,8 @@ public class ParticipantsAutoConfiguration {
     }
 
     @Bean
-    static BeanWatching concordatBeanWatching(ConfigurableApplicationContext application) {
-        return new BeanWatching(application.getBeanFactory());
+    static BeanWatching concordatBeanWatching() {
+        return new BeanWatching();
     }
 
     @Bean

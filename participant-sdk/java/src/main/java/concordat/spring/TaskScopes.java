@@ -6,16 +6,13 @@ import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Scopes;
 
 import org.springframework.beans.factory.config.BeanPostProcessor;
-import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.PriorityOrdered;
-import org.springframework.core.env.Environment;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.core.task.TaskDecorator;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.util.ReflectionUtils;
 
 import java.lang.reflect.Field;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
@@ -23,12 +20,6 @@ import java.util.concurrent.atomic.AtomicInteger;
  * of the work.
  */
 final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
-    private final ConfigurableListableBeanFactory beans;
-
-    TaskScopes(ConfigurableListableBeanFactory beans) {
-        this.beans = beans;
-    }
-
     @Override
     public int getOrder() {
         return LOWEST_PRECEDENCE;
@@ -36,20 +27,12 @@ final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
 
     @Override
     public Object postProcessBeforeInitialization(Object bean, String name) {
-        if (bean instanceof ThreadPoolTaskExecutor executor && isNeeded()) {
+        if (bean instanceof ThreadPoolTaskExecutor executor) {
             executor.setTaskDecorator(decoratorOf(executor));
-        } else if (bean instanceof SimpleAsyncTaskExecutor executor && isNeeded()) {
+        } else if (bean instanceof SimpleAsyncTaskExecutor executor) {
             executor.setTaskDecorator(decoratorOf(executor));
         }
         return bean;
-    }
-
-    private boolean isNeeded() {
-        Environment environment = beans.getBean(Environment.class);
-        JoiningProperties settings = JoiningProperties.of(environment);
-        return JoiningProperties.isStrict(environment)
-                || !settings.clients().isEmpty()
-                || settings.isUsed(beans);
     }
 
     private static TaskDecorator decoratorOf(Object executor) {
@@ -77,19 +60,12 @@ final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
     private static Scopes.Scope scopeOfNewTask() {
         Scopes.Scope scope = Scopes.current();
         Doubts doubts = OtherConnection.currentDoubts();
-        if (scope instanceof Scopes.Beside parent) {
-            return new Scopes.Beside(
-                    parent.doubts(),
-                    parent.part(),
-                    parent.outcome(),
-                    new AtomicBoolean(parent.hasReadOldRows().get()));
+        if (scope instanceof Scopes.Beside) {
+            return scope;
         } else if (doubts != null) {
             Attempt work = Attempt.current();
             return new Scopes.Beside(
-                    doubts,
-                    OtherConnection.currentPart(),
-                    work == null ? null : work.outcome(),
-                    new AtomicBoolean());
+                    doubts, OtherConnection.currentPart(), work == null ? null : work.outcome());
         }
         boolean isInNoTransaction =
                 scope instanceof Scopes.Outside

@@ -86,7 +86,7 @@ public final class Routers {
                 Log.LOG.log(
                         Level.WARNING,
                         source.getClass().getName()
-                                + " may be a router, so strict needs a second connection from it",
+                                + " may be a router, so the library needs a second connection from it",
                         e);
                 return new Address("", "", "");
             }

@@ -340,14 +340,12 @@ public final class SpringTransaction implements Transactions.Completion {
             if (hibernate == null || hasViewSession() || !isBound()) {
                 return;
             }
-            if (inners.doubts().isStrict()) {
-                detachEntities();
-            }
+            detachEntities();
             if (isBeginning && hibernate.hasEntities()) {
                 inners.doubts()
                         .raise(
                                 Kind.OLD_SNAPSHOT,
-                                "a transaction sees the entities that an earlier one has loaded: use one enclosing transaction, or strict without optimistic locks and beforeCommit()");
+                                "a transaction sees the entities that an earlier one has loaded: use one enclosing transaction, or remove its optimistic locks and beforeCommit() callbacks");
             }
         }
 

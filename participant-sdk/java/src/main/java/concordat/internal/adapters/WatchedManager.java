@@ -116,7 +116,7 @@ public final class WatchedManager implements MethodInterceptor {
                     Level.WARNING,
                     "the transactions of "
                             + type.getName()
-                            + " cannot be watched, so joined work runs as one transaction",
+                            + " cannot be watched, so only endpoints that declare their isolation can join",
                     e);
             return manager;
         }

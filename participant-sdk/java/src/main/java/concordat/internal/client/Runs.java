@@ -6,12 +6,9 @@ import concordat.Committed;
 import concordat.OutcomeUnknown;
 import concordat.TransactionState;
 import concordat.internal.client.Exchange.Message;
-import concordat.internal.shared.Log;
 
-import java.lang.System.Logger.Level;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -21,7 +18,6 @@ import java.util.regex.Pattern;
 public final class Runs {
     private static final Pattern NUMBER = Pattern.compile("(.*)\\.([2-9]|[1-9][0-9]{1,8})");
     private static final int LONGEST_XID = 64;
-    private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
 
     /** Takes an xid, and aborts at once. */
     private static final String BLOCKER =
@@ -31,15 +27,6 @@ public final class Runs {
 
     public static boolean isReserved(String xid) {
         return NUMBER.matcher(xid).matches();
-    }
-
-    public static void warnUnreserved() {
-        if (!HAS_WARNED.getAndSet(true)) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "conflict retries take the xids XID.2, XID.3 and so on, which other "
-                            + "transactions must not have: set reserveRetryXids on each client");
-        }
     }
 
     static boolean isReasonForgotten(TransactionState state) {
@@ -97,7 +84,7 @@ public final class Runs {
      * Fails with Aborted if an abort has taken the xid of a run. An unknown outcome gets the first
      * xid, which the caller must repeat.
      */
-    public static CompletableFuture<Committed> explain(
+    static CompletableFuture<Committed> explain(
             Exchange exchange, String firstXid, Throwable thrown) {
         if (!(thrown.getCause() instanceof OutcomeUnknown error) || error.xid().equals(firstXid)) {
             return CompletableFuture.failedFuture(thrown);

@@ -33,21 +33,16 @@ public final class Submitter {
         }
     }
 
+    private static final String TAKEN =
+            ", the xid of the next attempt, belongs to another transaction: look at it, and if it is unrelated, submit the work under a new xid";
+
     private final Exchange exchange;
     private final Encoded submission;
-    private final String body;
+    private boolean reservesRuns;
 
     public Submitter(Exchange exchange, Encoded submission) {
         this.exchange = exchange;
         this.submission = submission;
-        this.body =
-                submission
-                        .members
-                        .deepCopy()
-                        .put(
-                                "wait_for",
-                                Objects.requireNonNullElse(submission.waitFor, "completion"))
-                        .toString();
     }
 
     /** Returns when a node has accepted the first run. */
@@ -55,12 +50,36 @@ public final class Submitter {
         return exchange.repeat(message(1, 2), Exchange::isAccepted);
     }
 
-    public CompletableFuture<Committed> submit() {
-        return run(1);
+    public CompletableFuture<Committed> submit(boolean reservesXids) {
+        reservesRuns = reservesXids;
+        return reservesRuns
+                ? run(1).exceptionallyCompose(e -> Runs.explain(exchange, submission.xid, e))
+                : run(1);
     }
 
+    /** A further run names the first xid, so it never equals an unrelated submission. */
     private Message message(int run, int waitSeconds) {
-        return new Message("PUT", submission.xidOfRun(run), "", body, waitSeconds);
+        ObjectNode body = submission.members.deepCopy();
+        body.put("wait_for", Objects.requireNonNullElse(submission.waitFor, "completion"));
+        if (run > 1) {
+            ObjectNode metadata =
+                    body.get("metadata") instanceof ObjectNode own
+                            ? own
+                            : body.putObject("metadata");
+            metadata.put("concordat.first_xid", submission.xid);
+        }
+        return new Message("PUT", submission.xidOfRun(run), "", body.toString(), waitSeconds);
+    }
+
+    private boolean isDecided(int run, Response response) {
+        if (run > 1 && response.code().equals("xid-reused")) {
+            String taken = submission.xidOfRun(run); // Runs.explain() asks whether an abort has it
+            throw exchange.exceptions()
+                    .outcomeUnknown()
+                    .apply(reservesRuns ? taken : submission.xid, taken + TAKEN);
+        }
+        return Exchange.isAccepted(response)
+                && ("begun".equals(submission.waitFor) || stateOf(run, response).decided());
     }
 
     private TransactionState stateOf(int run, Response response) {
@@ -68,12 +87,7 @@ public final class Submitter {
     }
 
     private CompletableFuture<Committed> run(int run) {
-        return exchange.repeat(
-                        message(run, 2),
-                        response ->
-                                Exchange.isAccepted(response)
-                                        && ("begun".equals(submission.waitFor)
-                                                || stateOf(run, response).decided()))
+        return exchange.repeat(message(run, 2), response -> isDecided(run, response))
                 .thenCompose(response -> awaitCompletion(run, stateOf(run, response)))
                 .thenCompose(
                         state ->

@@ -4,29 +4,40 @@ import concordat.Events;
 import concordat.internal.shared.Failure;
 
 import java.util.Objects;
-import java.util.function.Consumer;
+import java.util.function.Function;
 
 /**
  * Connects Spring's listeners with the inbox. A listener has its own threads, so its error handler
  * learns here what once() has last done. Thread-safe.
  */
 public final class Listeners {
+    /** What a service's inbox does for its listeners. */
+    public interface Reports {
+        /** Updates the gauges, and ends the stored failures that are over. */
+        void review();
+
+        /**
+         * Stores a failure outside once(). Returns false instead if an operator has discarded the
+         * record. Without `isCause` the record only begins a batch that has failed.
+         */
+        boolean block(String consumer, InboxRecord record, boolean isCause, Throwable thrown);
+    }
+
     private record LastFailure(Throwable thrown, Runnable store) {}
 
     private static final ThreadLocal<String> NAME = new ThreadLocal<>();
     private static final ThreadLocal<LastFailure> FAILURE = new ThreadLocal<>();
-    private static volatile Consumer<Events> review;
+    private static volatile Function<Events, Reports> inboxes;
 
     private Listeners() {}
 
-    /** Lets the starter call {@link #review} without a public method of {@link Events}. */
-    public static void setReview(Consumer<Events> ofEvents) {
-        review = ofEvents;
+    /** Lets the starter call {@link #of} without a public method of {@link Events}. */
+    public static void setInboxes(Function<Events, Reports> ofEvents) {
+        inboxes = ofEvents;
     }
 
-    /** Updates the gauges, and ends the stored failures that are over. */
-    public static void review(Events events) {
-        review.accept(events);
+    public static Reports of(Events events) {
+        return inboxes.apply(events);
     }
 
     public static void begin(String consumer) {
@@ -44,14 +55,16 @@ public final class Listeners {
     }
 
     /**
-     * Stores the failure of this thread's last once(), if that has caused `thrown`. A failure that
-     * the application has caught blocks nothing.
+     * Stores the failure of this thread's last once(), and returns true, if that has caused
+     * `thrown`. A failure that the application has caught blocks nothing.
      */
-    public static void storeFailure(Throwable thrown) {
+    public static boolean storeFailure(Throwable thrown) {
         LastFailure last = FAILURE.get();
         FAILURE.remove();
         if (last != null && Failure.of(thrown).hasCause(last.thrown)) {
             last.store.run();
+            return true;
         }
+        return false;
     }
 }

@@ -122,7 +122,6 @@ public final class Cursor {
                             body -> advance(offset, offset, body),
                             consumer,
                             task.identity,
-                            true,
                             task.effect);
             if (owner.recentIds.isConflict(
                     consumer, task.identity, isNew, record.key(), record.value())) {
@@ -187,7 +186,6 @@ public final class Cursor {
                                     body -> body.run(connection, flush),
                                     consumer,
                                     task.identity,
-                                    true,
                                     task.effect);
                         }
                     });

@@ -60,14 +60,9 @@ public final class Inbox {
     }
 
     /** Returns true if the effect has run. {@link Outages} can judge what it throws. */
-    public boolean once(
-            Scope scope,
-            String consumer,
-            InboxRecord record,
-            boolean isStrict,
-            Events.Effect effect)
+    public boolean once(Scope scope, String consumer, InboxRecord record, Events.Effect effect)
             throws Exception {
-        Delivery delivery = new Delivery(consumer, record, isStrict, effect);
+        Delivery delivery = new Delivery(consumer, record, effect);
         String result = "failed";
         try {
             scope.run(delivery);
@@ -167,16 +162,14 @@ public final class Inbox {
     private final class Delivery implements Transactions.Body {
         private final String consumer;
         private final InboxRecord record;
-        private final boolean isStrict;
         private final Events.Effect effect;
         private boolean isUnknown;
         private boolean hasBegun;
         private boolean hasEnded;
 
-        Delivery(String consumer, InboxRecord record, boolean isStrict, Events.Effect effect) {
+        Delivery(String consumer, InboxRecord record, Events.Effect effect) {
             this.consumer = consumer;
             this.record = record;
-            this.isStrict = isStrict;
             this.effect = effect;
         }
 
@@ -211,10 +204,7 @@ public final class Inbox {
                     ("the inbox cannot know whether %s has processed %s: run concordat inbox settle "
                                     + "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET")
                             .formatted(consumer, record);
-            String message = doubts.note(Kind.UNKNOWN_RECORD, text);
-            if (isStrict) {
-                throw new UnknownRecord(message);
-            }
+            throw new UnknownRecord(doubts.note(Kind.UNKNOWN_RECORD, text));
         }
     }
 }

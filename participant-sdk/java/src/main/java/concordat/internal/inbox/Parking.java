@@ -30,8 +30,6 @@ public record Parking(
         Parking row =
                 new Parking(
                         record, bytesOf(decoded, "key"), bytesOf(decoded, "value"), false, null);
-        // `concordat inbox retry` recognises the row by these words.
-        var marked = new Failure.Explained("in a listener: " + Failure.of(thrown).reason());
         inbox.transact(
                 (connection, flush) -> {
                     long offset = record.offset();
@@ -44,9 +42,14 @@ public record Parking(
                             offset,
                             offset,
                             null);
-                    row.write(inbox, connection, consumer, marked);
+                    row.write(inbox, connection, consumer, ofListener(thrown));
                 });
         inbox.metrics.countRecord(consumer, "parked");
+    }
+
+    /** `concordat inbox retry` recognises a listener's row by these words. */
+    static Throwable ofListener(Throwable thrown) {
+        return new Failure.Explained("in a listener: " + Failure.of(thrown).reason());
     }
 
     private static byte[] bytesOf(Object record, String part) {

@@ -18,6 +18,7 @@ public final class Inner {
     boolean hasStarted;
     boolean hasRead;
     boolean hasWritten;
+    boolean hidesSetting;
 
     /** It has locks or savepoints, or may have written. So it cannot step aside. */
     boolean keepsTurn;

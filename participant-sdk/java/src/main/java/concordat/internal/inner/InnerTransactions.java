@@ -68,6 +68,7 @@ public final class InnerTransactions {
     private Thread home; // of the work
     private boolean seesBoundaries;
     private Owner owner; // null until the work starts
+    private boolean isOneByNature; // also without the library
     private LevelRules levels;
     private Inner current; // has run the latest statement
 
@@ -80,7 +81,6 @@ public final class InnerTransactions {
     private boolean hasHiddenSetting;
     private boolean hasUnseenStatements;
     private boolean hasBareControl; // savepoints or SET CONSTRAINTS outside a transaction
-    private boolean hasOverlapped;
     private boolean isEnding;
     private boolean isUnlocking; // the statement must run in spite of doubts
     private boolean mayHaveCommitted; // a write since the last restart
@@ -169,14 +169,12 @@ public final class InnerTransactions {
     /** `earlier` are those of the open part's last request, or null. */
     public void start(Owner work, Isolation declared, InnerTransactions earlier)
             throws SQLException {
-        if (!seesBoundaries
-                && work == Owner.ENDPOINT
-                && declared == Isolation.DEFAULT
-                && doubts.isStrict()) {
+        if (!seesBoundaries && work == Owner.ENDPOINT && declared == Isolation.DEFAULT) {
             doubts.raise(Kind.STRONGER_LEVEL, UNSEEN_BOUNDARIES);
         }
         home = Thread.currentThread();
         owner = seesBoundaries && declared == Isolation.DEFAULT ? work : Owner.WHOLE;
+        isOneByNature = work != Owner.ENDPOINT;
         levels = new LevelRules(real, isWhole(), this::doubt);
         if (earlier != null) {
             continueAfter(earlier);
@@ -194,7 +192,7 @@ public final class InnerTransactions {
     }
 
     private void continueAfter(InnerTransactions earlier) {
-        if (earlier.hasHiddenSetting || earlier.doubts.has(Kind.UNCLEAR_SETTING)) {
+        if (earlier.hasHiddenSetting) {
             doubt(
                     Kind.UNCLEAR_SETTING,
                     "an earlier request has left a local setting that the library cannot restore: give it a constant name, and set it only locally");
@@ -212,7 +210,7 @@ public final class InnerTransactions {
      * #hasOnlyRolledBackReads}.
      */
     public void expectFurtherRequests(boolean mayFindNothing) {
-        ofRequest = real.newLocals(doubts);
+        ofRequest = real.newLocals(doubts, false);
         marksAll = mayFindNothing;
     }
 
@@ -301,11 +299,7 @@ public final class InnerTransactions {
     public Inner begin(Isolation wanted, boolean isReadOnly) {
         Inner inner = new Inner(false, wanted, isReadOnly);
         if (inner.thread == home && seesBoundaries && !isWhole()) {
-            if (doubts.isStrict()) {
-                orm.dropBareChanges(false);
-            } else {
-                orm.flush();
-            }
+            orm.dropBareChanges(false);
             orm.renewSession(true);
         }
         inner.isMisrouted = !routing.isLazy() && leadsElsewhere();
@@ -319,13 +313,7 @@ public final class InnerTransactions {
     /** If this throws, call {@link #rollBack}. */
     public void commit(Inner inner) {
         boolean isHome = inner.thread == home && seesBoundaries;
-        // One transaction may rely on its flush being last, unless that loses something.
-        if (isHome
-                && (!isWhole()
-                        || doubts.isStrict()
-                        || routing.exists()
-                        || inner.level != Isolation.DEFAULT
-                        || inner.locals.hasSettings())) {
+        if (isHome) {
             orm.beforeCommit();
         }
         change(() -> close(inner, true));
@@ -380,12 +368,9 @@ public final class InnerTransactions {
                 });
     }
 
-    /** Returns true if this thread of an endpoint with `strict` is in no transaction. */
-    private boolean isStrictlyBare() {
-        return doubts.isStrict()
-                && Thread.currentThread() == home
-                && !isWhole()
-                && wouldBeOutermost();
+    /** Returns true if this thread of an endpoint is in no transaction. */
+    private boolean isBare() {
+        return Thread.currentThread() == home && !isWhole() && wouldBeOutermost();
     }
 
     /** Call it before the application gets a new statement. `prepared` may be null. */
@@ -393,7 +378,7 @@ public final class InnerTransactions {
         if (prepared != null) {
             checkRoute(ofHandle, prepared);
         }
-        if (isStrictlyBare()) {
+        if (isBare()) {
             orm.limitSessionsToCall();
         }
     }
@@ -454,7 +439,7 @@ public final class InnerTransactions {
             throw new SQLException("the work of the branch has not begun", "25000");
         }
         checkWrite(inner, text);
-        if (text.effect() == Effect.WRITES && isStrictlyBare()) {
+        if (text.effect() == Effect.WRITES && isBare()) {
             if (orm.isFlushing()) {
                 doubt(Kind.READ_ONLY, FLUSHES_BARE);
             }
@@ -470,7 +455,10 @@ public final class InnerTransactions {
         if (isUnlocking && hasWrittenAtAll()) {
             doubt(
                     Kind.EARLY_UNLOCK,
-                    "a session lock ends before the writes that it guards are committed: use a lock of the transaction, such as FOR UPDATE");
+                    "a session lock ends before the writes that it guards are committed: "
+                            + (real.isMysql()
+                                    ? "lock the rows with FOR UPDATE, and drop GET_LOCK"
+                                    : "use pg_advisory_xact_lock"));
         }
         if (!isEnding) {
             levels.checkSnapshot(inner, text);
@@ -490,7 +478,7 @@ public final class InnerTransactions {
                     "a router has chosen another database, but the work reads its own: read with REQUIRES_NEW, or from the work's database");
         }
         if (inner.isReadOnly && text.effect() == Effect.WRITES) {
-            inner.isReadOnly = false; // one doubt is enough
+
             doubt(Kind.READ_ONLY, WRITES_READ_ONLY);
         }
     }
@@ -499,9 +487,7 @@ public final class InnerTransactions {
         long deadline = System.nanoTime() + TURN_NANOS;
         for (Inner other = blocker(next); other != null; other = blocker(next)) {
             long left = other.running > 0 ? TURN_NANOS : deadline - System.nanoTime();
-            if (other.running == 0
-                    && (other.thread == Thread.currentThread() || left <= 0 || hasOverlapped)) {
-                hasOverlapped = true;
+            if (other.running == 0 && (other.thread == Thread.currentThread() || left <= 0)) {
                 doubt(
                         Kind.OVERLAP,
                         "SQL runs while another transaction of this work has written or locked: end that transaction first");
@@ -530,7 +516,7 @@ public final class InnerTransactions {
 
     private boolean isWriter(Inner inner) throws SQLException {
         if (!inner.hasWritten && !inner.keepsTurn && inner.isUnclear && !clarify(inner)) {
-            inner.keepsTurn = doubts.isStrict();
+            inner.keepsTurn = true;
         }
         return inner.hasWritten || inner.keepsTurn;
     }
@@ -557,8 +543,7 @@ public final class InnerTransactions {
 
     /** Finds the writes of stored functions where none may be. */
     private void verify(Inner inner) throws SQLException {
-        boolean isFree = isClean || hasWritten;
-        boolean matters = inner.isMisrouted || (inner.isReadOnly && (isFree || doubts.isStrict()));
+        boolean matters = inner.isMisrouted || inner.isReadOnly;
         if (inner.mark != null ? !inner.isOpen || !inner.keepsTurn : inner.isUnclear && matters) {
             clarify(inner);
         }
@@ -581,8 +566,7 @@ public final class InnerTransactions {
     }
 
     private boolean endsSomething(Inner inner) {
-        return seesBoundaries
-                && (!inner.isBare || (doubts.isStrict() && !isWhole() && !hasBareControl));
+        return seesBoundaries && (!inner.isBare || (!isWhole() && !hasBareControl));
     }
 
     private void handOver(Inner next) throws SQLException {
@@ -596,6 +580,11 @@ public final class InnerTransactions {
         boolean hasRestarted = !isHeld && wantsRestart(last, next) && restart(levels.levelOf(next));
         if (last != null) {
             verify(last);
+            if (last.hidesSetting && (last.isOpen || (last.isCommitted && !hasRestarted))) {
+                doubt(
+                        Kind.UNCLEAR_SETTING,
+                        "a local setting with a computed name would outlive its transaction: give it a constant name");
+            }
             if (!last.isOpen && !hasRestarted) {
                 last.locals.end(last.isCommitted && !isClean && !hasBareControl);
             }
@@ -603,7 +592,7 @@ public final class InnerTransactions {
         current = next;
         next.isFirst = isClean;
         if (!next.hasStarted && endsSomething(next)) {
-            next.locals = real.newLocals(doubts);
+            next.locals = real.newLocals(doubts, isOneByNature);
         }
         next.locals.resume();
         levels.checkTurn(next);
@@ -613,11 +602,8 @@ public final class InnerTransactions {
         if (isWhole()) {
             return owner == Owner.CALLER && last == null && levels.isStronger(next);
         }
-        for (Inner other : open) {
-            // Without strict an open reader keeps its snapshot.
-            if (other.keepsTurn || (!doubts.isStrict() && levels.hasSnapshot(other))) {
-                return false;
-            }
+        if (open.stream().anyMatch(other -> other.keepsTurn)) {
+            return false;
         }
         Isolation level = levels.realLevel();
         if (levels.levelOf(next) != level) {
@@ -678,13 +664,7 @@ public final class InnerTransactions {
         inner.keepsTurn |= effect == Effect.LOCKS || text.has(Trait.SAVEPOINT);
         hasLocked |= effect == Effect.LOCKS;
         hasHiddenSetting |= text.has(Trait.HIDES_SETTING);
-        // This only warns, because a handler that sets the value in each transaction is correct.
-        if (text.has(Trait.BUILDS_SETTING)
-                || (text.has(Trait.HIDES_SETTING) && endsSomething(inner))) {
-            doubts.warn(
-                    Kind.UNCLEAR_SETTING,
-                    "a local setting with a computed name may outlive its transaction: give it a constant name");
-        }
+        inner.hidesSetting |= text.has(Trait.HIDES_SETTING) && endsSomething(inner);
         hasNotified |= text.has(Trait.NOTIFIES);
         hasBareControl |=
                 inner.isBare && (text.has(Trait.SAVEPOINT) || text.has(Trait.CONSTRAINTS));
@@ -702,8 +682,7 @@ public final class InnerTransactions {
             return false;
         }
         return inner.isMisrouted
-                || (doubts.isStrict()
-                        && !inner.isBare
+                || (!inner.isBare
                         && (marksAll
                                 || inner.isReadOnly
                                 || orm == Orm.NONE
@@ -735,12 +714,12 @@ public final class InnerTransactions {
 
     /**
      * Returns true if another connection would miss a write that is committed when the work runs
-     * alone. Only `strict` asks the database, because the question can fail the work.
+     * alone. It may ask the database.
      */
     public boolean hidesWrite() throws SQLException {
         lock.lock();
         try {
-            if (isEnding || committedWrites > 0 || !doubts.isStrict()) {
+            if (isEnding || committedWrites > 0) {
                 return committedWrites > 0;
             }
             return locked(() -> (mayHaveCommitted || hasUnseenStatements) && hasWrittenAtAll());
@@ -766,7 +745,7 @@ public final class InnerTransactions {
 
     /** Does the same after a flush, on the thread of the work. */
     public boolean flushAndAskForWrites() throws SQLException {
-        if (isStrictlyBare()) {
+        if (isBare()) {
             orm.dropBareChanges(true);
         }
         orm.flush();
@@ -795,7 +774,7 @@ public final class InnerTransactions {
 
     /** The last flush follows. It keeps the settings of the last transaction. */
     public void endWork() throws SQLException {
-        if (isStrictlyBare()) {
+        if (isBare()) {
             orm.dropBareChanges(true);
         }
         locked(

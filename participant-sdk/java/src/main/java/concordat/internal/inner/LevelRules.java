@@ -55,7 +55,7 @@ final class LevelRules {
                 && levelOf(inner).compareTo(realLevel()) > 0;
     }
 
-    boolean hasSnapshot(Inner inner) throws SQLException {
+    private boolean hasSnapshot(Inner inner) throws SQLException {
         return inner.hasRead && Levels.isAboveReadCommitted(levelOf(inner));
     }
 
@@ -99,7 +99,7 @@ final class LevelRules {
                 || (realLevel() == Isolation.SERIALIZABLE && !isSerial)) {
             doubt.accept(
                     Kind.OLD_SNAPSHOT,
-                    "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or one enclosing transaction");
+                    "a transaction reads the snapshot of an earlier one: use READ COMMITTED or one enclosing transaction, or declare the endpoint's isolation");
         }
     }
 }

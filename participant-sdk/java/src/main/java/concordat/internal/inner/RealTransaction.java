@@ -14,10 +14,6 @@ public interface RealTransaction {
         /** Saves the values that the statement may change. */
         default void before(SqlText text) throws SQLException {}
 
-        default boolean hasSettings() {
-            return false;
-        }
-
         /** Takes the settings away from another transaction, until {@link #resume}. */
         default void suspend() throws SQLException {}
 
@@ -50,7 +46,8 @@ public interface RealTransaction {
 
     boolean hasWrittenSince(long mark) throws SQLException;
 
-    default Locals newLocals(Doubts doubts) {
+    /** With `mayWait`, a violated constraint is left to the prepare. */
+    default Locals newLocals(Doubts doubts, boolean mayWait) {
         return Locals.NONE;
     }
 }

@@ -42,8 +42,6 @@ public final class SqlText {
         READ_ONLY,
         /** It computes the name of a local setting. */
         HIDES_SETTING,
-        /** The same in a form that version 0.6.0 has accepted, so it only causes a warning. */
-        BUILDS_SETTING,
         /** It changes something that lasts for the session, also on MySQL. */
         CHANGES_SESSION,
         /** The text is one SET TRANSACTION. */
@@ -100,7 +98,7 @@ public final class SqlText {
         }
         if (isMysql) { // it has no settings that end with a transaction
             text.settings.clear();
-            text.traits.remove(Trait.BUILDS_SETTING);
+            text.traits.remove(Trait.HIDES_SETTING);
         }
         if (statements > 1) {
             text.traits.remove(Trait.SETS_TRANSACTION);
@@ -223,9 +221,9 @@ public final class SqlText {
         dynamic.readCalls(tokens, number -> null);
         dynamic.settings.values().removeIf(isLocal -> !isLocal);
         settings.putAll(dynamic.settings);
-        if ((dynamic.has(Trait.BUILDS_SETTING) || dynamic.has(Trait.HIDES_SETTING))
+        if (dynamic.has(Trait.HIDES_SETTING)
                 && sql.toLowerCase(Locale.ROOT).startsWith("set local ")) {
-            traits.add(Trait.BUILDS_SETTING);
+            traits.add(Trait.HIDES_SETTING);
         }
     }
 
@@ -273,7 +271,7 @@ public final class SqlText {
         if (!name.isComputed()) {
             noteSetting(name.value(), isLocal);
         } else if (isLocal) {
-            traits.add(name.value().isEmpty() ? Trait.HIDES_SETTING : Trait.BUILDS_SETTING);
+            traits.add(Trait.HIDES_SETTING);
         }
     }
 
@@ -351,7 +349,7 @@ public final class SqlText {
             case "transaction_isolation", "transaction_read_only", "transaction_deferrable" -> {}
             default -> {
                 if (isLocal && !SETTING.matcher(name).matches()) {
-                    traits.add(Trait.BUILDS_SETTING);
+                    traits.add(Trait.HIDES_SETTING);
                 } else {
                     noteSetting(name.toString(), isLocal);
                 }

@@ -2,6 +2,7 @@ package concordat.internal.joining;
 
 import concordat.internal.inner.SqlText;
 import concordat.internal.participant.Database;
+import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Proxies;
@@ -21,7 +22,8 @@ import java.util.regex.Pattern;
  * The connection that a filter gets before the handler of a further request. At READ COMMITTED its
  * queries run in the open part, so they see the earlier requests' writes and need no second
  * connection. The first other statement takes an ordinary connection, because an audit row must
- * survive an abort. All later statements use that one. One thread uses it at a time.
+ * survive an abort. Later queries would miss those writes, and are refused. One thread uses it at a
+ * time.
  */
 final class FilterConnection implements InvocationHandler {
     private static final Pattern QUERY =
@@ -100,6 +102,7 @@ final class FilterConnection implements InvocationHandler {
         private final List<Invocation> setters = new ArrayList<>();
         private Statement target; // or null
         private boolean isOrdinary;
+        private boolean hasWritten;
 
         DeferredStatement(Invocation creation) {
             this.creation = creation;
@@ -137,7 +140,13 @@ final class FilterConnection implements InvocationHandler {
                 if (result.isPresent()) {
                     return result.get();
                 }
-                part.warnOfUnseenWrite(count);
+                SqlText text = SqlText.of(sql, false, number -> null);
+                if (!hasWritten
+                        && text.effect() != SqlText.Effect.WRITES
+                        && text.settings().isEmpty()
+                        && !OtherConnection.generatesIds()) {
+                    part.refuseUnseenWrite(count);
+                }
             }
             useOrdinary();
             return call.on(target);
@@ -153,7 +162,8 @@ final class FilterConnection implements InvocationHandler {
             try {
                 long mark = real.mark();
                 Object result = call.on(createOn(kept));
-                return real.hasWrittenSince(mark) ? null : result;
+                hasWritten = real.hasWrittenSince(mark);
+                return hasWritten ? null : result;
             } finally {
                 Database.execute(kept, "ROLLBACK TO SAVEPOINT concordat_filter");
                 Database.execute(kept, "RELEASE SAVEPOINT concordat_filter");

@@ -41,6 +41,9 @@ final class OpenPart {
     /** The poll notices after this time that the part has ended, even if no node answers. */
     private static final Duration LONGEST_POLL = Duration.ofSeconds(15);
 
+    private static final String FILTER_MISSES_WRITE =
+            "a filter would read on its own connection, and miss this transaction's writes: use READ COMMITTED and read before any write, lock or setting, or read in TransactionContext.runOutside()";
+
     private enum State {
         RUNNING,
         /** The request that is running rolls the part back when it ends. */
@@ -175,12 +178,12 @@ final class OpenPart {
         }
     }
 
-    void warnOfUnseenWrite(int shown) {
+    /** Gives the part up, because the filter may catch the exception. */
+    void refuseUnseenWrite(int shown) {
         if (shown == count()) {
-            origin.doubts()
-                    .warn(
-                            Doubts.Kind.UNSEEN_WRITE,
-                            "a filter reads on its own connection, and misses this transaction's writes: if it needs them, use READ COMMITTED and read before any write, lock or setting, or read in the handler");
+            String message = origin.doubts().note(Doubts.Kind.UNSEEN_WRITE, FILTER_MISSES_WRITE);
+            giveUp(message);
+            throw new IllegalStateException(message);
         }
     }
 

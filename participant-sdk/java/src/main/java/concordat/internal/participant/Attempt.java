@@ -17,6 +17,7 @@ import concordat.internal.shared.Failure;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PendingOutcome;
+import concordat.internal.shared.Scopes;
 import concordat.internal.shared.Threads;
 
 import java.sql.Connection;
@@ -232,6 +233,9 @@ public final class Attempt implements Transactions.Context {
         if (!isBegun) {
             startWork(connection);
         }
+        boolean isFunction = call.branch() != Call.UNNUMBERED;
+        Scopes.Scope outer =
+                Scopes.enter(isFunction ? new Scopes.Handler(doubts) : Scopes.current());
         try {
             steps.work(guard.handle());
             checkDoubts();
@@ -239,12 +243,13 @@ public final class Attempt implements Transactions.Context {
             guard.inners().endWork();
             steps.flush(flush);
         } catch (Exception thrown) {
-            if (call.branch() != Call.UNNUMBERED) { // the exception of a caller passes unchanged
+            if (isFunction) { // the exception of a caller passes unchanged
                 checkDoubts();
             }
             throw thrown;
         } finally {
             steps.afterWork();
+            Scopes.enter(outer);
             guard.close();
             state.end();
             outcome.setRunning(null);

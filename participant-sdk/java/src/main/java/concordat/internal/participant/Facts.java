@@ -46,7 +46,6 @@ public final class Facts {
 
     public Facts(
             Dialects database,
-            boolean isStrict,
             int groups,
             Requests requests,
             boolean registers,
@@ -59,7 +58,7 @@ public final class Facts {
         this.failedRegistrations = failedRegistrations;
         this.sharesPooler = sharesPooler;
         this.cleanUp = cleanUp;
-        service.put("strict", isStrict).put("has_secret", true).put("groups", groups);
+        service.put("strict", true).put("has_secret", true).put("groups", groups);
     }
 
     /** `probes` is the header Concordat-Probe, or null: URLs that spaces separate. */

@@ -28,8 +28,8 @@ import javax.sql.DataSource;
 
 /**
  * A connection that the application takes from a pool while it has a part or a function. During the
- * work it must not write, so with `strict` the write of a background task waits for the outcome.
- * After the prepare it must not wait long for the part's own rows. One thread uses it at a time.
+ * work it must not write, so the write of a background task waits for the outcome. After the
+ * prepare it must not wait long for the part's own rows. One thread uses it at a time.
  */
 public final class OtherConnection {
     private static final Set<String> ID_GENERATORS =
@@ -41,15 +41,11 @@ public final class OtherConnection {
 
     private static final String MISSES_WRITE =
             "another connection cannot see what this request has written: avoid REQUIRES_NEW, other "
-                    + "threads and other pools, or read before the write";
+                    + "threads and other pools, read before the write, or call it in TransactionContext.runOutside()";
 
     private static final String WAITS_FOR_TASK =
             "SQL of a background task waits for the outcome, but the work has not ended within 5 s: "
                     + "run that SQL on the request's thread, start the task after the commit, or start it in TransactionContext.runOutside()";
-
-    private static final String HAS_READ_OLD_ROWS =
-            "this task cannot write, because it has read before its transaction committed, and could overwrite that transaction's changes: "
-                    + "start the task after the commit, or run its SQL on the request's thread";
 
     /** The SQL that restricts a transaction on PostgreSQL, or the session on MySQL. */
     private record Restriction(String postgres, String mysql, String mysqlUndo) {}
@@ -69,11 +65,11 @@ public final class OtherConnection {
     private final Connection proxy;
     private final Doubts doubts; // null after the prepare
     private final Part part; // or null
-    private final Restriction restriction; // or null
+    private final Restriction restriction;
     private final boolean isMisrouted;
     private final boolean isMysql;
     private final boolean isPostgres;
-    private final Scopes.Beside task; // null except in a background task with `strict`
+    private final Scopes.Beside task; // null except in a background task
     private boolean isSessionRestricted;
     private boolean isCommitted;
 
@@ -87,8 +83,7 @@ public final class OtherConnection {
         this.doubts = doubts;
         this.isMysql = Database.isMysql(target);
         this.isPostgres = "PostgreSQL".equals(target.getMetaData().getDatabaseProductName());
-        this.restriction =
-                doubts == null ? SHORT_WAITS : doubts.isStrict() || isMisrouted ? READ_ONLY : null;
+        this.restriction = doubts == null ? SHORT_WAITS : READ_ONLY;
         this.proxy = wrap(target, Connection.class, null);
     }
 
@@ -102,6 +97,8 @@ public final class OtherConnection {
             return part.doubts();
         } else if (scope instanceof Scopes.Beside task) {
             return task.doubts();
+        } else if (scope instanceof Scopes.Handler handler) {
+            return handler.doubts();
         }
         return attempt == null ? null : attempt.doubts();
     }
@@ -134,7 +131,6 @@ public final class OtherConnection {
         Part part = doubts == null ? null : currentPart();
         Scopes.Beside task =
                 doubts != null
-                                && doubts.isStrict()
                                 && !isMisrouted
                                 && Scopes.current() instanceof Scopes.Beside beside
                                 && beside.outcome() != null
@@ -258,7 +254,8 @@ public final class OtherConnection {
         if (text.effect() != SqlText.Effect.WRITES) {
             // A task that read the old row would later overwrite the transaction's change.
             if (mayReadOldRows(part, target)) {
-                task.outcome().awaitBranch(this::doubtRead);
+                task.outcome()
+                        .awaitBranch(handler -> handler.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK));
             }
             try {
                 return tryAsRead(statement);
@@ -277,9 +274,6 @@ public final class OtherConnection {
                                     ? "has aborted"
                                     : "has an unknown outcome"),
                     "25000");
-        }
-        if (task.hasReadOldRows().get()) {
-            throw new SQLException(HAS_READ_OLD_ROWS, "25000");
         }
         isCommitted = true;
         if (isSessionRestricted) {
@@ -319,16 +313,6 @@ public final class OtherConnection {
             throw doubts.fail(Routing.refusal());
         }
         doubts.raise(Kind.BYPASS, WRITES);
-    }
-
-    /** A further request may wait for a task that only reads, so that read must go on. */
-    private void doubtRead(Doubts handler) {
-        if (part.isRunning()) {
-            handler.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
-        } else {
-            task.hasReadOldRows().set(true);
-            handler.warn(Kind.UNSEEN_WRITE, WAITS_FOR_TASK);
-        }
     }
 
     private static boolean mayReadOldRows(Part part, Connection target) throws SQLException {
@@ -372,12 +356,11 @@ public final class OtherConnection {
 
     /** Returns true if it has begun a transaction. A pooler would pass a session's setting on. */
     private boolean restrict() throws SQLException {
-        if (restriction != null && isPostgres) {
+        if (isPostgres) {
             boolean begins = target.getAutoCommit() && Pgjdbc.isOutsideTransaction(target);
             Database.execute(target, (begins ? "BEGIN; " : "") + restriction.postgres);
             return begins;
-        } else if (restriction != null
-                && isMysql
+        } else if (isMysql
                 && !isSessionRestricted
                 && !(restriction == READ_ONLY && target.isReadOnly())) {
             Database.execute(target, restriction.mysql);

@@ -105,7 +105,7 @@ public record Worker(
                 attempt.stage() == Attempt.Stage.ENDED ? Outcome.UNKNOWN : Outcome.ABORTED;
         try {
             Optional<TryLater> later = attempt.later();
-            log(call, failure, later.isEmpty());
+            log(attempt, failure, later.isEmpty());
             if (later.isPresent()) {
                 return Replies.later(later.get());
             }
@@ -117,11 +117,11 @@ public record Worker(
         }
     }
 
-    private static void log(Call call, Failure failure, boolean isRefused) {
-        if (!failure.isDeliberate()) {
+    private static void log(Attempt attempt, Failure failure, boolean isRefused) {
+        if (!failure.isDeliberate() && !attempt.doubts().hasNoted()) {
             Log.LOG.log(
                     Level.WARNING,
-                    call.key() + ": " + failure.reason(),
+                    attempt.call().key() + ": " + failure.reason(),
                     isRefused && !failure.isConflict() ? failure.thrown() : null);
         }
     }

@@ -29,15 +29,17 @@ final class PostgresLocals implements RealTransaction.Locals {
     private final Postgres database;
     private final Connection connection;
     private final Doubts doubts;
+    private final boolean mayWait;
     private final Map<String, String> saved = new LinkedHashMap<>(); // null: it was never set
     private final Set<String> unclear = new HashSet<>();
     private Map<String, String> suspended = Map.of();
     private boolean hasCatalogNames;
 
-    PostgresLocals(Postgres database, Connection connection, Doubts doubts) {
+    PostgresLocals(Postgres database, Connection connection, Doubts doubts, boolean mayWait) {
         this.database = database;
         this.connection = connection;
         this.doubts = doubts;
+        this.mayWait = mayWait;
     }
 
     @Override
@@ -63,11 +65,6 @@ final class PostgresLocals implements RealTransaction.Locals {
                         });
         names.removeAll(saved.keySet());
         saved.putAll(read(names));
-    }
-
-    @Override
-    public boolean hasSettings() {
-        return !saved.isEmpty();
     }
 
     @Override
@@ -115,7 +112,7 @@ final class PostgresLocals implements RealTransaction.Locals {
             if (!failure.state().startsWith("23")) {
                 database.dropCatalog();
             }
-            if (doubts.isStrict() || failure.isConflict() || failure.state().equals("25P02")) {
+            if (!mayWait || failure.isConflict() || failure.state().equals("25P02")) {
                 throw e;
             }
             // The violation waits for the prepare.

@@ -115,7 +115,7 @@ final class PostgresReal implements RealTransaction {
     }
 
     @Override
-    public Locals newLocals(Doubts doubts) {
-        return new PostgresLocals(database, connection, doubts);
+    public Locals newLocals(Doubts doubts, boolean mayWait) {
+        return new PostgresLocals(database, connection, doubts, mayWait);
     }
 }

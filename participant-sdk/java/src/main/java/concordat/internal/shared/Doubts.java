@@ -10,8 +10,8 @@ import java.util.function.Consumer;
 import java.util.regex.Pattern;
 
 /**
- * Counts and logs the signs that work may differ from the same work alone. With `strict` the first
- * one fails the work. docs/internals/inner-transactions.md lists the kinds. Thread-safe.
+ * Counts and logs the signs that work may differ from the same work alone. The first one fails the
+ * work. docs/internals/inner-transactions.md lists the kinds. Thread-safe.
  */
 public final class Doubts {
     public enum Kind {
@@ -38,82 +38,65 @@ public final class Doubts {
                             + "|io\\.github\\.resilience4j|org\\.aspectj"
                             + "|org\\.(springframework|hibernate|apache|mybatis|jooq))\\..*|.*\\$(\\$|Proxy).*");
 
-    private final boolean isStrict;
     private final Consumer<String> counter;
     private final Set<String> logged;
-    private final AtomicReference<PartFailure> failure;
-    private final Set<Kind> noted = ConcurrentHashMap.newKeySet();
+    private volatile boolean hasNoted;
+    private final AtomicReference<PartFailure> failure = new AtomicReference<>();
 
     /** `counter` gets the name of each doubt's kind. */
-    public Doubts(boolean isStrict, Consumer<String> counter) {
-        this(isStrict, counter, ConcurrentHashMap.newKeySet(), new AtomicReference<>());
+    public Doubts(Consumer<String> counter) {
+        this(counter, ConcurrentHashMap.newKeySet());
     }
 
-    private Doubts(
-            boolean isStrict,
-            Consumer<String> counter,
-            Set<String> logged,
-            AtomicReference<PartFailure> failure) {
-        this.failure = failure;
-        this.isStrict = isStrict;
+    private Doubts(Consumer<String> counter, Set<String> logged) {
         this.counter = counter;
         this.logged = logged;
     }
 
+    /** Rejects false for an option that is always on. */
+    public static void requireOn(String option, boolean isOn) {
+        if (!isOn) {
+            throw new IllegalArgumentException(
+                    option
+                            + " cannot be turned off: put work that must survive an abort into TransactionContext.runOutside()");
+        }
+    }
+
     /** Returns the doubts of one part or function, which has its own {@link #failure}. */
     public Doubts ofNewWork() {
-        return new Doubts(isStrict, counter, logged, new AtomicReference<>());
+        return new Doubts(counter, logged);
     }
 
-    /** Returns doubts of the same work, each of which fails it. */
-    public Doubts asStrict() {
-        return new Doubts(true, counter, logged, failure);
-    }
-
-    public boolean isStrict() {
-        return isStrict;
-    }
-
-    public boolean has(Kind kind) {
-        return noted.contains(kind);
-    }
-
-    /** Counts and logs a doubt, and returns its message. The work goes on, also with `strict`. */
-    public String warn(Kind kind, String text) {
+    /** Fails the work with a doubt, and returns its message. The text ends with the remedy. */
+    public String note(Kind kind, String text) {
         String name = kind.name().toLowerCase(Locale.ROOT).replace('_', '-');
         String message = name + ": " + text;
         counter.accept(name);
+        hasNoted = true;
         if (logged.size() < MOST_PLACES) {
             String place = place();
             if (logged.add(name + place)) {
                 Log.LOG.log(Level.WARNING, message + place);
             }
         }
+        fail(new PartFailure(PartFailure.Code.PART_FAILED, message));
         return message;
     }
 
-    /** Records a doubt, and returns its message. The text ends with the remedy. */
-    public String note(Kind kind, String text) {
-        noted.add(kind);
-        String message = warn(kind, text);
-        if (isStrict) {
-            fail(new PartFailure(PartFailure.Code.PART_FAILED, message));
-        }
-        return message;
-    }
-
-    /** Records a doubt. With `strict` it also stops the operation. */
+    /** Does the same, and stops the operation. */
     public void raise(Kind kind, String text) {
-        String message = note(kind, text);
-        if (isStrict) {
-            throw new IllegalStateException(message);
-        }
+        throw new IllegalStateException(note(kind, text));
     }
 
     /** Fails the work, even if the application catches the exception that it returns. */
     public PartFailure fail(PartFailure cause) {
         failure.compareAndSet(null, cause);
         return cause;
+    }
+
+    /** Returns true if a doubt has failed the work. That needs no further line in the log. */
+    public boolean hasNoted() {
+        return hasNoted;
     }
 
     public Optional<PartFailure> failure() {

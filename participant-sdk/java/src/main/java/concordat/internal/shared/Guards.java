@@ -10,9 +10,6 @@ import java.util.function.Supplier;
 public final class Guards {
     private static final ThreadLocal<Boolean> IS_WATCHED = new ThreadLocal<>();
 
-    /** The scope for calls that write, on a guard's thread without `strict`. */
-    private static final ThreadLocal<Scopes.Scope> OF_WRITES = new ThreadLocal<>();
-
     /** Code that a guard runs, or that runs a guard. */
     public interface Block<T, E extends Throwable> {
         T run() throws E;
@@ -22,30 +19,17 @@ public final class Guards {
 
     /** Runs a guard whose result the caller checks, so that its events are no further doubts. */
     public static <T, E extends Throwable> T watching(Block<T, E> guard) throws E {
-        return with(IS_WATCHED, true, guard);
+        return with(true, guard);
     }
 
     /** Runs the application's code inside such a guard. Its own guards count again. */
     public static <T> T unwatched(Supplier<T> code) {
-        return with(IS_WATCHED, null, code::get);
+        return with(null, code::get);
     }
 
-    /** Returns the scope of an outgoing call on this thread, or null. */
-    public static Scopes.Scope scopeOfCall(boolean isRead) {
-        Scopes.Scope own = Scopes.current();
-        boolean hasContext = own != null && !(own instanceof Scopes.Beside);
-        return hasContext || isRead || OF_WRITES.get() == null ? own : OF_WRITES.get();
-    }
-
-    /**
-     * Returns code that has this thread's scope on the guard's thread. Without `strict` only calls
-     * that write get it: they would fail otherwise, while reads and SQL work without a context.
-     */
-    public static <T> Supplier<T> carry(Supplier<T> code, boolean isStrict) {
-        Scopes.Scope scope = scopeOfCall(false);
-        if (scope == null || !isStrict) {
-            return () -> with(OF_WRITES, scope, () -> unwatched(code));
-        }
+    /** Returns code that has this thread's scope on the guard's thread. */
+    public static <T> Supplier<T> carry(Supplier<T> code) {
+        Scopes.Scope scope = Scopes.current();
         return () -> {
             Scopes.Scope outer = Scopes.enter(scope);
             try {
@@ -75,18 +59,17 @@ public final class Guards {
     }
 
     private static Optional<Part> part() {
-        return IS_WATCHED.get() == null && scopeOfCall(false) instanceof Part part
+        return IS_WATCHED.get() == null && Scopes.current() instanceof Part part
                 ? Optional.of(part)
                 : Optional.empty();
     }
 
-    private static <V, T, E extends Throwable> T with(
-            ThreadLocal<V> variable, V value, Block<T, E> block) throws E {
-        V outer = Threads.swap(variable, value);
+    private static <T, E extends Throwable> T with(Boolean isWatched, Block<T, E> block) throws E {
+        Boolean outer = Threads.swap(IS_WATCHED, isWatched);
         try {
             return block.run();
         } finally {
-            Threads.swap(variable, outer);
+            Threads.swap(IS_WATCHED, outer);
         }
     }
 }

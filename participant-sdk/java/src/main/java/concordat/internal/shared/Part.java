@@ -67,11 +67,10 @@ public final class Part implements Scopes.Scope {
     private final List<String> underWay = new ArrayList<>();
     private final List<String> readsUnderWay = new ArrayList<>();
     private final Set<String> fences = new HashSet<>();
-    private volatile Doubts doubts;
+    private final Doubts doubts;
     private String route; // null until a framework has matched one
     private String failure;
     private String guardedFailure;
-    private boolean hasDoubtedCall;
     private boolean hasEnded;
     private Map<String, Ticket> tickets; // by their ids. Null below a caller that knows none
     private final Map<Object, Connection> connections = new HashMap<>();
@@ -216,10 +215,8 @@ public final class Part implements Scopes.Scope {
         return hasContinued;
     }
 
-    /** Each doubt fails the request from now on. */
     public void noteContinued() {
         hasContinued = true;
-        doubts = doubts.asStrict();
     }
 
     /** Returns what plays the coordinators for all databases of the work, or null. */
@@ -379,7 +376,6 @@ public final class Part implements Scopes.Scope {
     }
 
     private void doubtCall(String problem, String calls) {
-        hasDoubtedCall = true;
         doubts.note(
                 Kind.NO_RECEIPT,
                 problem + ": make optional " + calls + " in TransactionContext.runOutside()");
@@ -410,7 +406,7 @@ public final class Part implements Scopes.Scope {
 
     /** Throws if work that has succeeded must not commit. */
     public synchronized void checkCalls() {
-        if (guardedFailure != null && !hasDoubtedCall && !hasFailed()) {
+        if (guardedFailure != null && !hasFailed()) {
             doubtCall(guardedFailure, "calls");
         }
         doubts.check();

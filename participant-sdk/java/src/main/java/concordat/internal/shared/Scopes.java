@@ -6,7 +6,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 /** Holds the scope of each thread. */
 public final class Scopes {
     /** Where a thread is. A thread without a context has null. */
-    public sealed interface Scope permits Part, Outside, Unjoined, Request, Beside {}
+    public sealed interface Scope permits Part, Outside, Unjoined, Request, Beside, Handler {}
 
     /** An explicit block whose calls commit by themselves. */
     public record Outside() implements Scope {}
@@ -24,9 +24,10 @@ public final class Scopes {
      * A task that the work of a branch has given to an executor. For calls it has no context. A
      * function has no `part`. `outcome` is null if the thread that gave the task had no branch.
      */
-    public record Beside(
-            Doubts doubts, Part part, PendingOutcome outcome, AtomicBoolean hasReadOldRows)
-            implements Scope {}
+    public record Beside(Doubts doubts, Part part, PendingOutcome outcome) implements Scope {}
+
+    /** A participant's function. No joined transaction exists that its reads could miss. */
+    public record Handler(Doubts doubts) implements Scope {}
 
     private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
