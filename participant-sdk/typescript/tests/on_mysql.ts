@@ -380,7 +380,8 @@ await test("half a save() of TypeORM never commits", async (t) => {
 
 await test("the implicit transactions of Knex and Prisma roll back in an endpoint", async (t) => {
   const [id, knex] = [randomUUID(), knexOf({ client: "mysql2", connection: url })];
-  const prisma = prismaOnMysql(url, 'sessionVariables={"transaction_isolation":"READ-COMMITTED"}');
+  // Prisma would turn a space in the URL into a plus sign.
+  const prisma = prismaOnMysql(url, "initSql=SET/**/transaction_isolation='READ-COMMITTED'&noControlAfterUse=true");
   t.after(() => Promise.all([knex.destroy(), prisma.$disconnect()]));
   const [knexStore, prismaStore] = [new KnexStore(knex), new PrismaStore(prisma, { timeout: 60_000 })];
   for (const db of [knex, ambient(knexStore, knex)])
