@@ -33,9 +33,10 @@ def test_a_prepare_that_a_switchover_overtakes_gives_no_vote(on_mysql, moment):
     xid, server = new_id(), on_mysql[0].dialect.server
 
     def actions(store):
-        gate = f"'gate-{store.database}'"
-        work = (f"INSERT INTO note VALUES ('{xid}')", f"SELECT GET_LOCK({gate}, 120)", f"SELECT RELEASE_LOCK({gate})")
-        return [["sql", statement] for statement in work]
+        """Only the operator's lock is a gate. The work cannot release its own, which would be `early-unlock`."""
+        gate = f"'{moment}-{store.database}'"
+        wait = f"SELECT GET_LOCK({gate}, IF(IS_USED_LOCK({gate}) = {operator_id}, 120, 0))"
+        return [["sql", f"INSERT INTO note VALUES ('{xid}')"], ["sql", wait]]
 
     def vote(store):
         return store.send("prepare", xid, payload={"do": actions(store)})
@@ -48,8 +49,9 @@ def test_a_prepare_that_a_switchover_overtakes_gives_no_vote(on_mysql, moment):
     with ThreadPoolExecutor(len(on_mysql)) as pool, contextlib.ExitStack() as stack:
         stack.callback(server.execute, None, "SET GLOBAL read_only = OFF")
         with server.connect(None) as operator:
+            operator_id = operator.thread_id()
             for store in on_mysql:
-                operator.query(f"DO GET_LOCK('gate-{store.database}', 0)")
+                operator.query(f"DO GET_LOCK('{moment}-{store.database}', 0)")
             votes = [pool.submit(first_vote, store) for store in on_mysql]
             wait_for_statements(operator, "SELECT GET_LOCK", len(on_mysql))
             are_at_work.set()
