@@ -137,9 +137,10 @@ public:
         const Xid first = wire::xid_to_submit(submission.xid);
         auto done = co_await repeat_after_conflicts(waiter, submission, first, until);
         const auto failed_run = done ? std::nullopt : Xid::parse(done.error().xid);
-        if (!failed_run || *failed_run == first) {
+        if (!failed_run || client::run_number(*failed_run) == 1) {
             co_return done;
         }
+        // That also covers a caller who submits the xid of an earlier error.
         const bool is_taken = done.error().code == "xid-reused";
         if (is_taken && reserves_runs()) { // an abort may have taken the xid
             auto status = co_await get(waiter, *failed_run, until);
@@ -149,6 +150,7 @@ public:
         }
         if (is_taken) {
             done.error().code = "outcome-unknown";
+            done.error().effect = Effect::unknown;
             done.error().detail = failed_run->value() + client::xid_is_taken;
         }
         if (is_taken || reserves_runs()) {

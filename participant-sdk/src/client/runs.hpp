@@ -13,8 +13,8 @@ inline constexpr const char* xid_is_reserved =
     "an xid that ends like .2 is reserved for a run after a conflict: "
     "use the first xid, or another form";
 inline constexpr const char* xid_is_taken =
-    ", the xid of the next attempt, belongs to another transaction: look at it, and if it is "
-    "unrelated, submit the work under a new xid";
+    " belongs to another request: look at it. If it is an earlier attempt at this work, take its "
+    "outcome. Otherwise submit the work under a new xid";
 /// In the metadata of each later run. Its request then differs from that of any other transaction.
 inline constexpr const char* first_xid_key = "concordat.first_xid";
 
