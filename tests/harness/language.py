@@ -41,6 +41,10 @@ class Language:
         if self.variant == "released-examples":
             files = {name: content for name, content in files.items() if not name.startswith(f"{examples}/")}
             files |= files_of_commit(self.release, [examples])
+            for name, old, new in self.told.get("upgrade_steps", []):
+                path = f"{examples}/{name}"
+                assert files[path].count(old.encode()) == 1, f"the upgrade step does not fit {path} of {self.release}"
+                files[path] = files[path].replace(old.encode(), new.encode())
         return files | files_of_tree([self.told["install"][-1].removeprefix("{copy}/")])
 
     @cached_property

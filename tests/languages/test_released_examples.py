@@ -1,5 +1,6 @@
-"""The example programs of the last release run unchanged, with the current library, schema and node.
+"""The example programs of the last release run with the current library, schema and node.
 
+Their only changes are the changelog's upgrade steps, which each language.json lists.
 tests/scenes/test_other_versions.py tests its libraries.
 """
 
