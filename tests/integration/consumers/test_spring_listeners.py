@@ -143,8 +143,15 @@ def test_a_failure_outside_once_blocks_only_its_partition_until_it_is_discarded(
     earlier = shop.printed("attempt of split")
     shop.wait(lambda: shop.printed("attempt of split") > earlier + SPRINGS_ATTEMPTS, "the listener repeats the record")
     assert (shop.applied("behind"), shop.parked("odd")) == (0, ())
+    assert shop.printed("split repeats the records") == 1
+    assert shop.printed("IllegalArgumentException: the order is unreadable")
     shop.inbox("discard", "--consumer=split", "--topic=split", "--partition=0", "--offset=0")
     shop.wait(lambda: shop.applied("behind") and not shop.blocked(), "the listener skips the discarded record")
+
+
+def test_a_processor_of_the_factory_gets_the_failed_record(shop):
+    shop.send("letter", "lost")
+    shop.wait(lambda: shop.printed("dead letter lost"), "the recoverer gets the record")
 
 
 def test_a_listener_skips_the_records_of_an_aborted_kafka_transaction(shop):

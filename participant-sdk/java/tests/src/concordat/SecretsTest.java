@@ -142,7 +142,7 @@ class SecretsTest {
 
     @Test
     void eachRouteNeedsTheDrawnSecret() {
-        register(Participants.builder(Databases.shared()));
+        register(Participants.builder(new JoiningDataSource(Databases.shared())));
         checkAllRoutes(
                 drawn("drawn-for-returns"),
                 List.of(
@@ -154,7 +154,7 @@ class SecretsTest {
 
     @Test
     void withASecretFileEachRouteNeedsItsSecret() {
-        register(Databases.withSecret(Databases.shared()));
+        register(Databases.withSecret(new JoiningDataSource(Databases.shared())));
         checkAllRoutes(
                 bearer(Databases.SECRET),
                 List.of(
@@ -171,7 +171,9 @@ class SecretsTest {
             consumer.start();
             assertThat(consumer.problem()).isEmpty();
         }
-        start(Participants.builder(Databases.shared()).coordinators(node.url()));
+        start(
+                Participants.builder(new JoiningDataSource(Databases.shared()))
+                        .coordinators(node.url()));
         assertThat(service.problem().orElseThrow())
                 .contains("does not register itself, so it needs secret-file");
         String xid = UUID.randomUUID().toString();

@@ -25,6 +25,7 @@ import concordat.http.JdkRoutes;
 import concordat.http.JoiningFilter;
 import concordat.http.JoiningHandler;
 import concordat.http.JoiningHttpClient;
+import concordat.internal.adapters.Pools;
 import concordat.internal.participant.Database;
 import concordat.internal.shared.Proxies;
 import concordat.spring.JoiningInterceptor;
@@ -129,7 +130,10 @@ class ReplicasTest {
                 UnaryOperator<Participants.Builder> options) {
             Participants service =
                     options.apply(
-                                    Participants.builder(database)
+                                    Participants.builder(
+                                                    Pools.isWatched(database)
+                                                            ? database
+                                                            : new JoiningDataSource(database))
                                             .coordinators(Cluster.NODE.url())
                                             .url(url + "/" + name)
                                             .instanceUrl(url)

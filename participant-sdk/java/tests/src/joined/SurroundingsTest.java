@@ -15,6 +15,7 @@ import concordat.Joining;
 import concordat.JoiningDataSource;
 import concordat.OutgoingCall;
 import concordat.Participants;
+import concordat.Rehearsal;
 import concordat.TransactionContext;
 import concordat.http.JdkRoutes;
 
@@ -380,7 +381,7 @@ class SurroundingsTest extends PurseApplication {
                     afterCompletion(outcome -> heard.add(Thread.currentThread()));
                 };
         try (Participants other =
-                Participants.builder(new DriverManagerDataSource(url()))
+                Participants.builder(new JoiningDataSource(new DriverManagerDataSource(url())))
                         .coordinators(Cluster.NODE.url())
                         .url("http://127.0.0.1:" + server.getAddress().getPort())
                         .secretFile(secret)
@@ -530,6 +531,63 @@ class SurroundingsTest extends PurseApplication {
                     rehearsal.commit(xid);
                     task.join();
                     assertThat(money()).isEqualTo(89);
+                });
+    }
+
+    private Rehearsal.Branch prepare(Runnable handler) {
+        Participants service = beans.getBean(Participants.class);
+        service.on(
+                "handler",
+                Object.class,
+                (connection, none) -> {
+                    handler.run();
+                    return null;
+                });
+        return new Rehearsal(service).prepare("handler", 1);
+    }
+
+    @Test
+    void aParticipantsTaskKeepsTheHandlersChange() throws IOException {
+        Runnable change =
+                () -> sql.update("UPDATE purse SET money = ? WHERE id = ?", money() - 10, id);
+        run(
+                service(),
+                () -> {
+                    Rehearsal.Branch branch =
+                            prepare(
+                                    () -> {
+                                        start(() -> heard.add(money()));
+                                        money();
+                                        finishTask();
+                                        debit();
+                                        taskThread = null;
+                                        start(change);
+                                    });
+                    runTaskUntilItWaits();
+                    branch.commit();
+                    task.join();
+                    assertThat(heard).containsExactly(100);
+                    assertThat(money()).isEqualTo(89);
+                });
+    }
+
+    @Test
+    void aReadOnlyTransactionMayFollowAChangeOfAnEntity() throws IOException {
+        run(
+                withJpa(service()),
+                () -> {
+                    var reading =
+                            new TransactionTemplate(
+                                    beans.getBean(PlatformTransactionManager.class));
+                    reading.setReadOnly(true);
+                    Runnable work =
+                            () -> {
+                                entity().money--;
+                                reading.executeWithoutResult(status -> entity());
+                            };
+                    prepare(work).commit();
+                    call(work);
+                    assertThat(money()).isEqualTo(98);
                 });
     }
 

@@ -6,10 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.ConcordatSchema;
+import concordat.JoiningDataSource;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.Transactions;
+import concordat.internal.shared.Proxies;
 import concordat.spring.SpringTransactions;
 
 import liquibase.integration.spring.SpringLiquibase;
@@ -23,7 +25,9 @@ import org.postgresql.ds.PGSimpleDataSource;
 import org.springframework.core.io.DefaultResourceLoader;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 import java.io.IOException;
@@ -34,6 +38,7 @@ import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 
 import javax.sql.DataSource;
 
@@ -102,9 +107,66 @@ class InstallationTest {
 
     /** A test can override the application's setting, but cannot remove it. */
     @Test
+    void aBarePoolStopsTheStartOfHandlers() {
+        DataSource bare = Databases.shared();
+        var spring = new SpringTransactions(new JdbcTransactionManager(bare), bare);
+        for (Transactions store : new Transactions[] {null, spring}) {
+            try (Participants service = Databases.withSecret(bare).transactions(store).build()) {
+                service.on("bare", Object.class, (connection, payload) -> null);
+                assertThatThrownBy(service::start)
+                        .hasMessageContaining("new JoiningDataSource(pool)");
+            }
+        }
+        DataSource decorated =
+                Proxies.of(
+                        new JoiningDataSource(bare),
+                        DataSource.class,
+                        (self, method, arguments) ->
+                                Proxies.forward(new JoiningDataSource(bare), method, arguments));
+        try (Participants service = Databases.withSecret(decorated).build()) {
+            service.on("decorated", Object.class, (connection, payload) -> null).start();
+            assertThat(service.problem()).isEmpty();
+        }
+    }
+
+    @Test
+    void anUnknownPoolIsProbedOnceForAWriteAndItsShortageIsNoRefusal() {
+        AtomicInteger left = new AtomicInteger(100);
+        DataSource decorated =
+                new DelegatingDataSource(Databases.shared()) {
+                    @Override
+                    public Connection getConnection() throws SQLException {
+                        if (left.decrementAndGet() < 0) {
+                            throw new SQLException("the pool is full");
+                        }
+                        return super.getConnection();
+                    }
+                };
+        try (Participants service =
+                Databases.withSecret(decorated).decisions(Databases.shared()).build()) {
+            service.on(
+                    "probed",
+                    Integer.class,
+                    (connection, spare) -> {
+                        left.set(spare);
+                        Databases.execute(connection, "SELECT 1");
+                        connection
+                                .prepareStatement("DELETE FROM concordat_fence WHERE false")
+                                .execute();
+                        left.set(100);
+                        return null;
+                    });
+            Rehearsal rehearsal = new Rehearsal(service);
+            rehearsal.prepare("probed", 1).commit();
+            assertThatThrownBy(() -> rehearsal.prepare("probed", 0))
+                    .hasMessageContainingAll("503", "the pool is full");
+        }
+    }
+
+    @Test
     void anEmptyUrlRegistersNothing() {
         try (Participants service =
-                Databases.withSecret(Databases.shared())
+                Databases.withSecret(new JoiningDataSource(Databases.shared()))
                         .coordinators("http://127.0.0.1:1")
                         .url("")
                         .build()) {
@@ -226,7 +288,7 @@ class InstallationTest {
     @Timeout(300)
     void aPoolOfOneServesAndIsNotAwaitedForLong() throws SQLException {
         try (HikariDataSource pool = pool(1);
-                Participants service = Databases.withSecret(pool).build()) {
+                Participants service = Databases.withSecret(new JoiningDataSource(pool)).build()) {
             pool.setConnectionTimeout(Duration.ofHours(1).toMillis());
             service.on("small", Object.class, (connection, payload) -> null).start();
             Rehearsal.Branch branch = new Rehearsal(service).prepare("small", 1);

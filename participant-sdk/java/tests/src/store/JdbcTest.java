@@ -7,6 +7,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.Branch;
 import concordat.Client;
+import concordat.JoiningDataSource;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
@@ -323,7 +324,9 @@ class JdbcTest {
                 FOR EACH ROW EXECUTE FUNCTION die()""");
         AtomicBoolean hasRun = new AtomicBoolean();
         try (Participants mortal =
-                Databases.withSecret(database).stopTimeout(Duration.ofMinutes(1)).build()) {
+                Databases.withSecret(new JoiningDataSource(database))
+                        .stopTimeout(Duration.ofMinutes(1))
+                        .build()) {
             mortal.on(
                             "mortal",
                             Object.class,

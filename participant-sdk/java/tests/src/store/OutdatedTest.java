@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.Events;
+import concordat.JoiningDataSource;
 import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Rehearsal;
@@ -78,7 +79,7 @@ class OutdatedTest {
         Events.Effect count = connection -> runs.incrementAndGet();
         try (HikariDataSource pool = pool(url, 2);
                 HikariDataSource single = pool(url, 1);
-                Participants service = Databases.withSecret(pool).build()) {
+                Participants service = Databases.withSecret(new JoiningDataSource(pool)).build()) {
             service.on("seats", Object.class, (connection, payload) -> runs.incrementAndGet())
                     .start();
             assertThat(service.problem().orElse(null)).isEqualTo(refusesBranches ? refusal : null);

@@ -20,6 +20,7 @@ import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.ConsumerFactory;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
 import org.springframework.kafka.core.ProducerFactory;
+import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
 import org.springframework.kafka.retrytopic.SameIntervalTopicReuseStrategy;
 import org.springframework.kafka.transaction.KafkaTransactionManager;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
@@ -54,13 +55,33 @@ public class Listeners {
     @Bean
     static ConcurrentKafkaListenerContainerFactory<Object, Object> withTransactions(
             ConsumerFactory<Object, Object> consumers, ProducerFactory<?, ?> usual) {
+        return transactional("listeners-", consumers, usual);
+    }
+
+    private static ConcurrentKafkaListenerContainerFactory<Object, Object> transactional(
+            String prefix, ConsumerFactory<Object, Object> consumers, ProducerFactory<?, ?> usual) {
         var producers = new DefaultKafkaProducerFactory<>(usual.getConfigurationProperties());
-        producers.setTransactionIdPrefix("listeners-");
+        producers.setTransactionIdPrefix(prefix);
         var factory = new ConcurrentKafkaListenerContainerFactory<>();
         factory.setConsumerFactory(consumers);
         factory.getContainerProperties()
                 .setKafkaAwareTransactionManager(new KafkaTransactionManager<>(producers));
         return factory;
+    }
+
+    @Bean
+    static ConcurrentKafkaListenerContainerFactory<Object, Object> withDeadLetters(
+            ConsumerFactory<Object, Object> consumers, ProducerFactory<?, ?> usual) {
+        var factory = transactional("dead-letters-", consumers, usual);
+        factory.setAfterRollbackProcessor(
+                new DefaultAfterRollbackProcessor<>(
+                        (record, thrown) -> System.out.println("dead letter " + record.value())));
+        return factory;
+    }
+
+    @KafkaListener(id = "letters", topics = "letter", containerFactory = "withDeadLetters")
+    void reject(String letter) {
+        throw new IllegalArgumentException("nobody lives here");
     }
 
     private void apply(String consumer, ConsumerRecord<String, String> record) {

@@ -58,8 +58,7 @@ public final class OutgoingCall {
         String description = method + " " + url.getRawPath();
         boolean isRead = Part.isRead(method);
         Scopes.Scope scope = Scopes.current();
-        if (scope instanceof Part part
-                && (isRead ? part.beginRead(description) : part.begin(description))) {
+        if (scope instanceof Part part && part.begin(description)) {
             return Optional.of(new OutgoingCall(part, description, isRead));
         } else if ((isRead && scope instanceof Scopes.Handler)
                 || (isRead && scope instanceof Scopes.Beside task && task.part() == null)
@@ -147,10 +146,6 @@ public final class OutgoingCall {
     }
 
     private void finish(String problem) {
-        if (isRead) {
-            part.finishRead(description, problem);
-        } else {
-            part.finish(description, problem);
-        }
+        part.finish(description, problem);
     }
 }

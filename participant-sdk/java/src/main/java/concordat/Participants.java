@@ -69,7 +69,7 @@ import javax.sql.DataSource;
  * coordinators call.
  *
  * <pre>
- * Participants service = Participants.builder(dataSource).coordinators(urls).url("http://orders:8080").build();
+ * Participants service = Participants.builder(new JoiningDataSource(pool)).coordinators(urls).url("http://orders:8080").build();
  * service.on("orders", PlaceOrder.class, (connection, order) -> { ... });
  * service.start();
  * </pre>
@@ -433,7 +433,8 @@ public final class Participants implements AutoCloseable {
      * Logs the problem, if there is one. Then it starts recovery, unless that runs, and registers
      * the participants.
      *
-     * @throws IllegalStateException the driver reconnects silently
+     * @throws IllegalStateException the driver reconnects silently, or a service with handlers or
+     *     joining has a pool that is no {@link JoiningDataSource}
      */
     public void start() {
         problem()

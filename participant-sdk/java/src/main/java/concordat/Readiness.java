@@ -22,6 +22,7 @@ import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 import javax.sql.DataSource;
@@ -32,6 +33,9 @@ final class Readiness {
             Pattern.compile("(?i)\\b(autoReconnect|transactionReplay)=(true|yes)");
     private static final String REPLACES_SESSION =
             "with autoReconnect or transactionReplay the driver can continue a branch in a new session, outside its transaction: remove that option from the JDBC URL";
+
+    private static final Set<String> OWN_STORES =
+            Set.of(Database.class.getName(), "concordat.spring.SpringTransactions");
 
     private final Secrets secrets;
     private final Dialects dialects;
@@ -100,10 +104,11 @@ final class Readiness {
         }
         if (reconnects) {
             throw new IllegalStateException(REPLACES_SESSION);
-        } else if (store instanceof Database && !Pools.isWatched(pool)) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "a handler's write through the pool would survive an abort unnoticed: wrap the pool in a JoiningDataSource");
+        } else if (!functions.names().isEmpty()
+                && Reflection.isInstance(store, OWN_STORES)
+                && !Pools.showsConnections(pool)) {
+            throw new IllegalStateException(
+                    "a handler's write through the bare pool would survive an abort: pass new JoiningDataSource(pool) to the library, and use only that wrapper");
         }
         if (functions.joins() && keepsSnapshots) {
             Log.LOG.log(

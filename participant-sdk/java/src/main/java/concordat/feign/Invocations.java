@@ -6,9 +6,7 @@ import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
 import concordat.internal.shared.Threads;
 
-import feign.Contract;
 import feign.InvocationHandlerFactory;
-import feign.MethodMetadata;
 import feign.Target;
 
 import java.lang.reflect.InvocationHandler;
@@ -16,12 +14,9 @@ import java.lang.reflect.Method;
 import java.net.URI;
 import java.util.Collections;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -34,7 +29,6 @@ final class Invocations {
     private record Invocation(Scopes.Scope scope, AtomicBoolean hasEnded) {}
 
     private final Callees callees;
-    private final Set<Method> reads = ConcurrentHashMap.newKeySet();
 
     /** A breaker passes the array of arguments on, and an array equals only itself. */
     private final Map<Object[], Invocation> byArguments =
@@ -48,18 +42,6 @@ final class Invocations {
     static AtomicBoolean ending() {
         Invocation invocation = CURRENT.get();
         return invocation == null ? new AtomicBoolean() : invocation.hasEnded;
-    }
-
-    Contract watch(Contract contract) {
-        return type -> {
-            List<MethodMetadata> methods = contract.parseAndValidateMetadata(type);
-            for (MethodMetadata one : methods) {
-                if (one.method() != null && Part.isRead(String.valueOf(one.template().method()))) {
-                    reads.add(one.method());
-                }
-            }
-            return methods;
-        };
     }
 
     InvocationHandlerFactory watch(InvocationHandlerFactory factory) {
@@ -88,10 +70,11 @@ final class Invocations {
                             if (isListed
                                     && scope instanceof Part part
                                     && !invocation.hasEnded.get()) {
-                                part.lacksReceipt(
-                                        target.name() + "." + method.getName(),
-                                        reads.contains(method),
-                                        "was not sent, or its fallback has answered first");
+                                part.lacksGuardedCall(
+                                        target.name()
+                                                + "."
+                                                + method.getName()
+                                                + " was not sent, or its fallback has answered first");
                             }
                         };
                 return above(() -> breaker.invoke(proxy, method, key), check);

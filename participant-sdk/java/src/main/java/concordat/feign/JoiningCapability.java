@@ -6,7 +6,6 @@ import concordat.OutgoingCall;
 import feign.AsyncClient;
 import feign.Capability;
 import feign.Client;
-import feign.Contract;
 import feign.InvocationHandlerFactory;
 import feign.Request;
 import feign.RequestTemplate;
@@ -32,11 +31,6 @@ public final class JoiningCapability implements Capability {
     public JoiningCapability(Callees callees) {
         this.callees = callees;
         this.invocations = new Invocations(callees);
-    }
-
-    @Override
-    public Contract enrich(Contract contract) {
-        return invocations.watch(contract);
     }
 
     @Override

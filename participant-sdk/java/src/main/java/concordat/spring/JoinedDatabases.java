@@ -1,6 +1,7 @@
 package concordat.spring;
 
 import concordat.Joining;
+import concordat.JoiningDataSource;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
 
@@ -59,7 +60,9 @@ final class JoinedDatabases {
                                         + ", but the routing keys and DataSource beans are "
                                         + known.keySet());
                     }
-                    joining.addDatabase(name, known.get(key));
+                    DataSource pool = known.get(key); // if it is no bean, its router is watched
+                    joining.addDatabase(
+                            name, Pools.isWatched(pool) ? pool : new JoiningDataSource(pool));
                 });
         requireLocalTransactions(beans);
     }

@@ -14,6 +14,7 @@ import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
+import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.core.env.Environment;
 import org.springframework.kafka.KafkaException;
@@ -23,13 +24,10 @@ import org.springframework.kafka.listener.AfterRollbackProcessor;
 import org.springframework.kafka.listener.ContainerProperties;
 import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
 import org.springframework.kafka.listener.DefaultErrorHandler;
-import org.springframework.kafka.listener.ListenerUtils;
 import org.springframework.kafka.listener.MessageListenerContainer;
 import org.springframework.kafka.support.ExponentialBackOffWithMaxRetries;
 import org.springframework.kafka.support.KafkaUtils;
 import org.springframework.util.backoff.BackOff;
-import org.springframework.util.backoff.BackOffExecution;
-import org.springframework.util.backoff.FixedBackOff;
 
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -52,11 +50,16 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                     + " --group %s --topic %s:%d --reset-offsets --to-offset %d --execute."
                     + " Code outside once() then runs again for later records";
 
+    private static final String REPEATS =
+            "%s repeats the records from %s until they succeed. To go on without them, give the"
+                    + " listener an error handler, or set concordat.listener.max-attempts";
+
     /** The library's usual logger needs java.util.logging, which closes when a shutdown begins. */
     private static final Log LOG = LogFactory.getLog("concordat");
 
-    /** `maxAttempts` 0 never parks. */
-    private record Rule(Supplier<Events> events, int maxAttempts) {}
+    /** `maxAttempts` 0 never parks. `logged` has the offset of each partition's last warning. */
+    private record Rule(
+            Supplier<Events> events, int maxAttempts, Map<TopicPartition, Long> logged) {}
 
     private final Rule rule;
 
@@ -86,7 +89,10 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 readCommitted(one, beans.getBean(Environment.class));
                 if (one instanceof AbstractMessageListenerContainer<?, ?> container
                         && container.getCommonErrorHandler() == null) {
-                    install(container, hasProcessor, new Rule(events, maxAttempts));
+                    install(
+                            container,
+                            hasProcessor,
+                            new Rule(events, maxAttempts, new ConcurrentHashMap<>()));
                 }
             }
         }
@@ -114,16 +120,22 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         if (Reflection.get(settings, "getKafkaAwareTransactionManager").isEmpty()
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
             container.setCommonErrorHandler(new ListenerErrorHandler(rule));
-        } else if (!hasProcessor
-                && container.getAfterRollbackProcessor().getClass()
-                        == DefaultAfterRollbackProcessor.class) {
-            var usual =
-                    (DefaultAfterRollbackProcessor<? super K, ? super V>)
-                            container.getAfterRollbackProcessor();
-            usual.setBackOffFunction((record, thrown) -> new FixedBackOff(0, rule.maxAttempts - 1));
-            container.setAfterRollbackProcessor(
-                    new AfterRollback<>(usual, rule, new ConcurrentHashMap<>()));
+        } else if (!hasProcessor && isSpringsOwn(container.getAfterRollbackProcessor())) {
+            container.setAfterRollbackProcessor(new AfterRollback<>(rule));
         }
+    }
+
+    /** A container does not say who has set its processor, so this compares it with a new one. */
+    private static boolean isSpringsOwn(Object processor) {
+        return processor.getClass() == DefaultAfterRollbackProcessor.class
+                && settingsOf(processor).equals(settingsOf(new DefaultAfterRollbackProcessor<>()));
+    }
+
+    private static List<Object> settingsOf(Object processor) {
+        var fields = new DirectFieldAccessor(processor);
+        return List.of(
+                fields.getPropertyValue("failureTracker.recoverer").getClass(),
+                fields.getPropertyValue("failureTracker.backOff"));
     }
 
     @Override
@@ -206,12 +218,10 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         for (var one : first.values().stream().limit(isBatch ? first.size() : 1).toList()) {
             InboxRecord record = InboxRecord.of(one);
             if (isStored || Listeners.of(rule.events.get()).block(name, record, !isBatch, cause)) {
-                LOG.warn(
-                        name
-                                + " repeats the records from "
-                                + record
-                                + ": "
-                                + Failure.of(cause).reason());
+                if (!Objects.equals(
+                        rule.logged.put(partitionOf(one), one.offset()), one.offset())) {
+                    LOG.warn(REPEATS.formatted(name, record), cause);
+                }
                 pause(container, partitionOf(one));
             } else {
                 consumer.seek(partitionOf(one), one.offset() + 1);
@@ -233,12 +243,15 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         }
     }
 
-    private record Retries(long offset, BackOffExecution pauses) {}
-
     /** A container with transactions has this in place of an error handler. */
-    private record AfterRollback<K, V>(
-            AfterRollbackProcessor<K, V> usual, Rule rule, Map<TopicPartition, Retries> retries)
-            implements AfterRollbackProcessor<K, V> {
+    private static final class AfterRollback<K, V> extends DefaultAfterRollbackProcessor<K, V> {
+        private final Rule rule;
+
+        AfterRollback(Rule rule) {
+            super((record, thrown) -> park(rule.events, record, thrown), pauses(rule));
+            this.rule = rule;
+        }
+
         @Override
         public void process(
                 List<ConsumerRecord<K, V>> records,
@@ -247,78 +260,10 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 Exception thrown,
                 boolean isRecoverable,
                 ContainerProperties.EOSMode mode) {
-            if (!holds(
-                    rule,
-                    thrown,
-                    records,
-                    !isRecoverable && records.size() > 1,
-                    consumer,
-                    container)) {
-                usual.process(records, consumer, container, thrown, isRecoverable, mode);
-                parkSkipped(records, consumer, thrown);
-                pauseAfter(records.get(0), container);
+            boolean isBatch = !isRecoverable && records.size() > 1;
+            if (!holds(rule, thrown, records, isBatch, consumer, container)) {
+                super.process(records, consumer, container, thrown, isRecoverable, mode);
             }
-        }
-
-        /** The usual processor makes no pauses. */
-        private void pauseAfter(ConsumerRecord<K, V> record, MessageListenerContainer container) {
-            Retries current =
-                    retries.merge(
-                            partitionOf(record),
-                            new Retries(record.offset(), pauses(rule).start()),
-                            (old, fresh) -> old.offset == fresh.offset ? old : fresh);
-            try {
-                ListenerUtils.stoppableSleep(container, Math.max(0, current.pauses.nextBackOff()));
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-            }
-        }
-
-        /** The usual processor seeks back to each record that it has not given up. */
-        private void parkSkipped(
-                List<ConsumerRecord<K, V>> records, Consumer<K, V> consumer, Exception thrown) {
-            for (ConsumerRecord<K, V> record : records) {
-                TopicPartition partition = partitionOf(record);
-                try {
-                    if (consumer.position(partition) > record.offset()) {
-                        park(rule.events, record, thrown);
-                    }
-                } catch (RuntimeException e) {
-                    LOG.warn(
-                            "the listener repeats "
-                                    + InboxRecord.of(record)
-                                    + ", which is not parked",
-                            e);
-                    consumer.seek(partition, record.offset());
-                }
-            }
-        }
-
-        @Override
-        public void processBatch(
-                ConsumerRecords<K, V> batch,
-                List<ConsumerRecord<K, V>> records,
-                Consumer<K, V> consumer,
-                MessageListenerContainer container,
-                Exception thrown,
-                boolean isRecoverable,
-                ContainerProperties.EOSMode mode) {
-            if (!holds(rule, thrown, batch, batch.count() > 1, consumer, container)) {
-                usual.processBatch(
-                        batch, records, consumer, container, thrown, isRecoverable, mode);
-                parkSkipped(records, consumer, thrown);
-                pauseAfter(records.get(0), container);
-            }
-        }
-
-        @Override
-        public void clearThreadState() {
-            usual.clearThreadState();
-        }
-
-        @Override
-        public boolean isProcessInTransaction() {
-            return usual.isProcessInTransaction();
         }
     }
 }

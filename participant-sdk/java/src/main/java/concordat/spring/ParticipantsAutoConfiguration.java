@@ -55,7 +55,7 @@ public class ParticipantsAutoConfiguration {
             throw new IllegalStateException(
                     "the library cannot see where the transactions of "
                             + manager.getClass().getName()
-                            + " begin and end: use Spring's manager for JDBC or JPA, with a class that is not final, or list the endpoints only in concordat.joining.isolation");
+                            + " begin and end: use Spring's manager for JDBC or JPA, with a class that is not final");
         }
         return settings.builder(database)
                 .decisions(decisionPool(beans))

@@ -1,6 +1,5 @@
 package concordat.spring;
 
-import concordat.internal.participant.Attempt;
 import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Scopes;
@@ -63,9 +62,7 @@ final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
         if (scope instanceof Scopes.Beside) {
             return scope;
         } else if (doubts != null) {
-            Attempt work = Attempt.current();
-            return new Scopes.Beside(
-                    doubts, OtherConnection.currentPart(), work == null ? null : work.outcome());
+            return OtherConnection.newTask(doubts);
         }
         boolean isInNoTransaction =
                 scope instanceof Scopes.Outside

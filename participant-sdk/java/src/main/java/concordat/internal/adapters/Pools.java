@@ -1,10 +1,17 @@
 package concordat.internal.adapters;
 
 import concordat.JoiningDataSource;
+import concordat.TryLater;
+import concordat.internal.shared.Lending;
+import concordat.internal.shared.Log;
 import concordat.internal.shared.Reflection;
 
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 
 import javax.sql.DataSource;
@@ -71,6 +78,28 @@ public final class Pools {
         return source instanceof WatchedPool
                 || source instanceof JoiningDataSource
                 || wrapsWatched(source);
+    }
+
+    /** Also finds a watched pool below unknown wrappers, by asking them for a connection. */
+    public static boolean showsConnections(DataSource source) {
+        if (isWatched(source)) {
+            return true;
+        }
+        AtomicBoolean isSeen = new AtomicBoolean();
+        Lending.Lender outer =
+                Lending.enter(
+                        (pool, connections) -> {
+                            isSeen.set(true);
+                            return null;
+                        });
+        try (Connection sample = PoolWait.connect(() -> source.getConnection())) {
+            sample.getMetaData(); // a lazy proxy connects now
+        } catch (SQLException | TryLater e) {
+            Log.LOG.log(Level.DEBUG, "the pool has given no connection", e);
+        } finally {
+            Lending.enter(outer);
+        }
+        return isSeen.get();
     }
 
     /** Returns true if the library sees getConnection() again, below this wrapper. */

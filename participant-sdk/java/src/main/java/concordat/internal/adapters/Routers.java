@@ -2,11 +2,10 @@ package concordat.internal.adapters;
 
 import concordat.TransactionContext;
 import concordat.internal.inner.Routing;
-import concordat.internal.shared.Log;
+import concordat.internal.shared.Failure;
 import concordat.internal.shared.MissingHook;
 import concordat.internal.shared.Reflection;
 
-import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
@@ -64,7 +63,7 @@ public final class Routers {
         }
     }
 
-    /** Where a connection leads. The URL is empty if there was no connection. */
+    /** Where a connection leads. */
     public record Address(String getUrl, String getUsername, String getSchema) {}
 
     /** Any other DataSource may be a router. Only one of its connections shows its choice. */
@@ -82,13 +81,8 @@ public final class Routers {
                         server.getURL(),
                         server.getUserName(),
                         sample.getCatalog() + "." + sample.getSchema());
-            } catch (SQLException | RuntimeException e) {
-                Log.LOG.log(
-                        Level.WARNING,
-                        source.getClass().getName()
-                                + " may be a router, so the library needs a second connection from it",
-                        e);
-                return new Address("", "", "");
+            } catch (SQLException e) {
+                throw Failure.of(e).noConnection();
             }
         }
     }

@@ -116,7 +116,7 @@ public final class WatchedManager implements MethodInterceptor {
                     Level.WARNING,
                     "the transactions of "
                             + type.getName()
-                            + " cannot be watched, so only endpoints that declare their isolation can join",
+                            + " cannot be watched, so joined work cannot use them",
                     e);
             return manager;
         }
@@ -125,7 +125,6 @@ public final class WatchedManager implements MethodInterceptor {
     @Override
     public Object intercept(Object manager, Method method, Object[] arguments, MethodProxy original)
             throws Throwable {
-
         String hook = method.getName();
         if (hook.equals("useSavepointForNestedTransaction")) {
             // Only doBegin() gets the level, so it sets the savepoint.

@@ -34,7 +34,7 @@ public final class Submitter {
     }
 
     private static final String TAKEN =
-            ", the xid of the next attempt, belongs to another transaction: look at it, and if it is unrelated, submit the work under a new xid";
+            " belongs to another request: look at it. If it is an earlier attempt at this work, take its outcome. Otherwise submit the work under a new xid";
 
     private final Exchange exchange;
     private final Encoded submission;
@@ -47,7 +47,7 @@ public final class Submitter {
 
     /** Returns when a node has accepted the first run. */
     public CompletableFuture<Response> begin() {
-        return exchange.repeat(message(1, 2), Exchange::isAccepted);
+        return exchange.repeat(message(1, 2), response -> isAccepted(1, response));
     }
 
     public CompletableFuture<Committed> submit(boolean reservesXids) {
@@ -71,14 +71,20 @@ public final class Submitter {
         return new Message("PUT", submission.xidOfRun(run), "", body.toString(), waitSeconds);
     }
 
-    private boolean isDecided(int run, Response response) {
-        if (run > 1 && response.code().equals("xid-reused")) {
-            String taken = submission.xidOfRun(run); // Runs.explain() asks whether an abort has it
+    /** A taken xid that looks like that of a further run may belong to this very work. */
+    private boolean isAccepted(int run, Response response) {
+        String xid = submission.xidOfRun(run);
+        if (response.code().equals("xid-reused") && Runs.isReserved(xid)) {
+            // Runs.explain() asks whether an abort has it.
             throw exchange.exceptions()
                     .outcomeUnknown()
-                    .apply(reservesRuns ? taken : submission.xid, taken + TAKEN);
+                    .apply(reservesRuns ? xid : submission.xid, xid + TAKEN);
         }
-        return Exchange.isAccepted(response)
+        return Exchange.isAccepted(response);
+    }
+
+    private boolean isDecided(int run, Response response) {
+        return isAccepted(run, response)
                 && ("begun".equals(submission.waitFor) || stateOf(run, response).decided());
     }
 

@@ -14,7 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Shows operators the records that block Spring's listeners. Thread-safe. */
-public final class ListenerState implements Listeners.Reports {
+public final class ListenerState {
     private static final int MOST_NAMES = 100;
     private static final String END_FAILURES =
             """
@@ -49,7 +49,10 @@ public final class ListenerState implements Listeners.Reports {
         Listeners.noteFailure(thrown, () -> store(consumer, record, record.timestamp(), reason));
     }
 
-    @Override
+    /**
+     * Stores a failure outside once(). Returns false instead if an operator has discarded the
+     * record. Without `isCause` the record only begins a batch that has failed.
+     */
     public boolean block(String consumer, InboxRecord record, boolean isCause, Throwable thrown) {
         begin(consumer);
         if (isCause && isDiscarded(consumer, record)) {
@@ -119,7 +122,6 @@ public final class ListenerState implements Listeners.Reports {
      * Updates the gauges, and ends the failures of partitions that have gone on, in any process. A
      * blocked listener stores its failure at each attempt, so an old one is over too.
      */
-    @Override
     public void review() {
         for (String consumer : names) {
             try {

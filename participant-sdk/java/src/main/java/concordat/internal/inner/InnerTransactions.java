@@ -71,6 +71,7 @@ public final class InnerTransactions {
     private boolean isOneByNature; // also without the library
     private LevelRules levels;
     private Inner current; // has run the latest statement
+    private SqlText routed; // has passed checkRoute() since that statement, or null
 
     private SQLException broken;
     private boolean isHeld;
@@ -301,8 +302,10 @@ public final class InnerTransactions {
         if (inner.thread == home && seesBoundaries && !isWhole()) {
             orm.dropBareChanges(false);
             orm.renewSession(true);
+        } else if (inner.thread == home && seesBoundaries && isReadOnly) {
+            orm.flush(); // earlier changes are no writes of this transaction
         }
-        inner.isMisrouted = !routing.isLazy() && leadsElsewhere();
+        inner.isMisrouted = !routing.isLazy() && leadsElsewhere(true);
         if (inner.thread == home && orm.hasOtherTenant()) {
             throw doubts.fail(Routing.refusal());
         }
@@ -385,20 +388,22 @@ public final class InnerTransactions {
 
     /** A batch may be sent later, when the router has forgotten its database. */
     private void checkRoute(Inner ofHandle, SqlText prepared) throws SQLException {
-        if (routing.exists()
-                && prepared.effect() == Effect.WRITES
-                && locked(() -> isMisrouted(resolve(ofHandle)))) {
-            throw doubts.fail(Routing.refusal());
+        if (routing.exists() && prepared.effect() == Effect.WRITES) {
+            if (locked(() -> isMisrouted(resolve(ofHandle), true))) {
+                throw doubts.fail(Routing.refusal());
+            }
+            change(() -> routed = prepared);
         }
     }
 
-    private boolean leadsElsewhere() {
-        return routing.leadsElsewhere() || (Thread.currentThread() == home && orm.hasOtherTenant());
+    private boolean leadsElsewhere(boolean mayProbe) {
+        return ((mayProbe || !routing.probes()) && routing.leadsElsewhere())
+                || (Thread.currentThread() == home && orm.hasOtherTenant());
     }
 
-    private boolean isMisrouted(Inner inner) {
+    private boolean isMisrouted(Inner inner, boolean mayProbe) {
         if (inner == null || inner.isBare || (routing.isLazy() && !inner.hasStarted)) {
-            return !isEnding && leadsElsewhere();
+            return !isEnding && leadsElsewhere(mayProbe);
         }
         return inner.isMisrouted;
     }
@@ -469,7 +474,10 @@ public final class InnerTransactions {
     }
 
     private void checkWrite(Inner inner, SqlText text) {
-        inner.isMisrouted = isMisrouted(inner);
+        boolean beginsTransaction = !inner.isBare || !isOneByNature;
+        boolean mayProbe = beginsTransaction || text.effect().compareTo(Effect.LOCKS) >= 0;
+        inner.isMisrouted = isMisrouted(inner, mayProbe && text != routed);
+        routed = null;
         if (inner.isMisrouted && text.effect().compareTo(Effect.LOCKS) >= 0) {
             throw doubts.fail(Routing.refusal());
         } else if (inner.isMisrouted && !inner.hasStarted) {
@@ -478,7 +486,6 @@ public final class InnerTransactions {
                     "a router has chosen another database, but the work reads its own: read with REQUIRES_NEW, or from the work's database");
         }
         if (inner.isReadOnly && text.effect() == Effect.WRITES) {
-
             doubt(Kind.READ_ONLY, WRITES_READ_ONLY);
         }
     }

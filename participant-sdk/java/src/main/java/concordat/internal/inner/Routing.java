@@ -5,6 +5,8 @@ import concordat.internal.shared.Reflection;
 
 import java.util.concurrent.CompletableFuture;
 
+import javax.sql.DataSource;
+
 /**
  * Notices when a routing DataSource leads to another database than at the start of the work.
  * Thread-safe.
@@ -49,6 +51,11 @@ public final class Routing {
 
     boolean exists() {
         return chosen != null;
+    }
+
+    /** Returns true if each question takes a connection. */
+    boolean probes() {
+        return !(chosen instanceof DataSource);
     }
 
     boolean isLazy() {

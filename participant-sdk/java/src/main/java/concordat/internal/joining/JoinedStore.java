@@ -5,8 +5,10 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Events;
 import concordat.Transactions;
+import concordat.TryLater;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
+import concordat.internal.inner.Routing;
 import concordat.internal.joining.JoinedWork.Role;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.Database;
@@ -209,6 +211,14 @@ public final class JoinedStore {
             throw unavailable(problem.get());
         }
         return transaction;
+    }
+
+    Routing newRouting() {
+        try {
+            return new Routing(worker.router());
+        } catch (TryLater e) {
+            throw unavailable(Failure.of(e).reason());
+        }
     }
 
     /** Returns why no part can run in such a transaction. */

@@ -115,9 +115,7 @@ final class JoinedWork implements Attempt.Steps {
                 !isContinued
                         && (isPooled ? role.isMain() : role == Role.CALLER && store.canBeLazy());
         Routing routing =
-                isContinued
-                        ? open.routing()
-                        : new Routing(isPooled ? null : store.worker().router());
+                isContinued ? open.routing() : isPooled ? new Routing(null) : store.newRouting();
         seat = isContinued ? open.seat() : newSeat(isPooled);
         transaction = seat.transaction();
         loan = seat.loan();

@@ -278,6 +278,10 @@ public final class Attempt implements Transactions.Context {
         return routing;
     }
 
+    GuardedConnection guarded() {
+        return guard;
+    }
+
     public InnerTransactions inners() {
         return guard.inners();
     }

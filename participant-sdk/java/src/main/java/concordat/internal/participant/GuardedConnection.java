@@ -25,6 +25,7 @@ import java.sql.Wrapper;
 import java.util.Optional;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -119,6 +120,31 @@ public final class GuardedConnection {
                 inners.rollBack(inner);
             }
             throw thrown;
+        }
+    }
+
+    /**
+     * Call it during the work. The result tells whether the work may have written to the database
+     * with a name. After the work nobody may ask the connection, so then it may have.
+     */
+    Predicate<String> writes() {
+        String own = databaseName();
+        return name -> {
+            calls.readLock().lock();
+            try {
+                return OtherConnection.mayBeSame(name, own)
+                        && (!isOpen || inners.hasWrittenOrCannotTell());
+            } finally {
+                calls.readLock().unlock();
+            }
+        };
+    }
+
+    private String databaseName() {
+        try {
+            return OtherConnection.databaseOf(target);
+        } catch (SQLException lost) {
+            return "";
         }
     }
 

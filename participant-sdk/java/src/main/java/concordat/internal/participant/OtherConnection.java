@@ -111,6 +111,17 @@ public final class OtherConnection {
         return Scopes.current() instanceof Part part ? part : null;
     }
 
+    /** Returns the scope of a task that this thread's work starts. */
+    public static Scopes.Beside newTask(Doubts doubts) {
+        Attempt work = Attempt.current();
+        Part part = currentPart();
+        return new Scopes.Beside(
+                doubts,
+                part,
+                work == null ? null : work.outcome(),
+                work == null || part != null ? name -> false : work.guarded().writes());
+    }
+
     /** Returns the connection as it is, unless this thread has a part or a function. */
     public static Connection take(DataSource pool, Lending.Source source) throws SQLException {
         Connection lent = Lending.borrow(pool, source);
@@ -142,7 +153,7 @@ public final class OtherConnection {
                     try {
                         if (task != null
                                 && task.outcome().isPending()
-                                && mayReadOldRows(part, connection)) {
+                                && mayReadOldRows(task, connection)) {
                             // Any statement would wait, and waiting tasks must not drain the pool.
                             connection.close();
                             task.outcome().awaitBranch(handler -> {});
@@ -253,7 +264,7 @@ public final class OtherConnection {
         }
         if (text.effect() != SqlText.Effect.WRITES) {
             // A task that read the old row would later overwrite the transaction's change.
-            if (mayReadOldRows(part, target)) {
+            if (mayReadOldRows(task, target)) {
                 task.outcome()
                         .awaitBranch(handler -> handler.raise(Kind.UNSEEN_WRITE, WAITS_FOR_TASK));
             }
@@ -315,9 +326,12 @@ public final class OtherConnection {
         doubts.raise(Kind.BYPASS, WRITES);
     }
 
-    private static boolean mayReadOldRows(Part part, Connection target) throws SQLException {
+    private static boolean mayReadOldRows(Scopes.Beside task, Connection target)
+            throws SQLException {
         String name = databaseOf(target);
-        return missesWrite(part, target)
+        Part part = task.part();
+        return task.hidesWriteIn().test(name)
+                || missesWrite(part, target)
                 || (part != null
                         && !part.isRunning()
                         && part.databases().stream().anyMatch(own -> mayBeSame(name, own)));
@@ -343,7 +357,7 @@ public final class OtherConnection {
     }
 
     /** Databases with equal names may be one, or a primary and its replica. */
-    private static boolean mayBeSame(String name, String otherName) {
+    static boolean mayBeSame(String name, String otherName) {
         return name.equals(otherName) || name.isEmpty() || otherName.isEmpty();
     }
 

@@ -65,7 +65,6 @@ public final class Part implements Scopes.Scope {
     private final Map<String, String> trace;
     private final Set<String> receipts = new LinkedHashSet<>();
     private final List<String> underWay = new ArrayList<>();
-    private final List<String> readsUnderWay = new ArrayList<>();
     private final Set<String> fences = new HashSet<>();
     private final Doubts doubts;
     private String route; // null until a framework has matched one
@@ -322,33 +321,18 @@ public final class Part implements Scopes.Scope {
         return !hasEnded && underWay.add(activity);
     }
 
-    /** Ends what {@link #begin} has recorded. `problem` is null after a success. */
+    /**
+     * Ends what {@link #begin} has recorded. `problem` is null after a success. For a GET or HEAD
+     * it is a doubt.
+     */
     public synchronized void finish(String activity, String problem) {
         underWay.remove(activity);
-        if (problem != null && failure == null) {
-            failure = activity + " " + problem;
-        }
-    }
-
-    /** Does the same as {@link #begin} for a GET or HEAD. */
-    public synchronized boolean beginRead(String call) {
-        return !hasEnded && readsUnderWay.add(call);
-    }
-
-    public synchronized void finishRead(String call, String problem) {
-        if (readsUnderWay.remove(call) && problem != null) {
-            lacksReceipt(call, true, problem);
-        }
-    }
-
-    /** Fails the part. For a GET or HEAD that is a doubt. */
-    public synchronized void lacksReceipt(String call, boolean isRead, String problem) {
-        if (hasEnded) {
+        if (problem == null || hasEnded) {
             return;
-        } else if (isRead) {
-            doubtCall(call + " " + problem, "reads");
+        } else if (isRead(activity.split(" ", 2)[0])) {
+            doubtCall(activity + " " + problem, "reads");
         } else if (failure == null) {
-            failure = call + " " + problem;
+            failure = activity + " " + problem;
         }
     }
 
@@ -391,13 +375,10 @@ public final class Part implements Scopes.Scope {
 
     /** Refuses further calls. */
     public synchronized void end() {
-        if (!readsUnderWay.isEmpty()) {
-            finishRead(readsUnderWay.get(0), "was still under way when the work ended");
-        }
-        hasEnded = true;
-        if (!underWay.isEmpty()) {
+        if (!hasEnded && !underWay.isEmpty()) {
             finish(underWay.get(0), "was still under way when the work ended");
         }
+        hasEnded = true;
     }
 
     public synchronized boolean hasFailed() {

@@ -2,6 +2,7 @@ package concordat.internal.shared;
 
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 
 /** Holds the scope of each thread. */
 public final class Scopes {
@@ -23,8 +24,11 @@ public final class Scopes {
     /**
      * A task that the work of a branch has given to an executor. For calls it has no context. A
      * function has no `part`. `outcome` is null if the thread that gave the task had no branch.
+     * `hidesWriteIn` tells whether a function may have written to the database with a name.
      */
-    public record Beside(Doubts doubts, Part part, PendingOutcome outcome) implements Scope {}
+    public record Beside(
+            Doubts doubts, Part part, PendingOutcome outcome, Predicate<String> hidesWriteIn)
+            implements Scope {}
 
     /** A participant's function. No joined transaction exists that its reads could miss. */
     public record Handler(Doubts doubts) implements Scope {}
