@@ -253,7 +253,7 @@ test("reserve() and file() of postgres.js cannot write beside the work", (t) =>
     assert.equal(await ids(), "bc");
   }));
 
-test("a computed name of a local setting is refused in an inner transaction", (t) =>
+test("a computed name of a local setting is refused only if a statement could see it after its transaction", (t) =>
   withOrders(async () => {
     const store = new PgStore(pool);
     for (const text of [
@@ -261,8 +261,12 @@ test("a computed name of a local setting is refused in an inner transaction", (t
       "SELECT set_config('app.' || 'admin', 'on', true)",
       "DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.admin = 1'; END $$",
     ]) {
-      const work = () => withTransaction(store, (tx) => tx.query(`${insert("a")}; ${text}`));
-      await assert.rejects(joined(t, store, work), /unclear-setting: .*constant name/);
+      const work = (last: string) => withTransaction(store, (tx) => tx.query(text).then(() => tx.query(last)));
+      const read = () => pool.query("SELECT current_setting('app.admin', true)");
+      const leaking = () => work(insert("a")).then(read);
+      await assert.rejects(joined(t, store, leaking), /unclear-setting: .*constant name/);
+      await joined(t, store, () => work(insert("a")));
+      assert.deepEqual(await rows("DELETE FROM orders RETURNING id"), [["a"]]);
       const service = serviceOn(t, store).on("orders", async (tx) => void (await tx.query(text)));
       await new Rehearsal(service).step("orders", null); // the handler's own transaction ends its settings
     }

@@ -260,7 +260,16 @@ test("an unclear setting does not reach the next request", async (t) => {
     const onHandle = () =>
       currentTransaction(store)!.query(`SELECT set_config('app.' || 'x', '', true); ${insert("c")}`);
     const twice = () => call(() => onHandle().then(() => {})).then(() => call(() => {}));
-    await assert.rejects(transaction([joining], twice), /unclear-setting: .*earlier request/);
+    await assert.rejects(transaction([joining], twice), /unclear-setting: .*constant name/);
+    const shown: unknown[] = [];
+    const guard = async () => shown.push(...(await rows("SELECT 1 WHERE current_setting('app.y', true) = 'on'")));
+    const guarded = await replica(t, store, { guard });
+    const set = () => pool.query(`SELECT set_config('app.' || 'y', 'on', true); ${insert("d")}`).then(() => {});
+    await assert.rejects(
+      transaction([guarded.joining], () => guarded.call(set).then(() => guarded.call(() => {}))),
+      /unseen-write/,
+    );
+    assert.deepEqual(shown, []);
   });
 });
 

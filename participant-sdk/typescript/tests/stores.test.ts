@@ -140,6 +140,19 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
           );
         }));
 
+    if (name !== "postgres")
+      test("a write through a pool is refused although the handler does not await it", (t) =>
+        withOrders(async () => {
+          const second = new Pool({ connectionString: url, max: 1 });
+          t.after(() => second.end());
+          const busy = await second.connect();
+          let late: Promise<unknown> | undefined;
+          const branch = await prepare(() => void (late = second.query(insert("a"))));
+          await branch.abort().finally(() => busy.release());
+          await assert.rejects(late!, /bypass: /);
+          assert.deepEqual(await rows(), []);
+        }));
+
     test("the schema installs again", () => installSchema(app.store));
 
     if (!app.nested) return;
@@ -234,6 +247,7 @@ test("a handler sends only reads, and begins another transaction only in outside
     await assert.rejects(send(base, { method: "POST" }), /outsideTransaction/);
     await assert.rejects(submit(), { name: "NotBegun", message: /outsideTransaction/ });
     await assert.rejects(outsideTransaction(submit), isSent);
+    await assert.rejects(new Client([base]).joining("shop").transaction(ignore), /outsideTransaction/);
     await assert.rejects(outsideBranch(submit), isSent);
     late = ended.opened.then(submit);
   });

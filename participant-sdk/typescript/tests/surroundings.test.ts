@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { currentBranch, outsideTransaction, withTransaction } from "concordat-sdk";
+import { Client, currentBranch, outsideTransaction, withTransaction } from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import { rehearseJoining } from "concordat-sdk/testing";
 import { Pool } from "pg";
-import { pool, rows, url, withOrders } from "./database.js";
+import { nobody, pool, rows, url, withOrders } from "./database.js";
 import { type Task, replica, transaction } from "./replicas.js";
 import { databaseOf } from "./scene_handlers.js";
 import { APPLICATIONS } from "./scene_stores.js";
@@ -92,6 +92,32 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
       assert.equal(await idsIn(), "abcd");
     }));
 }
+
+test("a task that outlives joined work submits nothing, and its write through a second pool follows the outcome", (t) =>
+  withOrders(async () => {
+    const second = new Pool({ connectionString: url });
+    t.after(() => second.end());
+    const { joining, call } = await replica(t, store);
+    const client = new Client([await nobody()], { deadline: 1 });
+    const submit = () => client.submit("late", { branches: [] }).catch(String);
+    const results: Promise<unknown>[] = [];
+    const late = async (...tasks: (() => unknown)[]) => {
+      const gate = new EventEmitter();
+      await call(() => void results.push(...tasks.map((task) => once(gate, "open").then(task).catch(String))));
+      gate.emit("open");
+    };
+    const write = (id: string) => () => second.query(insert(id));
+    await rehearseJoining([joining], async (caller) => {
+      const work = () => late(write("x"), submit, () => outsideTransaction(submit)).then(() => assert.fail("regret"));
+      await assert.rejects(caller.transaction(work), /regret/);
+      await caller.transaction(() => late(write("a")));
+    });
+    const [written, submitted, submittedOutside] = (await Promise.all(results)).map(String);
+    assert.equal(await idsIn(), "a");
+    assert.match(written!, /a background task cannot write/);
+    assert.match(submitted!, /NotBegun.*outsideTransaction/);
+    assert.doesNotMatch(submittedOutside!, /outsideTransaction/);
+  }));
 
 test("the guard of a further request needs no free connection", (t) =>
   withOrders(async () => {

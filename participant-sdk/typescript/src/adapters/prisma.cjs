@@ -1,7 +1,7 @@
 // A store on Prisma 7 with @prisma/adapter-pg or @prisma/adapter-mariadb.
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG, outliveConnections } = require("../postgres/pg_driver.cjs");
-const { Conflict, describe, otherDatabase } = require("../shared/errors.cjs");
+const { Conflict, describe } = require("../shared/errors.cjs");
 const { mysqlError } = require("../shared/failures.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
@@ -37,7 +37,7 @@ const LOST = ["P1001", "P1002", "P1008", "P1017", "P2024", "P2028"];
 // Prisma's own time-out would roll back between two statements of one operation, so the store has one.
 const NO_TIMEOUT = { timeout: 2 ** 31 - 1 };
 const FACADE = "PrismaStore cannot guard the transactions of this object: give it the client of Prisma itself";
-const OTHER_ADAPTER = "PrismaStore cannot guard the connections of this adapter: use @prisma/adapter-pg";
+const OTHER_ADAPTER = "PrismaStore cannot guard this adapter: use @prisma/adapter-pg or @prisma/adapter-mariadb";
 
 /** Tells why the store cannot reach the client's connections. @param {any} client @param {any} adapter */
 function refusalOf(client, adapter) {
@@ -69,8 +69,6 @@ class PrismaStore extends DriverStore {
   /** @type {ReturnType<typeof inspectAdapter> | undefined} */
   #inspected;
   #client;
-  #adapter;
-  #isGuarded;
   #timeout;
 
   /** @param {any} client @param {{ timeout?: number }} [options] */
@@ -88,8 +86,7 @@ class PrismaStore extends DriverStore {
       },
     });
     this.#client = client;
-    this.#adapter = adapter;
-    this.#isGuarded = ADAPTERS.includes(adapter?.adapterName);
+    const isGuarded = ADAPTERS.includes(adapter?.adapterName);
     this.#timeout = timeout;
     addTraits(this, {
       hidesWarnings: true,
@@ -101,11 +98,11 @@ class PrismaStore extends DriverStore {
         return name === "$extends" || (name === "$transaction" && lender) ? extended?.[name].bind(extended) : undefined;
       },
     });
-    const isPg = this.#isGuarded && driver === PG;
+    const isPg = isGuarded && driver === PG;
     this.connections = isPg ? (adapter.config?.max ?? 10) : undefined;
-    this.openConnection = this.#isGuarded ? async () => (await this.#inspect())() : undefined;
+    this.openConnection = isGuarded ? async () => (await this.#inspect())() : undefined;
     if (isPg && hooks.inspect({ pgAdapter: adapter }) && adapter.externalPool) outliveConnections(adapter.externalPool);
-    if (hooks.inspect({ client }) && this.#isGuarded) hookClient(client._originalClient);
+    if (hooks.inspect({ client }) && isGuarded) hookClient(client._originalClient);
   }
 
   #inspect() {
@@ -152,12 +149,6 @@ class PrismaStore extends DriverStore {
    */
   query(sql, values, tx) {
     return tx || this.dialect === "mysql" ? super.query(sql, values, tx) : queryValue(this.#client, sql, values);
-  }
-
-  check() {
-    const provider = this.#adapter?.provider ?? "postgres";
-    if (this.#isGuarded || provider === "postgres") return {};
-    return { problem: provider === "mysql" ? "on MySQL, use @prisma/adapter-mariadb" : otherDatabase(provider) };
   }
 
   /** @param {any} error @returns {Explanation | undefined} */

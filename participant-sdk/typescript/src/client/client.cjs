@@ -9,7 +9,7 @@ const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, markedBy } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
-const { BLOCKER, isReasonForgotten, nextXid, refuseReserved, xidOfRun } = require("./runs.cjs");
+const { BLOCKER, NUMBER, isReasonForgotten, nextXid, xidOfRun } = require("./runs.cjs");
 const { SagaRun } = require("./saga.cjs");
 
 /** @import { Request } from "../shared/coordinators/exchange.cjs" */
@@ -29,9 +29,10 @@ const { SagaRun } = require("./saga.cjs");
  */
 
 const NESTED = "this transaction would stay if the transaction around it aborts: begin it in outsideTransaction()";
+const RESERVED = "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form";
 const TAKEN =
-  "the xid of the next attempt, belongs to another transaction: " +
-  "look at it, and if it is unrelated, submit the work under a new xid";
+  "belongs to another request: look at it. If it is an earlier attempt at this work, take its outcome. " +
+  "Otherwise submit the work under a new xid";
 
 /** @implements {Declared} */
 class Client {
@@ -130,9 +131,9 @@ class Client {
 
   /** @param {string} xid */
   #checkNew(xid) {
-    if (this.#reservesRuns) refuseReserved(xid);
+    if (this.#reservesRuns && NUMBER.test(xid)) throw new NotBegun(xid, RESERVED);
     const { part, handler } = currentScope() ?? {};
-    if (part?.isClosed === false || handler?.isWorking) throw new NotBegun(xid, NESTED);
+    if (part || handler?.isWorking) throw new NotBegun(xid, NESTED);
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Order} */
@@ -219,8 +220,8 @@ class Client {
     }
     if (decided) return decided;
     // With reserved xids, an abort may have taken this one, which #readBlocked() finds out.
-    if (xid !== firstXid && last.body.code === "xid-reused")
-      throw new OutcomeUnknown(this.#reservesRuns ? xid : firstXid, `${xid}, ${TAKEN}`);
+    if (NUMBER.test(xid) && last.body.code === "xid-reused")
+      throw new OutcomeUnknown(this.#reservesRuns ? xid : firstXid, `${xid} ${TAKEN}`);
     throw mayBeBegun ? new OutcomeUnknown(xid, why) : markedBy(last, new NotBegun(xid, why));
   }
 

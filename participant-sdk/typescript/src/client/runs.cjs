@@ -1,5 +1,5 @@
 // The xids of the runs that follow a conflict: XID.2, XID.3 and so on.
-const { NotBegun, XID } = require("../shared/outcomes.cjs");
+const { XID } = require("../shared/outcomes.cjs");
 
 /** @import { Status } from "../index.cjs" */
 
@@ -21,14 +21,8 @@ function nextXid(status) {
   return XID.test(xid) ? xid : undefined;
 }
 
-/** @param {string} xid */
-function refuseReserved(xid) {
-  const reason = "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form";
-  if (NUMBER.test(xid)) throw new NotBegun(xid, reason);
-}
-
 exports.BLOCKER = BLOCKER;
+exports.NUMBER = NUMBER;
 exports.isReasonForgotten = isReasonForgotten;
 exports.nextXid = nextXid;
-exports.refuseReserved = refuseReserved;
 exports.xidOfRun = xidOfRun;

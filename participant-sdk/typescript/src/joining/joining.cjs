@@ -33,6 +33,9 @@ const { addEndpoint, runMiddleware, taken, watchRoutes, xidOf } = require("./unw
 const ABORT_WAIT = 3000;
 const HOOK_WAIT = 5000; // a hook may itself wait for the code that follows the transaction
 const NO_COORDINATORS = "joined transactions need the URL of a coordinator: set `coordinators`";
+const NESTED =
+  "a joined transaction cannot be part of a branch or a local transaction: " +
+  "begin it in outsideTransaction(), or around the local transaction";
 const NOT_INDEPENDENT =
   "with instanceUrl, a further request could miss the writes of an independent endpoint: make it an ordinary one";
 
@@ -131,8 +134,7 @@ class Joining {
     const [scope, isolation] = [currentScope(), checkIsolation(options.isolation)];
     if (scope?.part) return this.#nest(scope.part, (tx) => awaitQueries(work(tx)), isolation);
     const xid = this.group?.newXid() ?? randomUUID();
-    if (currentContext()?.store)
-      throw new NotBegun(xid, "a joined transaction cannot be part of a branch or a local transaction: open it first");
+    if (currentContext()?.store) throw new NotBegun(xid, NESTED);
     if (scope?.opened !== undefined) scope.opened += 1;
     try {
       return await inSpan("joined transaction", { "concordat.xid": xid }, {}, () => this.#call(xid, work, options));

@@ -27,8 +27,7 @@ const EARLY_UNLOCK = {
   postgresql: "a session lock ends before the writes under it commit: take it with pg_advisory_xact_lock() instead",
   mysql: "a session lock ends before the writes under it commit: lock the rows with FOR UPDATE, and drop GET_LOCK()",
 };
-const HIDDEN_SETTING = "a local setting of an earlier request may still hold: give set_config a plain name";
-const COMPUTED_NAME = "a local setting with a computed name may outlive its transaction: give it a constant name";
+const COMPUTED_NAME = "a local setting with a computed name has outlived its transaction: give it a constant name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
 const FAILED_ALONE = "a failed statement has ended the work: to go on after its error, give it its own transaction";
 const UNDOES_OTHERS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
@@ -65,7 +64,8 @@ class Lender {
   /** The store has sent statements of its own, whose effect a restart would lose. */
   #hasSetup = false;
   #mayStayOpen = currentContext()?.mayStayOpen !== undefined;
-  #inheritsSetting = false;
+  /** It has made a local setting that no commit can restore. @type {Inner | Loan | undefined} */
+  #hider;
   #keepsHandle = false;
   #hasLent = false;
   #isIncomplete = false;
@@ -104,13 +104,13 @@ class Lender {
     const earlier = first.latest;
     [first.latest, this.isFurther, this.#mayStayOpen, this.seen] = [this, true, true, { ...earlier.seen }];
     [this.#level, this.#defaultLevel, this.#isUnsure] = [earlier.#level, first.#defaultLevel, earlier.#isUnsure];
-    this.#inheritsSetting = this.real.hasHiddenSetting;
+    if (this.real.hasHiddenSetting) this.#hider = earlier.root;
     this.#reader = earlier.#reader ?? (this.real.dialect === "postgresql" ? earlier.root : undefined);
   }
 
   /** For a further request. @param {Level | undefined} declared by its endpoint */
   async beginRequest(declared) {
-    if (this.#inheritsSetting) this.doubts?.raise("unclear-setting", HIDDEN_SETTING);
+    if (this.#hider) this.doubts?.raise("unclear-setting", COMPUTED_NAME);
     const level = (this.#defaultLevel = declared ?? this.#defaultLevel ?? (await this.real.defaultLevel()));
     if (this.isOne) await this.#checkLevel(level);
   }
@@ -127,6 +127,7 @@ class Lender {
    * @param {string} sql
    */
   async readBeforeRequest(send, sql) {
+    if (this.real.hasHiddenSetting) return undefined; // the read would run with that setting
     const level = this.#level ?? (await this.real.level());
     return rankOf(level) > READ_COMMITTED ? undefined : this.real.readOnly(send, sql);
   }
@@ -330,7 +331,6 @@ class Lender {
   async #enter(inner) {
     const level = inner.level ?? this.#defaultLevel;
     if (inner.hasLostSnapshot) this.doubts?.raise("overlap", RETURNED);
-    inner.hasLostSnapshot = false;
     if (level && !this.#isHeld && this.#entered.length === 0) await this.#vital(this.#beginAnew(level));
     // One statement has one snapshot at any level.
     if (level && (inner.kind === "block" || rankOf(level) === SERIALIZABLE)) await this.#checkLevel(level);
@@ -395,7 +395,7 @@ class Lender {
     if (statement.unlocks && !inner.hasFailed && (await this.#hasCommittedWrites()))
       this.doubts?.raise("early-unlock", EARLY_UNLOCK[this.real.dialect]);
     if (inner.isReadOnly && effect === "writes") this.doubts?.raise("read-only", READ_ONLY);
-    if (statement.hidesSetting && inner.endsSettings) this.doubts?.raise("unclear-setting", COMPUTED_NAME);
+    if (this.#hider && this.#hider !== inner) this.doubts?.raise("unclear-setting", COMPUTED_NAME);
     if (!inner.isEntered) await this.#enter(inner);
     const needsCount = this.isPart && this.seen.writes === 0;
     if (!inner.hasFailed) await this.#vital(this.real.before(inner, statement, needsCount));
@@ -409,6 +409,7 @@ class Lender {
       throw error;
     }
     inner.hasFailed = false;
+    if (statement.hidesSetting && inner.endsSettings) this.#hider = inner;
     if (inner.kind === "block") return result;
     if (inner.endsSettings) await this.#vital(this.real.commit(inner));
     this.#settle(inner);
@@ -516,6 +517,7 @@ class Lender {
       if (!(await this.#clearAbove(inner)) || inner.hasForeignWrites) throw new Error(UNDOES_OTHERS);
       if (inner.savepoint) await this.real.rollBackTo(inner.savepoint);
       else await this.#restart("rollback", this.#level);
+      if (this.#hider === inner) this.#hider = undefined;
     } catch (error) {
       this.guard.doom(/** @type {Error} */ (error));
     } finally {

@@ -155,7 +155,7 @@ function inBackground(hasCommitted) {
  */
 function currentWatch(stores) {
   const { work, watch: given, parts, background } = currentContext() ?? {};
-  if (background && isInBackground() && stores.has(work?.store)) return inBackground(background.hasCommitted());
+  if (background && isInBackground()) return inBackground(background.hasCommitted());
   const watch = work ? besideWork(work) : given;
   if (watch?.isActive()) return watch;
   const part = parts?.find(({ store, isActive }) => stores.has(store) && isActive());
@@ -165,6 +165,8 @@ function currentWatch(stores) {
 /** A real connection under a watch. @implements {Line} */
 class WatchedLine {
   #isInTransaction = false;
+  /** Of the code that has asked for the connection, until the first statement. */
+  #takerContext = currentContext();
   /** The frame of the open transaction. @type {Frame | undefined} */
   #frame;
   /** @type {Promise<unknown>} */
@@ -189,14 +191,17 @@ class WatchedLine {
 
   /** @param {Order} order */
   run(order) {
-    const result = this.#queue.then(() => this.#run(order));
+    // pool.query() issues its statement when it asks for the connection, which may come after the watch has ended.
+    const isActive = this.#watch.isActive() || (!!this.#takerContext && this.#takerContext === currentContext());
+    this.#takerContext = undefined;
+    const result = this.#queue.then(() => this.#run(order, isActive));
     this.#queue = result.catch(ignore);
     return result;
   }
 
-  /** @param {Order} order */
-  async #run({ sql, send, isCursor }) {
-    const [statement, isActive] = [readStatement(sql, this.#dialect), this.#watch.isActive()];
+  /** @param {Order} order @param {boolean} isActive the watch was, when the statement was issued */
+  async #run({ sql, send, isCursor }, isActive) {
+    const statement = readStatement(sql, this.#dialect);
     const { control, effect } = statement;
     const verdict = isActive ? await this.#watch.check(statement, this.#connection.database) : undefined;
     const frame = isActive ? this.#watch.frames?.[this.#dialect] : undefined;
@@ -211,7 +216,7 @@ class WatchedLine {
       ending = "COMMIT";
       return result;
     } catch (error) {
-      throw isActive ? this.#watch.explain(error) : error;
+      throw isActive || this.#frame ? this.#watch.explain(error) : error;
     } finally {
       if (isWrapped && !control) await this.#connection.query(ending).finally(() => this.#end());
       else if (control === "commit" || control === "rollback") await this.#end();
