@@ -310,7 +310,7 @@ interface EventCases {
 
     @Test
     default void aFailureOutsideOnceEndsWithADiscardOrSoonAfterItsLastAttempt() {
-        var reports = Listeners.of(events());
+        Listeners.Reports reports = Listeners.of(events());
         var record = InboxRecord.of(new KafkaRecord("discarded", 0, 4, 1, Map.of()));
         var other = InboxRecord.of(new KafkaRecord("recovered", 0, 4, 1, Map.of()));
         Exception failure = new IllegalStateException("unreadable");

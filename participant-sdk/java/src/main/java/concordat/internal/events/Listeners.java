@@ -1,7 +1,6 @@
 package concordat.internal.events;
 
 import concordat.Events;
-import concordat.internal.inbox.ListenerState;
 import concordat.internal.shared.Failure;
 
 import java.util.Objects;
@@ -12,20 +11,32 @@ import java.util.function.Function;
  * learns here what once() has last done. Thread-safe.
  */
 public final class Listeners {
+    /** What a service's inbox does for its listeners. */
+    public interface Reports {
+        /** Updates the gauges, and ends the stored failures that are over. */
+        void review();
+
+        /**
+         * Stores a failure outside once(). Returns false instead if an operator has discarded the
+         * record. Without `isCause` the record only begins a batch that has failed.
+         */
+        boolean block(String consumer, InboxRecord record, boolean isCause, Throwable thrown);
+    }
+
     private record LastFailure(Throwable thrown, Runnable store) {}
 
     private static final ThreadLocal<String> NAME = new ThreadLocal<>();
     private static final ThreadLocal<LastFailure> FAILURE = new ThreadLocal<>();
-    private static volatile Function<Events, ListenerState> inboxes;
+    private static volatile Function<Events, Reports> inboxes;
 
     private Listeners() {}
 
     /** Lets the starter call {@link #of} without a public method of {@link Events}. */
-    public static void setInboxes(Function<Events, ListenerState> ofEvents) {
+    public static void setInboxes(Function<Events, Reports> ofEvents) {
         inboxes = ofEvents;
     }
 
-    public static ListenerState of(Events events) {
+    public static Reports of(Events events) {
         return inboxes.apply(events);
     }
 

@@ -14,7 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Shows operators the records that block Spring's listeners. Thread-safe. */
-public final class ListenerState {
+public final class ListenerState implements Listeners.Reports {
     private static final int MOST_NAMES = 100;
     private static final String END_FAILURES =
             """
@@ -49,10 +49,7 @@ public final class ListenerState {
         Listeners.noteFailure(thrown, () -> store(consumer, record, record.timestamp(), reason));
     }
 
-    /**
-     * Stores a failure outside once(). Returns false instead if an operator has discarded the
-     * record. Without `isCause` the record only begins a batch that has failed.
-     */
+    @Override
     public boolean block(String consumer, InboxRecord record, boolean isCause, Throwable thrown) {
         begin(consumer);
         if (isCause && isDiscarded(consumer, record)) {
@@ -122,6 +119,7 @@ public final class ListenerState {
      * Updates the gauges, and ends the failures of partitions that have gone on, in any process. A
      * blocked listener stores its failure at each attempt, so an old one is over too.
      */
+    @Override
     public void review() {
         for (String consumer : names) {
             try {
