@@ -1,6 +1,7 @@
 """What the shared scenes leave out: settings, limits, redirects, cancellation, and the code of the page."""
 
 import asyncio
+import contextvars
 import runpy
 from concurrent.futures import ThreadPoolExecutor
 
@@ -140,17 +141,25 @@ def test_an_endpoint_must_use_its_transaction_or_call_a_service(url, database, h
             start_response(status, [])
             return []
 
-        with JoinedRehearsal(service := orders_on(url, name="orders")) as rehearsal:
+        with JoinedRehearsal(service) as rehearsal:
             return post_through(app, service, rehearsal.headers)
 
+    def return_early():
+        with service.local_transaction():
+            pass
+
+    service = orders_on(url, name="orders")
     answer_with(node, 200)
-    refusal = post(lambda: None)
-    assert (refusal.status_code, "open service.local_transaction()" in refusal.text) == (409, True)
+    node.answers = [(200, {"outcome": "committed"})]
+    for refusal in (post(lambda: None), post(lambda: outside()(print)("as a logger does"))):
+        assert (refusal.status_code, "open service.local_transaction()" in refusal.text) == (409, True)
     assert post(lambda: None, "302 Found").status_code == 302
     for work in (
+        return_early,
         lambda: http.post(node.url),
         lambda: http.get(node.url),
         lambda: outside()(http.post)(node.url),
+        lambda: outside()(Client([node.url]).submit)("intended"),
         lambda: current_branch().publish("orders", "a"),
         lambda: current_branch().after_commit(print),
     ):
@@ -224,6 +233,17 @@ def test_a_new_transaction_inside_work_needs_outside(url, node):
         nest()
     Rehearsal(service).step("nests", None)
     assert [one.path.rpartition("/")[2] for one in node.requests] == ["intended", "hook"] * 2
+
+
+def test_a_task_that_outlives_joined_work_submits_only_outside(node):
+    node.answers = [(200, {"outcome": "committed"})]
+    client, service = Client([node.url]), Client([node.url], name="shop")
+    with JoinedRehearsal(service), service.transaction():
+        late = contextvars.copy_context()
+    with pytest.raises(NotBegun, match="outside"):
+        late.run(client.submit, "inner")
+    late.run(outside()(client.submit), "intended")
+    assert [one.path.rpartition("/")[2] for one in node.requests] == ["intended"]
 
 
 def test_no_switch_turns_the_checks_off(url, node):

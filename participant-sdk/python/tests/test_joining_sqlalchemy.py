@@ -1,13 +1,14 @@
 """Existing SQLAlchemy code in joined work: it opens, commits and closes sessions of its own."""
 
 import asyncio
+import contextvars
 
 import concordat_sdk.flask
 import flask
 import httpx
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import Aborted, Participants, WorkEnded, outside
+from concordat_sdk import Aborted, Client, NoTransaction, Participants, WorkEnded, outside
 from concordat_sdk.asgi import JoiningMiddleware
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.testing import JoinedRehearsal
@@ -116,6 +117,25 @@ def test_only_an_outside_block_bypasses_the_transaction(service, engine, databas
 def test_an_older_connection_cannot_hide_its_write(service, engine, database):
     with pytest.raises(WorkEnded, match="bypass"), engine.begin() as early, service.transaction():
         early.exec_driver_sql("DO $$ BEGIN EXECUTE 'INSERT INTO orders VALUES (1, 1)'; END $$")
+    assert rows(database) == []
+
+
+def test_an_older_connection_cannot_write_in_a_block_of_a_client(engine, database, node):
+    client, service = Client([node.url], name="shop"), Participants(SQLAlchemyStore(engine), name="orders")
+    with JoinedRehearsal(client), engine.begin() as early:
+        with pytest.raises(WorkEnded, match="bypass.*close the session"), client.transaction():
+            with service.local_transaction():
+                early.execute(sa.insert(Order).values(id="a"))
+    assert rows(database) == []
+
+
+def test_a_late_task_cannot_write_on_an_older_connection_after_an_abort(service, engine, database):
+    with engine.begin() as early:
+        with pytest.raises(EOFError), service.transaction():
+            late = contextvars.copy_context()
+            raise EOFError
+        with pytest.raises(NoTransaction, match="it has aborted"):
+            late.run(early.execute, sa.insert(Order).values(id="a"))
     assert rows(database) == []
 
 

@@ -50,6 +50,10 @@ def on_psycopg2(url):
     return SQLAlchemyStore(sa.create_engine(url.replace(":", "+psycopg2:", 1), poolclass=sa.NullPool))
 
 
+def decisions_on(url):
+    return SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool))
+
+
 def service_on(store, **options):
     service = Participants(store, secret_file=SECRET_FILE, **options)
     service.on("orders")(lambda _tx, _order: None)
@@ -62,13 +66,38 @@ def test_cancelled_waits_give_no_promise(postgres, kind):
     if kind == "psycopg2":
         service = service_on(on_psycopg2(url))
     else:
-        service = service_on(OwnStore(url), decision_store=SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)))
+        service = service_on(OwnStore(url), decision_store=decisions_on(url))
     require_standby(postgres)
     assert service.problem() is None
     with Canceller(postgres, "postgres") as canceller:
         for call in (("commit-one-phase", "a"), ("prepare", "b"), ("prepare", "b"), ("commit", "b")):
             answer, waits = canceller.during(lambda call=call: send(service, *call))
             assert answer.result().status in (500, 503) and waits, (call, answer.result())
+
+
+def test_a_reservation_does_not_begin_after_a_cancelled_wait(postgres):
+    service, runs = service_on(OwnStore(postgres.url()), decision_store=decisions_on(postgres.url())), []
+    functions = dict.fromkeys(("reserve", "confirm", "release"), lambda *_: runs.append(1))
+    service.reservation("seats", release_when_begun=True, **functions)
+    require_standby(postgres)
+    with Canceller(postgres, "postgres") as canceller:
+        answer, _ = canceller.during(lambda: send(service, "prepare", participant="seats"))
+        assert (answer.result().status in (500, 503), runs) == (True, [])
+
+
+def test_a_service_with_a_decision_store_notices_a_new_standby(postgres):
+    service = service_on(OwnStore(postgres.url()), decision_store=decisions_on(postgres.url()))
+    service.start()
+    try:
+        assert send(service, "commit-one-phase").status == 200
+        postgres.reload(synchronous_standby_names="absent")
+        wait_until(lambda: service._runtime.database.info.confirm, "the service notices the standby without a probe")
+        with Canceller(postgres, "postgres") as canceller:
+            answer, waits = canceller.during(lambda: send(service, "prepare"))
+            assert answer.result().status in (500, 503) and waits
+    finally:
+        postgres.reload(synchronous_standby_names="")
+        service.stop()
 
 
 def test_psycopg2_is_not_ready_if_the_server_speaks_another_language(postgres, monkeypatch):

@@ -19,9 +19,7 @@ KEEP_DAYS = 8
 
 
 class _Events:
-    def __init__(
-        self, store: Adapter, keep_days: int, strict: bool = True, max_payload_bytes: int | None = None
-    ) -> None:
+    def __init__(self, store: Adapter, keep_days: int, strict: bool, max_payload_bytes: int | None) -> None:
         check_switch(strict)
         self.metrics = metrics.Metrics()
         self._store = store

@@ -17,6 +17,7 @@ from concordat_sdk._internal import codec, http_calls, outages, runs, tracing
 from concordat_sdk._internal.http_calls import Response, base_urls
 from concordat_sdk._internal.token import Token
 from concordat_sdk._internal.work_state import current_work
+from concordat_sdk.joining.scope import _note_call, current_scope
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
 LONGEST_PAUSE = 2.0
@@ -29,8 +30,8 @@ _RETURN_SECONDS = 60  # between two probes of the first node
 BUSY = (408, 425, 429)  # the only statuses from 400 to 499 that another attempt can change
 _NESTED = "this transaction would stay if the transaction around it aborts: begin it in concordat_sdk.outside()"
 _REUSED = (
-    "{}, the xid of the next attempt, belongs to another transaction: "
-    "look at it, and if it is unrelated, submit the work under a new xid"
+    "{} belongs to another request: look at it. If it is an earlier attempt at this work, take its outcome. "
+    "Otherwise submit the work under a new xid"
 )
 XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 
@@ -116,10 +117,11 @@ def check_xid(xid: str) -> None:
         raise NotBegun._invalid(xid, f"the xid {xid!r} does not match {XID.pattern}")
 
 
-def _check_outside(xid: str) -> None:
-    """Raises NotBegun in joined work and in a participant's handler."""
-    if current_work():
+def _check_outside(xid: str, *, is_late: bool = False) -> None:
+    """Raises NotBegun in joined work, in a task that `is_late` for it, and in a participant's handler."""
+    if current_work() or is_late:
         raise NotBegun._invalid(xid, _NESTED)
+    _note_call()
 
 
 class _Kind(enum.Enum):
@@ -172,7 +174,7 @@ class Exchange:
         self._reserves_runs = False  # the client's reserve_retry_xids
 
     def _check_new(self, xid: str) -> None:
-        _check_outside(xid)
+        _check_outside(xid, is_late=current_scope() is not None)
         if self._reserves_runs:
             runs.refuse_reserved(xid)
 
@@ -288,8 +290,8 @@ class Exchange:
         xid, body = transaction.xid, transaction.body()
         is_reached = _GOALS.get(transaction.wait_for or "", _is_decided)
         progress = await self._repeat("PUT", xid, "", body, end, is_reached)
-        if first_xid and progress.rejection == "xid-reused":  # an older library may have run this very attempt
-            raise OutcomeUnknown(first_xid, _REUSED.format(xid))
+        if progress.rejection == "xid-reused" and runs.NUMBER.search(xid):  # it may be an attempt at this very work
+            raise OutcomeUnknown(first_xid or xid, _REUSED.format(xid))
         status = progress.status
         if status is None or not (_is_decided(status) or is_reached(status)):
             if progress.may_have_effect or transaction.is_begun:

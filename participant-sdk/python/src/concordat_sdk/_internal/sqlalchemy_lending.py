@@ -25,9 +25,11 @@ from concordat_sdk._internal.inner.proxies import (
     first_value,
 )
 from concordat_sdk._internal.inner.server import Query
-from concordat_sdk._internal.work_state import current_work
+from concordat_sdk._internal.work_state import WorkState, current_work
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import Unavailable
+
+_OLDER = ". If the connection is an older session's, commit or close the session before the transaction begins"
 
 
 class _Lent(LentConnection):
@@ -131,16 +133,21 @@ def watch_engines() -> None:
     @functools.wraps(create)
     def create_cursor(context: DefaultExecutionContext) -> Any:
         cursor, work = create(context), current_work()
-        if not (work.inner and work.inner.is_lent if work else own_rows.is_limited()):
+        if not (_has_lent(work, context.root_connection.engine) if work else own_rows.is_limited()):
             return cursor
         engine, driver = context.root_connection.engine, context.root_connection._dbapi_connection
         is_of_dialect = type(driver).__name__ == "_AdhocProxiedConnection"  # an engine reads the server's version
         if is_of_dialect or issubclass(type(driver), Transparent):
             return cursor
-        return ObservedCursor(cursor, _bystander(engine, driver), drive_of(engine))
+        return ObservedCursor(cursor, _bystander(engine, driver, _OLDER), drive_of(engine))
 
     DefaultExecutionContext.create_cursor = create_cursor  # type: ignore[method-assign,assignment]
     sa.Engine.raw_connection = raw_connection  # type: ignore[method-assign,assignment]
+
+
+def _has_lent(work: WorkState, engine: sa.Engine) -> bool:
+    """Otherwise the work's own connection would look like an older one."""
+    return bool(work.inner and work.inner.is_lent) or any(one.database == database_of(engine) for one in work.others)
 
 
 def database_of(engine: sa.Engine) -> object:
@@ -148,7 +155,7 @@ def database_of(engine: sa.Engine) -> object:
     return engine.url.host, engine.url.port, engine.url.database, engine.dialect.is_async
 
 
-def _bystander(engine: sa.Engine, driver: Any) -> Bystander:
+def _bystander(engine: sa.Engine, driver: Any, remedy: str = "") -> Bystander:
     async def query(sql: str) -> Any:
         if engine.dialect.is_async:
             return await sa.util.greenlet_spawn(first_value, driver, sql)
@@ -160,4 +167,4 @@ def _bystander(engine: sa.Engine, driver: Any) -> Bystander:
         has_autocommit = getattr(driver.dbapi_connection, "autocommit", False) is True
         return has_autocommit and not is_in_transaction(driver.driver_connection)
 
-    return Bystander(engine.dialect.name, query, is_bare, database_of(engine))
+    return Bystander(engine.dialect.name, query, is_bare, database_of(engine), remedy)

@@ -47,6 +47,7 @@ UNSEEN = (
 )
 UNUSED = (
     "this endpoint joins, but has neither used its transaction nor called a service, so its writes would commit by "
-    "themselves: open service.local_transaction() on each path that succeeds"
+    "themselves: open service.local_transaction() on each path that succeeds. Before an early return, or if the "
+    "endpoint needs no database, an empty block is enough"
 )
 WAITED = "this transaction has waited 5 s for another one of the same work: run them one after the other"

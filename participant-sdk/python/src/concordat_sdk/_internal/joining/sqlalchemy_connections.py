@@ -8,27 +8,17 @@ from __future__ import annotations
 
 import functools
 import itertools
-import re
 from typing import Any
 
 import sqlalchemy as sa
 
 from concordat_sdk._internal import sqlalchemy_lending as lending
+from concordat_sdk._internal import work_state
 from concordat_sdk._internal.gate import Gate
-from concordat_sdk._internal.inner import messages
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.statements import LEVELS
 from concordat_sdk.joining.scope import Scope, current_scope
 
-HARMLESS = re.compile(
-    r"(?:\s|\(|/\*.*?\*/)*+(SELECT|WITH|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK TO)\b", re.IGNORECASE | re.DOTALL
-)
-CHANGES = re.compile(r"[();]\s*(INSERT|UPDATE|DELETE|MERGE)\s|\bconcordat_publish\(", re.IGNORECASE)
-OVERLAP, ROLLED_BACK, UNCOMMITTED = messages.OVERLAP, messages.ROLLED_BACK, messages.UNCOMMITTED
-BYPASS = (
-    "this write would bypass the transaction, because its connection was opened outside of it: "
-    "commit or close the session before the transaction begins"
-)
 _SENDING = ("execute", "scalar", "exec_driver_sql")
 _CHARACTERISTICS = ("isolation_level", "postgresql_readonly", "postgresql_deferrable")
 
@@ -129,12 +119,12 @@ def _unguard_methods(connection: sa.Connection) -> None:
 
 
 def lend_connections(engine: sa.Engine) -> None:
-    """Makes the engine lend the connection of the running part, and reject writes on its older connections."""
+    """Makes the engine lend the connection of the running part, and hold back late tasks on its older connections."""
     _lend_by_all_engines()
     # A listener of the engine would send every request down SQLAlchemy's slower path. One of the dialect does not.
     for name in ("do_execute", "do_executemany", "do_execute_no_params"):
-        if not sa.event.contains(engine, name, _refuse_bypass):
-            sa.event.listen(engine, name, _refuse_bypass)
+        if not sa.event.contains(engine, name, _delay_late_task):
+            sa.event.listen(engine, name, _delay_late_task)
 
 
 @functools.cache
@@ -163,17 +153,11 @@ def _has_awaited_commit(shared: SharedConnection) -> bool:
     return is_late
 
 
-def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:
-    """Unlike a Bystander, it also refuses CALL and DO, whose text shows no write."""
-    if current_scope() is None or rest[-1] is None:
+def _delay_late_task(*arguments: Any) -> None:
+    """The last argument is the execution context. During the work, a Bystander watches such a connection."""
+    if work_state.current.get() is None or arguments[-1] is None:  # the library's own statements have no work
         return
-    connection = rest[-1].root_connection  # the last argument is the execution context
+    connection = arguments[-1].root_connection
     shared = _shared_by(connection.engine)
-    if shared is None or connection is shared.connection or connection in shared.borrowers:
-        return
-    if _may_write(statement) and not _has_awaited_commit(shared):
-        shared.scope._work.doubt("bypass", BYPASS)
-
-
-def _may_write(statement: str) -> bool:
-    return not HARMLESS.match(statement) or bool(CHANGES.search(statement))
+    if shared and connection is not shared.connection and connection not in shared.borrowers:
+        _has_awaited_commit(shared)

@@ -10,7 +10,8 @@ import sqlalchemy as sa
 from sqlalchemy.orm import Session, SessionTransaction
 
 from concordat_sdk._internal.gate import Gate
-from concordat_sdk._internal.joining.sqlalchemy_connections import UNCOMMITTED, BorrowedConnection, SharedConnection
+from concordat_sdk._internal.inner.messages import UNCOMMITTED
+from concordat_sdk._internal.joining.sqlalchemy_connections import BorrowedConnection, SharedConnection
 from concordat_sdk.branch import Branch
 from concordat_sdk.joining.scope import Scope, current_scope
 
