@@ -90,7 +90,7 @@ func (c *Client) Start(ctx context.Context, xid string, submission Submission) (
 	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
 	defer cancel()
 	if _, err := answerOf(ctx, c.nodes.NewExchange(http.MethodPut, xid, "", body), client.HasState); err != nil {
-		return nil, err
+		return nil, explainReuse(err)
 	}
 	handle.hasBegun = true
 	return handle, nil
@@ -214,10 +214,6 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 			return resultOf(found, failure.XID)
 		}
 	}
-	if failure.code == "xid-reused" {
-		failure.Reason = failure.XID + ", the xid of the next attempt, belongs to another transaction: " +
-			"look at it, and if it is unrelated, submit the work under a new xid"
-	}
 	if failure.code == "xid-reused" || h.client.options.ReserveRetryXIDs {
 		failure.XID = h.XID // which the caller must repeat
 	}
@@ -257,9 +253,19 @@ func (h *Handle) submit(ctx context.Context, run int) (*Committed, error) {
 	}
 	found, err := answerOf(ctx, exchange, isEnough)
 	if err != nil {
-		return nil, err
+		return nil, explainReuse(err)
 	}
 	return resultOf(h.awaitCompletion(ctx, exchange, found), xid)
+}
+
+// explainReuse also covers a first attempt, because a caller may submit the xid that an error has named.
+func explainReuse(err error) error {
+	var failure *TransactionError
+	if errors.As(err, &failure) && failure.code == "xid-reused" && client.RunNumber.MatchString(failure.XID) {
+		failure.kind, failure.Reason = ErrOutcomeUnknown, failure.XID+" belongs to another request: look at it. "+
+			"If it is an earlier attempt at this work, take its outcome. Otherwise submit the work under a new xid"
+	}
+	return err
 }
 
 // awaitCompletion returns the last known state of a decided transaction. No failure hides the decision.

@@ -202,7 +202,7 @@ func TestAFurtherAttemptNamesTheFirstXID(t *testing.T) {
 	submission := branches
 	submission.ConflictRetries, submission.Metadata = 3, map[string]string{"tenant": "acme"}
 	_, err := concordat.NewClient(url, concordat.ClientOptions{}).Submit(t.Context(), "cart-5", submission)
-	contains(t, err, "unknown: cart-5.2, the xid of the next attempt, belongs to another transaction")
+	contains(t, err, "unknown: cart-5.2 belongs to another request")
 	equal(t, []any{err.(*concordat.TransactionError).XID, len(*sent), len(submission.Metadata)}, []any{"cart-5", 2, 1})
 	contains(t, errors.New((*sent)[0]), `"metadata":{"tenant":"acme"}`)
 	contains(t, errors.New((*sent)[1]), `"metadata":{"concordat.first_xid":"cart-5","tenant":"acme"}`)
