@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -18,8 +19,20 @@ var (
 	errClaimed  = errors.New("another delivery of the call has the branch")
 )
 
-var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "the handler writes through a pool, which an abort would not " +
-	"undo: use the handler's tx and ctx, or give the statement concordat.Outside(ctx)"}
+const poolRemedy = "If that is intended, give concordat.Outside(ctx) to the statement, or to its Begin or Acquire. " +
+	"Give a library without contexts an unwatched pool"
+
+var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "the handler writes through a pool, which an abort would " +
+	"not undo: use the handler's tx and ctx. " + poolRemedy}
+
+var callsProcedure = regexp.MustCompile(`(?i)^\s*CALL\b`)
+
+// writesOnPool counts MySQL's procedures as writes, because they can end the read-only transaction.
+func writesOnPool(use adapters.PoolUse, isMySQL bool) bool {
+	statement := inner.Read(use.Statement, nil, isMySQL)
+	return use.Writes || statement.Effect == inner.Writes && !statement.Notifies ||
+		isMySQL && callsProcedure.MatchString(use.Statement)
+}
 
 // plan has the parts of one transaction in which a participant's function runs.
 type plan[Tx any] struct {
@@ -146,8 +159,7 @@ func (e *execution[Tx]) callGuarded(ctx context.Context, tx adapters.Transaction
 	var refusals joining.Blocks
 	guard := &adapters.PoolGuard{HasEnded: refusals.HasEnded, IsHandler: true, IsReadOnly: !e.hasOutsideEffects}
 	guard.Judge = func(use adapters.PoolUse) error {
-		statement := inner.Read(use.Statement, nil, tx.MySQL != nil)
-		if guard.IsReadOnly && (use.Writes || statement.Effect == inner.Writes && !statement.Notifies) {
+		if guard.IsReadOnly && writesOnPool(use, tx.MySQL != nil) {
 			return refusals.Run("a statement", func() error { return e.protocol.doubts.Raise(functionOnPool) })
 		}
 		return nil

@@ -109,12 +109,12 @@ func (g *Groups) Transaction(
 	if outer := joining.PartOf(ctx); outer != nil {
 		return outer.Blocks.Run("a nested transaction", func() error { return work(ctx) })
 	}
-	return caller{g, joining.RunWithoutDatabase, g.First().doubts, nameOfFunction(work), work}.transact(ctx, options)
+	return caller{g, runWithoutDatabase, g.First().doubts, nameOfFunction(work), work}.transact(ctx, options)
 }
 
 // Join is [Client.Join] for transactions of any group.
 func (g *Groups) Join(endpoints Endpoints) func(http.Handler) http.Handler {
-	return g.middleware(endpoints, joining.RunWithoutDatabase, g.First().doubts).Wrap
+	return g.middleware(endpoints, runWithoutDatabase, g.First().doubts).Wrap
 }
 
 func (g *Groups) in(group Group, xid string) Route {

@@ -91,7 +91,7 @@ func (d *delivery[Tx]) run(ctx context.Context, handle func(context.Context, Tx)
 	}
 	err := d.db.Refresh(ctx, d.pool)
 	if err == nil {
-		err = d.transactLocally(ctx, around, handle)
+		err = d.transactLocally(ctx, sql.LevelDefault, around, handle)
 	}
 	if d.hasNoRecord {
 		return err

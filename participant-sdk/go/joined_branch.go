@@ -81,7 +81,7 @@ func (b *joinedBranch[Tx]) run(
 	if err := b.begin(ctx, part); err != nil {
 		return err
 	}
-	b.latest = inner.New(b.session, !b.tx.Watch.SeesStatements, part.Doubt)
+	b.latest = inner.New(b.session, b.tx.Revoke == nil, part.Doubt)
 	err := b.serve(ctx, local, part, work)
 	if b.hooks = local.hooks; part.FindsNothing {
 		holdsRows, err := b.session.End(steady, false, false)

@@ -18,7 +18,9 @@ var (
 	readBeforeJoin = &shared.Doubt{Kind: "unseen-write", Text: "middleware around Join cannot see what earlier requests " +
 		"of this transaction have written: load the rows in the handler's WithTx, or use concordat.Outside(ctx)"}
 	usedPool = &shared.Doubt{Kind: "bypass", Text: "a statement on the pool commits by itself, and does not see the " +
-		"writes of the request: use WithTx with the request's context, or give it concordat.Outside(ctx)"}
+		"writes of the request: use WithTx with the request's context. " + poolRemedy}
+	writeWithoutPart = &shared.Doubt{Kind: "bypass", Text: "an endpoint of Client.Join writes through a pool, which an " +
+		"abort would not undo: use Participants.Join and WithTx. " + poolRemedy}
 )
 
 // joinedWork applies the rules for inner transactions to the work of one request. Any goroutine may use it.
@@ -40,7 +42,7 @@ func beginJoinedWork(
 	w = &joinedWork{ctx: ctx, part: part, session: session, transactions: transactions}
 	w.guard = &adapters.PoolGuard{Judge: w.judge, HasEnded: part.Blocks.HasEnded, IsReadOnly: true}
 	watch.Set(transactions.Watch)
-	part.Writers = w.writers
+	part.Writers = func() int { return w.countWriters(false) }
 	if session.Opening().MissesWrite {
 		err = part.Doubt(unseenWrite)
 	}
@@ -50,17 +52,30 @@ func beginJoinedWork(
 	return w, err
 }
 
+// runWithoutDatabase is the PartRunner of a client. A caller may write, because a database without XA cannot take part.
+func runWithoutDatabase(ctx context.Context, part *joining.Part, work func(context.Context) error) error {
+	guard := &adapters.PoolGuard{HasEnded: part.Blocks.HasEnded, IsReadOnly: !part.IsCaller}
+	guard.Judge = func(use adapters.PoolUse) error {
+		if guard.IsReadOnly && writesOnPool(use, false) {
+			return part.Doubt(writeWithoutPart)
+		}
+		return nil
+	}
+	return part.Run(joining.WithScope(ctx, part), func(ctx context.Context) error { return guard.Run(ctx, work) })
+}
+
 // outermostKey marks the context in which a WithTx is a transaction of its own.
 type outermostKey struct{}
 
 // judge allows reads through the pool until the work has written. It never keeps a session lock from its release.
 func (w *joinedWork) judge(use adapters.PoolUse) error {
 	w.part.HasCalled.Store(true)
-	statement := inner.Read(use.Statement, nil, w.session.Opening().IsMySQL)
-	switch hasWritten := w.transactions.ShowsWrite() || w.writers() > 0; {
+	isMySQL := w.session.Opening().IsMySQL
+	statement := inner.Read(use.Statement, nil, isMySQL)
+	switch hasWritten := w.transactions.ShowsWrite() || w.countWriters(true) > 0; {
 	case hasWritten && statement.Unlocks:
 		_ = w.part.Doubt(inner.EarlyUnlock) // it fails the part
-	case hasWritten, use.Writes, use.IsOpaque, statement.Effect >= inner.Locks:
+	case hasWritten, writesOnPool(use, isMySQL), use.IsOpaque, statement.Effect >= inner.Locks:
 		return w.part.Doubt(usedPool)
 	}
 	return nil
@@ -95,8 +110,8 @@ func (w *joinedWork) runInSavepoint(work func() error) (isUndone bool, err error
 
 func (w *joinedWork) lend() { w.fail(w.transactions.Lend(w.ctx)) }
 
-func (w *joinedWork) writers() int {
-	count, err := w.transactions.Writers(w.ctx)
+func (w *joinedWork) countWriters(mayBeBusy bool) int {
+	count, err := w.transactions.Writers(w.ctx, mayBeBusy)
 	w.fail(err)
 	return count
 }

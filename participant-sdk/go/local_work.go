@@ -161,42 +161,33 @@ func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
 func (p *protocol[Tx]) runLocally(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
-	guard := adapters.PoolGuardOf(ctx) // a handler may have lost its context, or may use another service
-	if err := guard.Check(adapters.PoolUse{IsOpaque: true}); err != nil {
-		return err
-	}
-	isolate := func(tx adapters.Transaction[Tx], run func() error) error {
-		if level != sql.LevelDefault {
-			if err := p.db.Isolate(context.WithoutCancel(ctx), tx.Query, level); err != nil {
-				return err
-			}
-		}
-		if guard.ForbidsWrites() {
-			if err := tx.Query(context.WithoutCancel(ctx), nil, adapters.BeginReadOnly); err != nil {
-				return err
-			}
-		}
-		return guard.Explain(run())
-	}
-	err := p.transactLocally(ctx, isolate, func(ctx context.Context, tx Tx) error {
-		p.localWorkOf(ctx).level = level
-		return work(ctx, tx)
-	})
+	err := p.transactLocally(ctx, level, func(_ adapters.Transaction[Tx], run func() error) error { return run() }, work)
 	shared.ResumePanic(ctx, p.options.Log, err)
 	return err
 }
 
 // transactLocally lets the library send statements around the work. It returns a panic of the work as an error.
 func (p *protocol[Tx]) transactLocally(
-	ctx context.Context, around func(adapters.Transaction[Tx], func() error) error,
+	ctx context.Context, level sql.IsolationLevel, around func(adapters.Transaction[Tx], func() error) error,
 	work func(context.Context, Tx) error,
 ) error {
+	guard := adapters.PoolGuardOf(ctx) // a handler may have lost its context, use another service, or call Once
+	if err := guard.Check(adapters.PoolUse{IsOpaque: true}); err != nil {
+		return err
+	}
 	ctx, local := p.newLocalWork(ctx, &ActiveBranch{Number: noBranchNumber, Participant: p.options.Name})
+	local.level = level
 	var workErr error
 	steady := context.WithoutCancel(ctx)
 	err := transact(steady, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
-		if workErr = ctx.Err(); workErr == nil {
-			workErr = cmp.Or(around(tx, func() error { return local.call(ctx, tx, work) }), ctx.Err())
+		if workErr = ctx.Err(); workErr == nil && level != sql.LevelDefault {
+			workErr = p.db.Isolate(steady, tx.Query, level)
+		}
+		if workErr == nil && guard.ForbidsWrites() {
+			workErr = tx.Query(steady, nil, adapters.BeginReadOnly)
+		}
+		if workErr == nil {
+			workErr = cmp.Or(guard.Explain(around(tx, func() error { return local.call(ctx, tx, work) })), ctx.Err())
 		}
 		return workErr
 	})

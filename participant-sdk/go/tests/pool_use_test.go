@@ -3,18 +3,22 @@ package tests
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
 	"example.org/concordat.git/participant-sdk/go/concordattest"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 )
@@ -51,6 +55,10 @@ func working[Tx any](do func(context.Context) error) concordat.Func[Tx] {
 
 func insertOnPool(ctx context.Context, db *sql.DB) error {
 	return errorOf(db.ExecContext(ctx, insertOrder, order.ID, order.Quantity))
+}
+
+func placeOnce(ctx context.Context, service *concordat.Participants[*sql.Tx]) error {
+	return service.Once(ctx, strings.ToLower(rand.Text()), concordat.Record{Topic: "orders", Time: time.Now()}, place)
 }
 
 // onOneConnection runs the statements until one fails.
@@ -122,6 +130,7 @@ func TestAWriteThroughAPoolFailsTheHandler(t *testing.T) {
 		"BEGIN as SQL": func(ctx context.Context) error {
 			return onOneConnection(ctx, other, "BEGIN", placeInFunction, "COMMIT")
 		},
+		"Once":                      func(ctx context.Context) error { return placeOnce(ctx, second) },
 		"another service":           func(ctx context.Context) error { return second.WithTx(ctx, place) },
 		"WithTx without a context":  func(context.Context) error { return second.WithTx(none, place) },
 		"pgxpool":                   func(ctx context.Context) error { return errorOf(pool.Exec(ctx, placeInFunction)) },
@@ -232,6 +241,11 @@ func TestJoinedWorkReadsThroughAPoolUntilItWrites(t *testing.T) {
 		func(ctx context.Context, statement string) error { return errorOf(db.ExecContext(ctx, statement)) },
 		func(_ context.Context, statement string) error { return errorOf(db.Exec(statement)) },
 		func(ctx context.Context, statement string) error { return errorOf(pool.Exec(ctx, statement)) },
+		func(ctx context.Context, statement string) error { return pool.QueryRow(ctx, statement).Scan(new(int)) },
+		func(ctx context.Context, statement string) error {
+			rows, _ := pool.Query(ctx, statement)
+			return errorOf(pgx.CollectRows(rows, pgx.RowTo[int]))
+		},
 	} {
 		contains(t, join(func(r *http.Request) error {
 			return cmp.Or(run(r.Context(), countOrders), write(r.Context()), pool.Ping(r.Context()), errOwn)
@@ -242,7 +256,58 @@ func TestJoinedWorkReadsThroughAPoolUntilItWrites(t *testing.T) {
 	}
 	contains(t, join(func(r *http.Request) error { return errorOf(pool.Acquire(r.Context())) }), "bypass:")
 	contains(t, join(func(*http.Request) error { return write(context.Background()) }), "bypass:")
+	contains(t, join(func(r *http.Request) error { return placeOnce(r.Context(), service) }), "bypass:")
 	equal(t, placed(t, plain), nil)
+}
+
+func TestJoinedWorkReadsThroughThePoolWhileItsRowsAreOpen(t *testing.T) {
+	db := database(t)
+	service, join := joinerOn(t, concordat.SQL(db))
+	readAfter := func(statement string) error {
+		return join(func(r *http.Request) error {
+			tx, _ := service.Tx(r.Context())
+			rows, err := tx.Query(statement)
+			must(t, err)
+			defer rows.Close()
+			return errorOf(db.Exec(countOrders))
+		})
+	}
+	equal(t, readAfter("SELECT generate_series(1, 3)").Error(), "- ")
+	contains(t, readAfter("INSERT INTO orders VALUES ('A', 1) RETURNING 1"), "bypass:")
+}
+
+func TestTheDriversOwnConnectionIsReadOnlyInAHandler(t *testing.T) {
+	plain, db := database(t), watchedDatabase(t)
+	bulkInsert := func(ctx context.Context, conn *sql.Conn) error {
+		return conn.Raw(func(watched any) error {
+			own := watched.(interface{ Unwrap() driver.Conn }).Unwrap().(*stdlib.Conn).Conn()
+			rows := pgx.CopyFromRows([][]any{{order.ID, order.Quantity}})
+			return errorOf(own.CopyFrom(ctx, pgx.Identifier{"orders"}, []string{"id", "quantity"}, rows))
+		})
+	}
+	must(t, errorOf(prepareAndAbort(t, concordat.SQL(db), working[*sql.Tx](func(ctx context.Context) error {
+		conn, err := db.Conn(ctx)
+		must(t, err)
+		defer conn.Close()
+		contains(t, bulkInsert(ctx, conn), "read-only transaction")
+		tx, err := conn.BeginTx(concordat.Outside(ctx), nil)
+		must(t, err)
+		return cmp.Or(bulkInsert(ctx, conn), tx.Commit())
+	}))))
+	equal(t, len(placed(t, plain)), 1)
+}
+
+func TestOfTheWorkOfAClientOnlyACallerMayWriteThroughAPool(t *testing.T) {
+	j := newJoiner(t)
+	endpoint := j.client.Join(everything)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		must(t, errorOf(j.db.Exec(countOrders)))
+		_ = insertOnPool(r.Context(), j.db)
+	}))
+	contains(t, errors.New(post(endpoint, "Concordat-Transaction", "x").Body.String()), "bypass:")
+	equal(t, placed(t, j.db), nil)
+	write := func(ctx context.Context) error { return insertOnPool(ctx, j.db) }
+	must(t, j.client.Transaction(t.Context(), defaults, write))
+	equal(t, len(placed(t, j.db)), 1)
 }
 
 func TestAJoinedRequestMayOnlyReadThroughThePool(t *testing.T) {
@@ -317,4 +382,16 @@ func TestServersAStoredFunctionCannotWriteThroughThePool(t *testing.T) {
 	contains(t, errorOf(concordattest.New(t, service).Prepare("seats", nil)), "bypass:")
 	must(t, pool.QueryRow("SELECT take(2)").Scan(new(int)))
 	equal(t, column(t, observer, takenSeats), []string{"2"})
+}
+
+func TestServersAProcedureCannotWriteThroughThePool(t *testing.T) {
+	observer := emptySeats(t)
+	must(t, errorOf(observer.Exec(`CREATE PROCEDURE take_seat()
+		BEGIN START TRANSACTION READ WRITE; INSERT INTO seats VALUES (1); COMMIT; END`)))
+	defer func() { must(t, errorOf(observer.Exec("DROP PROCEDURE take_seat"))) }()
+	pool := openMySQL(t, mysqlDSN(t))
+	service := onMySQL(t, openMySQL(t, mysqlDSN(t)), concordat.Options{}).
+		On("seats", working[*sql.Tx](func(context.Context) error { return errorOf(pool.Exec("CALL take_seat()")) }))
+	contains(t, errorOf(concordattest.New(t, service).Prepare("seats", order)), "bypass:")
+	equal(t, column(t, observer, takenSeats), nil)
 }

@@ -144,9 +144,6 @@ func (t *gormTransaction) lockFor(statement string) {
 
 // watch makes all statements fail with the error that has made MySQL roll the transaction back, such as a deadlock.
 func (t *gormTransaction) watch(err error) error {
-	if t.isMySQL && err != nil && t.edition == t.guard.edition.Load() {
-		t.guard.noticeEnd()
-	}
 	if t.isMySQL && t.guard.hasEnded {
 		return t.guard.check()
 	}
@@ -173,9 +170,7 @@ func (t *gormTransaction) QueryContext(ctx context.Context, statement string, va
 func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row {
 	t.lockFor(statement)
 	defer t.guard.unlock()
-	row := t.tx.QueryRowContext(ctx, statement, values...)
-	_ = t.watch(row.Err()) // the row keeps its error
-	return row
+	return t.tx.QueryRowContext(ctx, statement, values...)
 }
 
 func (t *gormTransaction) PrepareContext(ctx context.Context, statement string) (*sql.Stmt, error) {

@@ -110,7 +110,7 @@ func QueryMySQL(querier sqlQuerier) QueryFunc {
 }
 
 // QueryLines returns one text for each row, with spaces between the columns.
-func QueryLines(ctx context.Context, conn rowsQuerier, statement string) ([]string, error) {
+func QueryLines(ctx context.Context, conn *sql.Conn, statement string) ([]string, error) {
 	rows, err := conn.QueryContext(ctx, statement)
 	if err != nil {
 		return nil, err

@@ -92,8 +92,8 @@ func (t *MySQLTransaction) SendTogether(ctx context.Context, statements []string
 
 // Peek is a PeekFunc for the time between the statements of the handle.
 func (t *MySQLTransaction) Peek(ctx context.Context, statement string) (string, error) {
-	text, err := peekSQL(t.conn)(ctx, statement)
-	return text, t.judge(err)
+	lines, err := QueryLines(ctx, t.conn, statement)
+	return strings.Join(lines, " "), t.judge(err)
 }
 
 // SuspendAutocommit guards work without XA. Statements after an ignored deadlock would commit by themselves.

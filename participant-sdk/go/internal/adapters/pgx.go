@@ -81,7 +81,7 @@ type pgxStore[
 
 // watchPool returns the context in which the transaction takes its connection.
 func watchPool(ctx context.Context) (context.Context, *Watch) {
-	watch := &Watch{SeesStatements: true}
+	watch := &Watch{}
 	return context.WithValue(Unguarded(ctx), watchKey{}, watch), watch
 }
 

@@ -76,11 +76,10 @@ func openSQL[Tx any](
 	ctx context.Context, tx *sqlTransaction, handleOf func(context.Context, *sqlTransaction) Tx, access TxAccess,
 	closeHandle func(),
 ) Transaction[Tx] {
-	open := Transaction[Tx]{Handle: handleOf(ctx, tx), TxAccess: access, CloseHandle: closeHandle}
-	if tx.watched != nil {
-		open.Revoke, open.NewHandle = tx.revoke, func(ctx context.Context) Tx { return handleOf(ctx, tx) }
+	return Transaction[Tx]{
+		Handle: handleOf(ctx, tx), TxAccess: access, CloseHandle: closeHandle,
+		Revoke: tx.revoke, NewHandle: func(ctx context.Context) Tx { return handleOf(ctx, tx) },
 	}
-	return open
 }
 
 // IsFull is true if a further statement would wait for a connection.
@@ -180,7 +179,7 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 		return err
 	}
 	if t.watched != nil {
-		t.watch.SeesStatements, t.watch.BorrowingHook = true, t.watched.borrowingHook
+		t.watch.BorrowingHook = t.watched.borrowingHook
 		t.watched.owner.Store(&t.watch)
 	}
 	if isBare && t.watched != nil && (t.isMySQL || t.canBeBare()) {

@@ -36,7 +36,7 @@ type Transaction[Tx any] struct {
 	TxAccess
 	CloseHandle func() // waits for statements under way, and lets no further one through the handle
 	// Revoke follows CloseHandle. All handles then fail, and the transaction is open again, for the library and for the
-	// result of NewHandle. Both are nil unless the store is built in, and its pool is watched.
+	// result of NewHandle. Revoke needs a watched pool. Both are nil for the application's own store.
 	Revoke    func(ctx context.Context) error
 	NewHandle func(ctx context.Context) Tx
 }

@@ -2,7 +2,6 @@ package adapters
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -20,7 +19,6 @@ type Watcher func(ctx context.Context, statement string, values []any, peek Peek
 
 // Watch connects a handle to its Watcher.
 type Watch struct {
-	SeesStatements bool
 	// BorrowingHook names code of the application that may have prepared the connection for this request.
 	BorrowingHook string
 	watcher       atomic.Pointer[Watcher]
@@ -37,7 +35,7 @@ func (w *Watch) see(ctx context.Context, statement string, values []any, peek Pe
 }
 
 // pgxpool shows no statements. These are the methods that hold a connection for a single one.
-var singleUse = regexp.MustCompile(`/pgxpool\.\(\*Pool\)\.(Query|Exec|SendBatch|CopyFrom|Ping)$`)
+var singleUse = regexp.MustCompile(`/pgxpool\.\(\*Pool\)\.(Query|QueryRow|Exec|SendBatch|CopyFrom|Ping)$`)
 
 const guardData = "concordat" // the key of the *PoolGuard in the CustomData of a read-only connection
 
@@ -115,15 +113,4 @@ func guardPgxConn(ctx context.Context, guard *PoolGuard, conn pgConn, query Quer
 func isWatchedPgx(pool reflect.Value) bool {
 	hook := shared.Field(shared.CallGetter(pool.MethodByName("Config")), "PrepareConn")
 	return hook.Kind() == reflect.Func && hook.Pointer() == reflect.MakeFunc(hook.Type(), nil).Pointer()
-}
-
-type rowsQuerier interface {
-	QueryContext(ctx context.Context, statement string, values ...any) (*sql.Rows, error)
-}
-
-func peekSQL(querier rowsQuerier) PeekFunc {
-	return func(ctx context.Context, statement string) (string, error) {
-		lines, err := QueryLines(ctx, querier, statement)
-		return strings.Join(lines, " "), err
-	}
 }

@@ -114,9 +114,11 @@ func watched(conn driver.Conn, err error) (driver.Conn, error) {
 	return &watchedConn{contextConn: modern, borrowingHook: hookOfConn(conn)}, nil
 }
 
-// Unwrap returns the driver's own connection, for sql.Conn.Raw.
+// Unwrap returns the driver's own connection, for sql.Conn.Raw. Its statements fail only with the connection.
 func (c *watchedConn) Unwrap() driver.Conn {
-	_ = c.endReadOnly() // it fails only with its connection
+	if ctx := context.Background(); !c.isInTx && c.endReadOnly() == nil && PoolGuardOf(ctx).ForbidsWrites() {
+		_ = c.beginReadOnly(ctx)
+	}
 	return c.contextConn
 }
 
@@ -141,6 +143,12 @@ func (c *watchedConn) checkUse(ctx context.Context, statement string, begins boo
 	return err
 }
 
+func (c *watchedConn) beginReadOnly(ctx context.Context) error {
+	_, err := c.contextConn.ExecContext(ctx, BeginReadOnly, nil)
+	c.isReadOnly = true
+	return err
+}
+
 // endReadOnly precedes the next use of the connection, because only then the rows of the last one are closed.
 func (c *watchedConn) endReadOnly() (err error) {
 	if c.isReadOnly && !c.isInTx {
@@ -158,8 +166,7 @@ func (c *watchedConn) see(ctx context.Context, statement string, named []driver.
 		wasInTx := c.isInTx
 		err := c.checkUse(ctx, statement, beginsTx.MatchString(statement))
 		if err == nil && !wasInTx && c.guard.ForbidsWrites() {
-			_, err = c.contextConn.ExecContext(ctx, BeginReadOnly, nil)
-			c.isReadOnly = true
+			return c.beginReadOnly(ctx)
 		}
 		return err
 	}

@@ -313,11 +313,12 @@ func (t *Transactions) Lend(ctx context.Context) error {
 	return err
 }
 
-// Writers grows with each transaction that ends after a write.
-func (t *Transactions) Writers(ctx context.Context) (int, error) {
+// Writers grows with each transaction that ends after a write. With mayBeBusy it sends nothing on a lent handle,
+// whose rows may be open, unless that is blind.
+func (t *Transactions) Writers(ctx context.Context, mayBeBusy bool) (int, error) {
 	t.steps.Lock()
 	defer t.steps.Unlock()
-	if t.open > 0 || !t.hasEnd {
+	if t.open > 0 || !t.hasEnd || mayBeBusy && t.isLent && !t.isBlind {
 		return t.writers, nil
 	}
 	t.observe(func(seen *observations) { seen.isOn = false })

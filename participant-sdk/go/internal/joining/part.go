@@ -74,10 +74,6 @@ type Part struct {
 // PartRunner runs the work as a part, with or without a database. If it returns nil, the part has all its receipts.
 type PartRunner func(ctx context.Context, part *Part, work func(context.Context) error) error
 
-func RunWithoutDatabase(ctx context.Context, part *Part, work func(context.Context) error) error {
-	return part.Run(WithScope(ctx, part), work)
-}
-
 // Run calls the application's function, and then refuses further calls.
 func (p *Part) Run(ctx context.Context, work func(context.Context) error) error {
 	p.WorkErr = shared.Recovering(func() error { return work(ctx) })

@@ -13,12 +13,8 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-const (
-	partRevision = 20 // the first of concordat_open_part()
-
-	showWrites = "SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com_insert_select', 'Com_update', " +
-		"'Com_update_multi', 'Com_delete', 'Com_delete_multi', 'Com_replace', 'Com_replace_select', 'Com_load')"
-)
+const showWrites = "SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com_insert_select', 'Com_update', " +
+	"'Com_update_multi', 'Com_delete', 'Com_delete_multi', 'Com_replace', 'Com_replace_select', 'Com_load')"
 
 // openedPart is the result of concordat_open_part().
 type openedPart struct {
@@ -40,8 +36,7 @@ func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, a
 	if err := tx.Query(ctx, nil, "ROLLBACK"); err != nil {
 		return nil, err
 	}
-	part, err := decoded[*openedPart](
-		db.Decisions.procedures.callSince(ctx, partRevision, tx.Query, "open_part", []any{xid, name, access}))
+	part, err := decoded[*openedPart](db.Decisions.procedures.Call(ctx, tx.Query, "open_part", xid, name, access))
 	if part == nil || err != nil {
 		return nil, err
 	}

@@ -18,10 +18,7 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-const (
-	keepDays      = 30
-	inboxRevision = 19 // the first of concordat_receive()
-)
+const keepDays = 30
 
 // Database is the database on MySQL and MariaDB. docs/reference/contract.md describes the procedures that it calls.
 type Database struct {
@@ -268,7 +265,7 @@ func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name s
 			return "", err
 		}
 	}
-	result, err := db.Decisions.procedures.callSince(ctx, inboxRevision, tx, name, values)
+	result, err := db.Decisions.procedures.Call(ctx, tx, name, values...)
 	db.mayConsume.Store(err == nil) // a restore may have brought an older schema
 	return result, err
 }

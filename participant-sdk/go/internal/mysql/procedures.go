@@ -33,15 +33,8 @@ type Procedures struct {
 
 // Call returns the text that a procedure selects. NULL becomes "".
 func (p *Procedures) Call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
-	return p.callSince(ctx, 1, query, name, values)
-}
-
-// callSince calls a procedure that has no revision before the given one.
-func (p *Procedures) callSince(
-	ctx context.Context, first int, query adapters.QueryFunc, name string, values []any,
-) (string, error) {
 	p.mutex.Lock()
-	revision := max(first, p.revisions[name])
+	revision := max(1, p.revisions[name])
 	p.mutex.Unlock()
 	var result sql.NullString
 	marks := strings.TrimPrefix(strings.Repeat(", ?", len(values)), ", ")
