@@ -122,10 +122,14 @@ def test_an_older_connection_cannot_hide_its_write(service, engine, database):
 
 def test_an_older_connection_cannot_write_in_a_block_of_a_client(engine, database, node):
     client, service = Client([node.url], name="shop"), Participants(SQLAlchemyStore(engine), name="orders")
-    with JoinedRehearsal(client), engine.begin() as early:
-        with pytest.raises(WorkEnded, match="bypass.*close the session"), client.transaction():
-            with service.local_transaction():
-                early.execute(sa.insert(Order).values(id="a"))
+    with (
+        JoinedRehearsal(client),
+        engine.begin() as early,
+        pytest.raises(WorkEnded, match="bypass.*close the session"),
+        client.transaction(),
+        service.local_transaction(),
+    ):
+        early.execute(sa.insert(Order).values(id="a"))
     assert rows(database) == []
 
 
