@@ -66,8 +66,7 @@ class Bystander:
         inner = next((one for one in (work.inner, *work.others[::-1]) if one and one.database == self._database), None)
         if inner and statement.unlocks and await inner.has_committed_writes():
             work.note_doubt("early-unlock", messages.SESSION_LOCK)  # the statement must run, or the lock would stay
-        is_read = statement.effect is not Effect.WRITES and not statement.unlocks
-        is_blind = inner is not None and is_read and await inner.hides_writes()
+        is_blind = inner is not None and not statement.unlocks and await inner.hides_writes()
         is_guarded = self._vendor in WATCHED_VENDORS
         try:
             async with self._read_only(work, opens_cursor) if is_guarded else contextlib.nullcontext():
