@@ -151,14 +151,15 @@ def test_an_endpoint_must_use_its_transaction_or_call_a_service(url, database, h
     service = orders_on(url, name="orders")
     answer_with(node, 200)
     node.answers = [(200, {"outcome": "committed"})]
-    for refusal in (post(lambda: None), post(lambda: outside()(print)("as a logger does"))):
-        assert (refusal.status_code, "open service.local_transaction()" in refusal.text) == (409, True)
+    refusal = post(lambda: None)
+    assert (refusal.status_code, "open service.local_transaction()" in refusal.text) == (409, True)
     assert post(lambda: None, "302 Found").status_code == 302
     for work in (
         return_early,
         lambda: http.post(node.url),
         lambda: http.get(node.url),
         lambda: outside()(http.post)(node.url),
+        lambda: outside()(print)("as a call through a client without the hook"),
         lambda: outside()(Client([node.url]).submit)("intended"),
         lambda: current_branch().publish("orders", "a"),
         lambda: current_branch().after_commit(print),

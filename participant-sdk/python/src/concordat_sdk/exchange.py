@@ -17,7 +17,7 @@ from concordat_sdk._internal import codec, http_calls, outages, runs, tracing
 from concordat_sdk._internal.http_calls import Response, base_urls
 from concordat_sdk._internal.token import Token
 from concordat_sdk._internal.work_state import current_work
-from concordat_sdk.joining.scope import _note_call, current_scope
+from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
 LONGEST_PAUSE = 2.0
@@ -121,7 +121,6 @@ def _check_outside(xid: str, *, is_late: bool = False) -> None:
     """Raises NotBegun in joined work, in a task that `is_late` for it, and in a participant's handler."""
     if current_work() or is_late:
         raise NotBegun._invalid(xid, _NESTED)
-    _note_call()
 
 
 class _Kind(enum.Enum):

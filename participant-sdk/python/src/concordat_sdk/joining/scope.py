@@ -27,8 +27,6 @@ _NO_RECEIPT = "{}. Put a call that may fail into concordat_sdk.outside()"
 
 _current: contextvars.ContextVar[Scope | _PlainRequest | Literal["outside"] | None]
 _current = contextvars.ContextVar("concordat_scope", default=None)
-_around: contextvars.ContextVar[Scope | None]  # unlike `_current`, it stays in an outside block
-_around = contextvars.ContextVar("concordat_around", default=None)
 
 
 class PartFailed(Exception):
@@ -67,7 +65,7 @@ class Scope:
         self._reads_under_way: list[str] = []
         self._work = WorkState(Doubts())  # a part replaces it
         self._tickets: Tickets | None = None  # None if the caller knows no open parts
-        self._has_called = False  # another service, even in an outside block
+        self._has_called = False  # another service, or anything in an outside block
         self._confirmations = 0  # responses with receipts
         self._has_unavailable_callee = False
         self._seconds: list[Scope] = []  # of the running blocks in other databases
@@ -82,13 +80,11 @@ class Scope:
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         """Makes this the current scope. Afterwards it takes no more calls."""
-        token = _around.set(self)
         try:
             with _using(self, self._work):
                 self._work.is_open = True
                 yield
         finally:
-            _around.reset(token)
             with self._lock:
                 self.is_open = self._work.is_open = False
                 if self._under_way:
@@ -220,12 +216,9 @@ def current_xid() -> str | None:
 
 def outside() -> contextlib.AbstractContextManager[None]:
     """Returns a block whose HTTP calls and other connections belong to no transaction. It may contain `await`."""
-    return _using("outside")
-
-
-def _note_call() -> None:
-    if scope := _around.get():
+    if scope := current_scope():
         scope._has_called = True
+    return _using("outside")
 
 
 @contextlib.contextmanager
@@ -265,7 +258,6 @@ def outgoing_call(
             f"{call} would {harm}, because no joined transaction is running in this context: put the call into "
             "concordat_sdk.outside(), or if it belongs to one, give the thread contextvars.copy_context()"
         )
-    _note_call()
     yield lambda _status, _received: None
 
 
