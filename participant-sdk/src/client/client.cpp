@@ -45,8 +45,16 @@ ClientError runs_are_left(bool is_stopped, const std::string& xid) {
             .xid = xid};
 }
 
-std::string transaction_target(const Xid& xid) {
-    return "/v1/transactions/" + xid.value();
+// A request about the transaction that may be repeated.
+Call call_about(const Xid& xid, const char* method, const std::string& path = {},
+                std::string body = {}) {
+    return {.method = method,
+            .target = "/v1/transactions/" + xid.value() + path,
+            .body = std::move(body),
+            .headers = {},
+            .idempotent = true,
+            .xid = xid.value(),
+            .held = {}};
 }
 
 // Is what was waited for reached?
@@ -210,13 +218,7 @@ public:
     }
 
     StatusTask get(Waiter& waiter, const Xid& xid, Clock::time_point until) {
-        const Call call{.method = "GET",
-                        .target = transaction_target(xid),
-                        .body = {},
-                        .headers = {},
-                        .idempotent = true,
-                        .xid = xid.value(),
-                        .held = {}};
+        const Call call = call_about(xid, "GET");
         co_return co_await run(waiter, call, until);
     }
 
@@ -228,13 +230,7 @@ public:
         }
         const WaitFor wait_for =
             mode == client::Mode::interactive ? WaitFor::begun : submission.wait_for;
-        Call call{.method = "PUT",
-                  .target = transaction_target(xid),
-                  .body = client::write_submission(submission, mode),
-                  .headers = {},
-                  .idempotent = true,
-                  .xid = xid.value(),
-                  .held = {}};
+        Call call = call_about(xid, "PUT", {}, client::write_submission(submission, mode));
         // Which the caller names, or works for.
         TraceContext trace{submission.traceparent, submission.tracestate};
         tracing::Span span(
@@ -283,15 +279,10 @@ public:
                 co_return std::unexpected(with_outcome(too_late(xid, status), status));
             }
             const milliseconds held = std::min<milliseconds>(hold_back, left);
-            const Call call{.method = "GET",
-                            .target = transaction_target(xid) +
-                                      "?wait_index=" + std::to_string(status.changed_index) +
-                                      "&wait=" + client::write_duration(held),
-                            .body = {},
-                            .headers = {},
-                            .idempotent = true,
-                            .xid = xid.value(),
-                            .held = held};
+            Call call = call_about(xid, "GET",
+                                   "?wait_index=" + std::to_string(status.changed_index) +
+                                       "&wait=" + client::write_duration(held));
+            call.held = held;
             auto next = co_await run(waiter, call, until);
             if (!next) {
                 ClientError& error = next.error();
@@ -333,29 +324,17 @@ public:
     }
 
     ClientResult<TransactionStatus> abort(const Xid& xid, Clock::time_point until) {
-        Call call{.method = "POST",
-                  .target = transaction_target(xid) + "/abort",
-                  .body = "{}",
-                  .headers = {},
-                  .idempotent = true,
-                  .xid = xid.value(),
-                  .held = {}};
+        Call call = call_about(xid, "POST", "/abort", "{}");
         prefer(call, WaitFor::decision);
         return finish(blocking(), call, xid, WaitFor::decision, until).take();
     }
 
     ClientResult<BranchStatus> run_step(const Xid& xid, const StepOrder& step) {
         const Clock::time_point until = deadline();
+        Call call = call_about(xid, "POST", "/steps", client::write_step(step));
+        prefer(call, WaitFor::decision);
         for (;;) {
-            const auto answer =
-                exchange_.run({.method = "POST",
-                               .target = transaction_target(xid) + "/steps",
-                               .body = client::write_step(step),
-                               .headers = {{"Prefer", "wait=" + std::to_string(hold_back.count())}},
-                               .idempotent = true,
-                               .xid = xid.value(),
-                               .held = hold_back},
-                              until);
+            const auto answer = exchange_.run(call, until);
             if (!answer) {
                 return std::unexpected(answer.error());
             }
@@ -438,24 +417,13 @@ ClientResult<TransactionStatus> Client::enlist(const Xid& xid, const BranchOrder
         return std::unexpected(invalid(std::move(wrong), xid.value()));
     }
     // Repeated blindly it could enlist two branches.
-    const Call call{.method = "POST",
-                    .target = transaction_target(xid) + "/branches",
-                    .body = client::write_branch(branch),
-                    .headers = {},
-                    .idempotent = false,
-                    .xid = xid.value(),
-                    .held = {}};
+    Call call = call_about(xid, "POST", "/branches", client::write_branch(branch));
+    call.idempotent = false;
     return impl_->run(impl_->blocking(), call, impl_->deadline()).take();
 }
 
 ClientResult<TransactionStatus> Client::commit(const Xid& xid, WaitFor wait_for) {
-    Call call{.method = "POST",
-              .target = transaction_target(xid) + "/commit",
-              .body = client::write_wait_for(wait_for),
-              .headers = {},
-              .idempotent = true,
-              .xid = xid.value(),
-              .held = {}};
+    Call call = call_about(xid, "POST", "/commit", client::write_wait_for(wait_for));
     Impl::prefer(call, wait_for);
     return impl_->finish(impl_->blocking(), call, xid, wait_for, impl_->deadline()).take();
 }
@@ -472,13 +440,7 @@ ClientResult<BranchStatus> Client::run_step(const Xid& xid, const StepOrder& ste
 
 ClientResult<TransactionStatus>
 Client::commit(const Xid& xid, const std::vector<std::string>& steps, WaitFor wait_for) {
-    Call call{.method = "POST",
-              .target = transaction_target(xid) + "/commit",
-              .body = client::write_commit(steps, wait_for),
-              .headers = {},
-              .idempotent = true,
-              .xid = xid.value(),
-              .held = {}};
+    Call call = call_about(xid, "POST", "/commit", client::write_commit(steps, wait_for));
     Impl::prefer(call, wait_for);
     return impl_->finish(impl_->blocking(), call, xid, wait_for, impl_->deadline()).take();
 }

@@ -36,18 +36,8 @@ __all__ = [
 T = TypeVar("T")
 
 
-class Client:
-    """A client that blocks. Any thread may call it.
-
-    `coordinators` has the base URLs of all nodes. `token` is for coordinators with an access file, and `tls` for those
-    behind https://. A call takes at most `deadline` seconds, plus the timeout of a saga. Raises ValueError or TypeError
-    for invalid URLs. Operators see `name` as the caller of joined transactions. The token in `token_file` takes the
-    place of `token`, and a change counts within a second.
-
-    A new transaction inside joined work or a participant's handler raises NotBegun, except in `outside()`.
-    With `reserve_retry_xids`, no new xid may end like `.2`, and `status` and `abort` follow the attempts.
-    `strict` only implies that option, and `require_outside` has no effect. False raises ValueError for both.
-    """
+class _Client:
+    _is_async = False
 
     def __init__(
         self,
@@ -62,13 +52,28 @@ class Client:
         require_outside: bool = True,
         strict: bool | None = None,
     ) -> None:
-        self._exchange = Exchange(coordinators, Token(token, token_file), tls, deadline, _request, _pause)
+        request, pause = (http_calls.request_async, asyncio.sleep) if self._is_async else (_request, _pause)
+        self._exchange = Exchange(coordinators, Token(token, token_file), tls, deadline, request, pause)
         check_switch(strict)
         check_switch(require_outside, "require_outside")
         self._exchange._reserves_runs = reserve_retry_xids or bool(strict)
-        self._member = Member(name, False, lambda _: self._exchange)
+        self._member = Member(name, self._is_async, lambda _: self._exchange)
         self.metrics = Metrics()
         self._member._doubts = Doubts(self.metrics)
+
+
+class Client(_Client):
+    """A client that blocks. Any thread may call it.
+
+    `coordinators` has the base URLs of all nodes. `token` is for coordinators with an access file, and `tls` for those
+    behind https://. A call takes at most `deadline` seconds, plus the timeout of a saga. Raises ValueError or TypeError
+    for invalid URLs. Operators see `name` as the caller of joined transactions. The token in `token_file` takes the
+    place of `token`, and a change counts within a second.
+
+    A new transaction inside joined work or a participant's handler raises NotBegun, except in `outside()`.
+    With `reserve_retry_xids`, no new xid may end like `.2`, and `status` and `abort` follow the attempts.
+    `strict` only implies that option, and `require_outside` has no effect. False raises ValueError for both.
+    """
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
@@ -150,31 +155,10 @@ class Handle:
         return run(self._exchange.submit(self._transaction))
 
 
-class AsyncClient:
+class AsyncClient(_Client):
     """A client for asyncio, which occupies no thread while it waits. The arguments are those of `Client`."""
 
-    def __init__(
-        self,
-        coordinators: Iterable[str],
-        *,
-        token: str | None = None,
-        token_file: str | None = None,
-        tls: ssl.SSLContext | None = None,
-        deadline: float = 30,
-        name: str | None = None,
-        reserve_retry_xids: bool = False,
-        require_outside: bool = True,
-        strict: bool | None = None,
-    ) -> None:
-        self._exchange = Exchange(
-            coordinators, Token(token, token_file), tls, deadline, http_calls.request_async, asyncio.sleep
-        )
-        check_switch(strict)
-        check_switch(require_outside, "require_outside")
-        self._exchange._reserves_runs = reserve_retry_xids or bool(strict)
-        self._member = Member(name, True, lambda _: self._exchange)
-        self.metrics = Metrics()
-        self._member._doubts = Doubts(self.metrics)
+    _is_async = True
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None

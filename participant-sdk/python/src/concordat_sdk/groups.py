@@ -76,7 +76,7 @@ class _Groups(Generic[C]):
         }
         self._member = Member(
             name,
-            self._kind is AsyncClient,
+            self._kind._is_async,
             lambda xid: self._clients[joined_owner(self._groups, xid)]._exchange,
             groups=self._groups,
         )
