@@ -10,8 +10,8 @@
 namespace concordat::client {
 
 inline constexpr const char* xid_is_reserved =
-    "an xid that ends like .2 is reserved for a run after a conflict: "
-    "use the first xid, or another form";
+    "an xid that ends like .2 is reserved for retries by reserve_retry_xids or strict: "
+    "choose another xid";
 inline constexpr const char* xid_is_taken =
     " belongs to another request: look at it. If it is an earlier attempt at this work, take its "
     "outcome. Otherwise submit the work under a new xid";

@@ -55,8 +55,8 @@ func NewPgxStore[
 		Lender: lenderOfPgx(reflect.ValueOf(pool)), isFull: isFull,
 	}
 	if !isWatchedPgx(own.pool) {
-		own.Unwatched = "open it with pgxpool.NewWithConfig(ctx, concordat.WatchPgx(config)), " +
-			"and give a wrapper of the pool its method Config"
+		own.Unwatched = "open it with pgxpool.NewWithConfig(ctx, concordat.WatchPgx(config)). " +
+			"If you wrap the pool, keep its method Config"
 	}
 	handle := &pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{}
 	missingHook := checkPgx[Tx, Row, Tag](own.pool, handle)

@@ -11,8 +11,8 @@ import (
 // Blocker is a transaction that takes an xid, and aborts at once.
 const Blocker = `{"protocol": "2pc", "mode": "interactive", "timeout": "1ms"}`
 
-const ReservedXID = "an xid that ends like .2 is reserved for a run after a conflict: " +
-	"use the first xid, or another form"
+const ReservedXID = "an xid that ends like .2 is reserved for retries by ReserveRetryXIDs or Strict: " +
+	"choose another xid"
 
 // RunNumber ends the xid of a run that follows a conflict.
 var RunNumber = regexp.MustCompile(`\.([2-9]|[1-9][0-9]{1,8})$`)

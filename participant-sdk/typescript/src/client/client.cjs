@@ -29,7 +29,7 @@ const { SagaRun } = require("./saga.cjs");
  */
 
 const NESTED = "this transaction would stay if the transaction around it aborts: begin it in outsideTransaction()";
-const RESERVED = "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form";
+const RESERVED = "an xid that ends like .2 is reserved for retries by reserveRetryXids or strict: choose another xid";
 const TAKEN =
   "belongs to another request: look at it. If it is an earlier attempt at this work, take its outcome. " +
   "Otherwise submit the work under a new xid";

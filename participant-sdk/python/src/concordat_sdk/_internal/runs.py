@@ -29,5 +29,5 @@ def refuse_reserved(xid: str) -> None:
     """Raises NotBegun if a run could have this xid."""
     if NUMBER.search(xid):
         raise NotBegun._invalid(
-            xid, "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form"
+            xid, "an xid that ends like .2 is reserved for retries by reserve_retry_xids or strict: choose another xid"
         )

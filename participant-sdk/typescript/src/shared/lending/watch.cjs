@@ -31,9 +31,9 @@ const { readStatement } = require("./statement.cjs");
  * @property {(statement: Statement) => undefined} check throws if the statement reads on another connection
  */
 
-const BYPASS = "a write commits by itself beside the transaction: use the store's own, or else outsideTransaction()";
+const BYPASS = "this write would survive an abort: use the transaction's connection, or outsideTransaction()";
 const UNSEEN =
-  "another connection cannot see what this request has written: use the store's own, or else outsideTransaction()";
+  "another connection cannot see what this request has written: use the transaction's, or outsideTransaction()";
 const OWN_ROW =
   "the request's joined work may hold this row until the response has left: move the statement into the handler";
 const NOT_COMMITTED =

@@ -282,8 +282,8 @@ public final class Client {
         if (reservesRuns && Runs.isReserved(xid)) {
             throw new NotBegun(
                     xid,
-                    "an xid that ends like .2 is reserved for a run after a conflict: "
-                            + "use the first xid, or another form");
+                    "an xid that ends like .2 is reserved for retries by reserveRetryXids or strict: "
+                            + "choose another xid");
         }
     }
 

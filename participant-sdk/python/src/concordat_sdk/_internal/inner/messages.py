@@ -5,7 +5,7 @@ ONE_LEVEL = "declare `isolation` for the endpoint or the caller's transaction"
 AFTER_ERROR = "this transaction has failed: roll it back before its next statement"
 BARE_FAILED = "a statement has failed outside a transaction: catch its error outside a transaction of its own"
 BYPASS = (
-    "this write commits by itself, because it uses another connection than the transaction: use the handler's "
+    "this write would survive an abort, because it uses another connection than the transaction: use the handler's "
     "connection, which in a joined request is that of service.local_transaction(), "
     "or concordat_sdk.outside() if the write shall outlive an abort"
 )
