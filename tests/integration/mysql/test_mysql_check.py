@@ -160,7 +160,7 @@ def test_dropped_tables_are_named_and_the_remedy_works(database, urls):
 
     database.execute("DROP TABLE concordat_inbox_id")
     check = check_until(urls, ["missing-tables"])
-    assert (check.verdicts["one-outcome"], check.verdicts["events-arrive"]) == ("accepted", "fails")
+    assert (check.verdicts["one-outcome"], check.verdicts["events-arrive"]) == ("holds", "fails")
     assert check.findings["missing-tables"]["cause"].endswith(": concordat_inbox_id")
     assert "concordat schema apply" in check.findings["missing-tables"]["remedy"]
     database.execute("DROP TABLE concordat_part, concordat_outbox")
