@@ -359,6 +359,12 @@ def session_lock_ends_after_a_write(run):
     return run.block(DEBIT), run.block(["read", f"SELECT concat({unlock})"])
 
 
+@on_postgres(needs="bypass", doubt="early-unlock", is_refused=True)
+def session_lock_of_another_connection_ends_after_a_write(run):
+    """The remedy of `unseen-write`, an outside block, would bring the lost update back."""
+    return run.block(DEBIT), ["bypass", "SELECT concat(pg_advisory_unlock(1))"]
+
+
 @handler(doubt="early-unlock", is_refused=True, on=(POSTGRES, MYSQL))
 def write_under_a_lock(run):
     return [["locked", "{k}", run.block(DEBIT)]]

@@ -4,6 +4,7 @@ const { deferred, ignore, settlesWithin } = require("../waiting.cjs");
 const { enclosingOf } = require("./blocks.cjs");
 const { Inner, Loan } = require("./loan.cjs");
 const { rankOf, readStatement } = require("./statement.cjs");
+const { EARLY_UNLOCK } = require("./watch.cjs");
 
 /** @import { Part } from "../../joining/part.cjs" */
 /** @import { MysqlReal } from "../../mysql/mysql_real.cjs" */
@@ -23,10 +24,6 @@ const RETURNED = `a reader has lost its snapshot to another transaction of the s
 const OLD_SNAPSHOT =
   "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare the endpoint's `isolation`";
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
-const EARLY_UNLOCK = {
-  postgresql: "a session lock ends before the writes under it commit: take it with pg_advisory_xact_lock() instead",
-  mysql: "a session lock ends before the writes under it commit: lock the rows with FOR UPDATE, and drop GET_LOCK()",
-};
 const COMPUTED_NAME = "a local setting with a computed name has outlived its transaction: give it a constant name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
 const FAILED_ALONE = "a failed statement has ended the work: to go on after its error, give it its own transaction";
@@ -393,7 +390,7 @@ class Lender {
   async #execute(inner, statement, order) {
     const { effect } = statement;
     if (statement.unlocks && !inner.hasFailed && (await this.#hasCommittedWrites()))
-      this.doubts?.raise("early-unlock", EARLY_UNLOCK[this.real.dialect]);
+      this.doubts?.raise("early-unlock", EARLY_UNLOCK);
     if (inner.isReadOnly && effect === "writes") this.doubts?.raise("read-only", READ_ONLY);
     if (this.#hider && this.#hider !== inner) this.doubts?.raise("unclear-setting", COMPUTED_NAME);
     if (!inner.isEntered) await this.#enter(inner);

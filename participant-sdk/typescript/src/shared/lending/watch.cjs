@@ -34,6 +34,8 @@ const { readStatement } = require("./statement.cjs");
 const BYPASS = "this write would survive an abort: use the transaction's connection, or outsideTransaction()";
 const UNSEEN =
   "another connection cannot see what this request has written: use the transaction's, or outsideTransaction()";
+const EARLY_UNLOCK =
+  "a session lock ends before the writes under it commit: use pg_advisory_xact_lock(), or FOR UPDATE in place of GET_LOCK()";
 const OWN_ROW =
   "the request's joined work may hold this row until the response has left: move the statement into the handler";
 const NOT_COMMITTED =
@@ -55,9 +57,9 @@ const IMPATIENT = {
 const databaseOf = (client) => client.database ?? client.config?.database ?? client.info?.database;
 
 /** Databases with equal names may be one, or a primary and its replica. @param {Lender} work @param {string} [name] */
-function checkRead(work, name) {
+function checkRead(work, name, unlocks = false) {
   if (name && work.database && name !== work.database) return undefined;
-  const raise = () => work.doubts?.raise("unseen-write", UNSEEN);
+  const raise = () => work.doubts?.raise(unlocks ? "early-unlock" : "unseen-write", unlocks ? EARLY_UNLOCK : UNSEEN);
   const judge = (/** @type {boolean} */ isHidden) => (isHidden ? raise : undefined);
   const isHidden = work.hidesWrite();
   return typeof isHidden === "boolean" ? judge(isHidden) : isHidden.then(judge);
@@ -76,9 +78,9 @@ function explainReadOnly(error, raise) {
 /** Rule 6. @param {Lender} work @returns {Watch} */
 const besideWork = (work) => ({
   isActive: () => currentContext()?.work === work && !work.guard.isClosed,
-  check({ effect }, database) {
+  check({ effect, unlocks }, database) {
     if (effect === "writes") return void work.doubts?.raise("bypass", BYPASS);
-    return effect === "none" ? undefined : checkRead(work, database);
+    return effect === "none" ? undefined : checkRead(work, database, unlocks);
   },
   frames: READ_ONLY,
   explain: (error) => explainReadOnly(error, () => work.doubts?.raise("bypass", BYPASS)),
@@ -245,6 +247,7 @@ class WatchedLine {
   }
 }
 
+exports.EARLY_UNLOCK = EARLY_UNLOCK;
 exports.WatchedLine = WatchedLine;
 exports.beforeResponse = beforeResponse;
 exports.currentWatch = currentWatch;

@@ -27,6 +27,9 @@ import java.util.concurrent.locks.ReentrantLock;
  * rollback fails the work unless it has a savepoint, so later transactions need none.
  */
 public final class InnerTransactions {
+    public static final String ENDS_LOCK =
+            "a session lock ends before the writes that it guards are committed: use pg_advisory_xact_lock, or on MySQL lock the rows with FOR UPDATE and drop GET_LOCK";
+
     private static final long TURN_NANOS = Duration.ofSeconds(5).toNanos();
     private static final String NOT_COMMITTED = "the work has not committed one of its writes";
     private static final String WRITES_READ_ONLY =
@@ -458,12 +461,7 @@ public final class InnerTransactions {
             }
         }
         if (isUnlocking && hasWrittenAtAll()) {
-            doubt(
-                    Kind.EARLY_UNLOCK,
-                    "a session lock ends before the writes that it guards are committed: "
-                            + (real.isMysql()
-                                    ? "lock the rows with FOR UPDATE, and drop GET_LOCK"
-                                    : "use pg_advisory_xact_lock"));
+            doubt(Kind.EARLY_UNLOCK, ENDS_LOCK);
         }
         if (!isEnding) {
             levels.checkSnapshot(inner, text);

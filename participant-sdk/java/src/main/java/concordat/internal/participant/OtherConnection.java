@@ -242,6 +242,9 @@ public final class OtherConnection {
             if (text.effect() != SqlText.Effect.NONE
                     && text.effect() != SqlText.Effect.WRITES
                     && missesWrite(part, target)) {
+                if (text.has(SqlText.Trait.UNLOCKS)) {
+                    doubts.raise(Kind.EARLY_UNLOCK, InnerTransactions.ENDS_LOCK);
+                }
                 doubts.raise(Kind.UNSEEN_WRITE, MISSES_WRITE);
             }
             return result;
