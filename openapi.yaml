@@ -3192,7 +3192,8 @@ paths:
     post:
       operationId: resumeParticipant
       summary: End the pause of a participant
-      description: Waiting steps start at once.
+      description: Waiting steps start at once. This also ends a pause by the leader. For a participant that is not paused, it
+        ends the wait for the check of a new address.
       tags:
       - participants
       x-roles:
@@ -7667,7 +7668,8 @@ components:
     CheckCondition:
       type: string
       description: The stable name of a finding (see docs/operating/check.md). One of no-facts, no-node-facts,
-        no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id, other-group,
+        no-group-facts, no-outbox-facts, lost-commits, lost-cluster, alarms, new-timeline,
+        other-database, no-database-id, other-group,
         unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog,
         doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, subscriber-as-standby,
         forgotten-branch, no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, cannot-reach-nodes, no-archive,
@@ -7686,6 +7688,7 @@ components:
       - no-group-facts
       - no-outbox-facts
       - lost-commits
+      - lost-cluster
       - alarms
       - new-timeline
       - other-database
@@ -8498,7 +8501,11 @@ components:
             otherwise.
         paused:
           type: boolean
-          description: An operator has paused it. Absent otherwise, and in the answer to a registration.
+          description: It gets no new work. Absent otherwise.
+        pause_cause:
+          type: string
+          description: Why the leader has paused it; one of lost_commits, lost_in_other_shard or lost_cluster. Absent for an
+            operator's pause.
         health:
           $ref: '#/components/schemas/ParticipantHealth'
           description: The results of the leader's recent calls. Request it with `health=true`.

@@ -297,8 +297,8 @@ constexpr Setting other_settings[] = {
      "at most a quarter of the participant's max_concurrent_calls.",
      count<1, 256, &Configuration::participants, &CallerOptions::max_batch>},
     {"participants.recheck_after", "1s",
-     "When a participant commits again after a pause of this length, the leader resends its last "
-     "commits, to detect a database that has lost them; 0s: never.",
+     "When a participant commits again after a gap of this length, or gets a new address, the "
+     "leader asks for its last commits. It pauses the participant if one is lost; 0s: never.",
      duration<&Configuration::transactions, &CoordinatorOptions::recheck_after>, OnReload::taken},
     {"participants.protect_names", "true",
      "Has no effect: a participant's name is always pinned to its first database.",

@@ -442,7 +442,7 @@ void print_participants(const std::string& body, bool json) {
                 row.push_back(cell(health, name));
             }
         }
-        paused.emplace_back(flag(item, "paused") ? "yes" : "");
+        paused.push_back(item.value("pause_cause", flag(item, "paused") ? "yes" : ""));
         awaited.emplace_back(flag(item, "awaited") ? "yes" : "");
         databases.push_back(cell(item, "database") + (flag(item, "pinned") ? " (pinned)" : ""));
         lost.push_back(cell(health, "lost"));

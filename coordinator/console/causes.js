@@ -9,7 +9,7 @@ import { clock, now, since, span } from "./time.js";
  * @typedef {object} Cause
  * @property {string} cause as the API names it
  * @property {string} [participant]
- * @property {boolean} [paused] an operator has paused the participant
+ * @property {boolean} [paused] the participant is paused
  * @property {Tone} tone
  * @property {string} title
  * @property {string} [detail]
@@ -68,8 +68,12 @@ function troubleOf(name, health) {
 }
 
 /** A paused participant still gets decisions, so its calls may fail too. @param {any} [participant] */
-function obstacleOf({ name, health, paused } = {}) {
+function obstacleOf({ name, health, paused, pause_cause } = {}) {
   const trouble = troubleOf(name, health);
+  if (pause_cause) {
+    const detail = t(pause_cause === "lost_cluster" ? "pausedForCluster" : "pausedForCommits", { name });
+    return { tone: "bad", paused, title: t("causePaused", { names: name, n: 1 }), detail };
+  }
   return !paused ? trouble : {
     tone: "warn", paused, title: t("causePaused", { names: name, n: 1 }), detail: trouble ? because(trouble.title, trouble.detail) : t("causePausedDetail"),
   };
@@ -109,11 +113,13 @@ function few(names) {
   return names.length > 2 ? t("someParticipants", { n: names.length }) : list(names);
 }
 
-/** The finding for the line of state, if commits are lost. @param {any[]} participants @returns {Array<{ tone: Tone, brief: string }>} */
+/** The findings for the line of state, if commits or the nodes' data are lost. @param {any[]} participants @returns {Array<{ tone: Tone, brief: string }>} */
 export function losses(participants) {
   const affected = participants.filter(({ health }) => health?.lost > 0);
   const n = affected.reduce((sum, { health }) => sum + health.lost, 0);
-  return n > 0 ? [{ tone: "bad", brief: t("briefLost", { n, names: few(affected.map(({ name }) => name)) }) }] : [];
+  const briefs = [n > 0 && t("briefLost", { n, names: few(affected.map(({ name }) => name)) }),
+    participants.some(({ pause_cause }) => pause_cause === "lost_cluster") && t("briefLostCluster")];
+  return briefs.filter(Boolean).map((brief) => ({ tone: "bad", brief }));
 }
 
 /** @type {Record<string, import("./texts.js").Key>} */

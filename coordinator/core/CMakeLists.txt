@@ -24,6 +24,7 @@ concordat_add_library(
         random.cpp
         registry.cpp
         registry_databases.cpp
+        registry_pauses.cpp
         registry_table.cpp
         replicated_state.cpp
         turn.cpp

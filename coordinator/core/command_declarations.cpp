@@ -53,9 +53,11 @@ std::size_t of(const PlainService& service) {
 
 std::size_t of(const ParticipantDefinition& definition) {
     const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers,
-                 paused, renews, awaited, database, pinned, announced, secret] = definition;
+                 paused, renews, awaited, database, pinned, announced, secret, pause_cause, moved] =
+        definition;
     return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
            (plain ? of(*plain) : 0) + (paused ? of(paused) : 0) +
+           (pause_cause == PauseCause::none ? 0 : of(pause_cause)) + (moved ? of(moved) : 0) +
            (renews || awaited ? sum(renews, awaited) : 0) + (secret.empty() ? 0 : of(secret)) +
            (database == DatabaseId{} ? 0 : sum(database, pinned, announced));
 }

@@ -51,6 +51,13 @@ public:
     void applied(const RemoveParticipant& removed) { being_removed_.erase(removed.name); }
     void end_leadership();
 
+    // Who gets no new work: registry_pauses.cpp.
+
+    /// As an operator would, but on evidence.
+    void pause(const ParticipantName& name, PauseCause cause);
+    /// The participant has shown its last commits at this URL.
+    void confirm_address(const ParticipantName& name, const std::string& url);
+
     // Which database and address a name has: registry_databases.cpp.
 
     /// Binds a new branch to the databases that have its participants' names.
@@ -73,6 +80,9 @@ private:
     };
 
     void put(Registration&& registration);
+    void store(RequestToken token, PutParticipantRequest&& request, bool wants_secret);
+    /// Sets the request's pause, and its wait for a spot check.
+    void set_pause(PutParticipantRequest& request, const ParticipantDefinition* before);
     /// Sets database and address in the request's definition. False: it is refused, or waits.
     [[nodiscard]] bool apply_name_rule(Registration& registration,
                                        const ParticipantDefinition* before);
@@ -87,6 +97,12 @@ private:
     [[nodiscard]] bool is_address_allowed(RequestToken token, const std::string& url,
                                           const ParticipantDefinition* before);
     void renew(const PutParticipantRequest& request, const ParticipantDefinition& before);
+    /// See ParticipantDefinition::moved.
+    [[nodiscard]] bool has_moved(const ParticipantDefinition& before,
+                                 const ParticipantDefinition& now) const;
+    /// Of a name that the group does not know.
+    [[nodiscard]] bool proves_lost_cluster(const PutParticipantRequest& request) const;
+    void follow_other_group(const ParticipantName& name);
     void answer_renewal(RequestToken token, const ParticipantName& name, bool wants_secret);
     void propose(const ParticipantName& name, const ParticipantDefinition& definition);
     void reply_later(RequestToken token, const ParticipantName& name,
@@ -102,6 +118,7 @@ private:
         Ticket ticket = 0;
     };
     std::unordered_map<ParticipantName, Proposed> being_added_;
+    std::unordered_map<ParticipantName, Instant> resumed_at_;
     std::map<ParticipantName, Probe> probes_;
     std::vector<ParticipantCall> unsent_;
 };

@@ -139,7 +139,7 @@ participants:
   connect_timeout: "1s"
   # Maximum number of operations in one batched call. With transactions.prepare_in_order, also at most a quarter of the participant's max_concurrent_calls.
   max_batch: "64"
-  # When a participant commits again after a pause of this length, the leader resends its last commits, to detect a database that has lost them; 0s: never. (a reload takes it)
+  # When a participant commits again after a gap of this length, or gets a new address, the leader asks for its last commits. It pauses the participant if one is lost; 0s: never. (a reload takes it)
   recheck_after: "1s"
   # Has no effect: a participant's name is always pinned to its first database.
   protect_names: "true"

@@ -73,6 +73,20 @@ def test_sagas_wait_under_a_paused_participant(calm: Shop, look: Look) -> None:
     expect_audited(page, "pause-participant", "resume-participant")
 
 
+def test_a_pause_by_the_leader_names_the_loss_and_the_way_out(calm: Shop, look: Look) -> None:
+    people = [{"name": "inventory", "paused": True, "pause_cause": "lost_commits", "health": {"state": "ok"}}]
+    people.append({"name": "orders", "paused": True, "pause_cause": "lost_cluster", "health": {"state": "ok"}})
+    page = look(
+        f"{calm.url}/console/",
+        lambda page: page.route("**/v1/participants*", lambda route: route.fulfill(json={"participants": people})),
+    )
+    expect(page.locator(".verdict.bad")).to_contain_text(re.compile("earlier cluster is missing.*are paused"))
+    for name, way_out in (("inventory", "participant recheck inventory"), ("orders", "--restore")):
+        cause = page.locator(".cause", has_text=f"{name} is paused")
+        expect(cause).to_contain_text(way_out)
+        expect(cause.get_by_role("button", name="Resume…")).to_be_visible()
+
+
 def test_a_recheck_shows_its_progress_and_does_not_vanish_silently(calm: Shop, look: Look) -> None:
     calm.lose("orders")
     page = look(f"{calm.url}/console/#/participants")

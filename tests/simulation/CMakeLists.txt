@@ -21,6 +21,7 @@ concordat_add_library(
         modelled_session.cpp
         modelled_statements.cpp
         modelled_uses.cpp
+        moved_addresses.cpp
         network.cpp
         node.cpp
         participant.cpp

@@ -11,6 +11,7 @@ void World::go_with_cuts(Course course) {
                           inquire(id, std::move(request), std::move(hear));
                       },
                       [this](log::Peer id) { depose(id); }});
+    has_spot_checks_ = true;
     ledger_.sagas().expect_parked_calls();
     ask_for_cuts();
     maintain_participants();

@@ -65,6 +65,8 @@ enum class Course : std::uint8_t {
     isolated_services,
     /// A service with an empty database shares the name and the address of a participant.
     second_database,
+    /// A participant's address moves among its replicas, and then to an old copy of its database.
+    copied_database,
     /// All clients want one row. Nothing goes wrong, except that some votes are lost.
     flash_sale,
     /// With ordered prepares, a service is down for a while. Then all clients want two rows.

@@ -163,8 +163,9 @@ void World::call(log::Peer from, core::ParticipantCall call) {
     }
     const auto timeout = static_cast<Milliseconds>(
         std::chrono::ceil<std::chrono::milliseconds>(call.timeout).count());
-    if (is_lost()) {
-        answer(timeout, {call.key, core::CallResult::Unknown{"lost"}});
+    if (auto of_copy = answer_of_copy(call); of_copy || is_lost()) {
+        answer(of_copy ? delay() : timeout,
+               of_copy.value_or(core::CallResult{call.key, core::CallResult::Unknown{"lost"}}));
         return;
     }
     // Whatever comes first, the answer or the end of patience.
@@ -214,7 +215,7 @@ void World::send(const std::string& to, std::function<void(Participant&)> action
         return;
     }
     timeline_.after(delay(), [this, to, action = std::move(action)] {
-        Participant& participant = reach(to);
+        Participant& participant = reach(to.substr(0, to.find('.'))); // any of its addresses
         if (participant.is_up()) {
             action(participant);
         }

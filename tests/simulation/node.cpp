@@ -426,6 +426,9 @@ void Node::send(std::vector<core::ParticipantCall> calls) {
 
 /// See exempt::database_goes_back.
 void Node::commit_lost(const core::LostCommit& lost) {
+    if (host_.may_lack_commits(lost.participant)) {
+        return;
+    }
     throw Violation("a commit is reported as lost: " + lost.commit.xid.value() + "/" +
                     std::to_string(lost.commit.branch.value()) + " at " + lost.participant.value());
 }

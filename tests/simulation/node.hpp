@@ -32,6 +32,8 @@ public:
     virtual Bug bug() const = 0;
     /// See CoordinatorOptions.
     virtual core::Duration recheck_after() const = 0;
+    /// Its address leads to a copy of its database.
+    [[nodiscard]] virtual bool may_lack_commits(const core::ParticipantName& name) const = 0;
     [[nodiscard]] virtual bool prepares_in_order() const = 0;
     /// Nodes that start now act as those of a version without stamps.
     [[nodiscard]] virtual bool writes_old_log() const = 0;

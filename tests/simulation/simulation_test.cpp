@@ -262,6 +262,10 @@ TEST(Simulation, undoes_nothing_of_a_forgotten_saga_that_has_committed) {
     EXPECT_GT(left, 0U) << "no repetition has aborted";
 }
 
+TEST(Simulation, pauses_a_participant_on_a_copy_before_it_gets_work) {
+    expect_no_violation("copied_database");
+}
+
 TEST(Simulation, lets_the_holder_of_a_hot_row_make_progress) {
     expect_no_violation("flash_sale");
 }

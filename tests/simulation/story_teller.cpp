@@ -136,6 +136,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"ordered_sale", Course::ordered_sale},
         {"shared_services", Course::shared_services},
         {"tickets", Course::tickets},
+        {"copied_database", Course::copied_database},
         {"slow_leader", Course::slow_leader},
         {"restored_everywhere", Course::restored_everywhere},
         {"founded_beside_old_disks", Course::founded_beside_old_disks},

@@ -101,7 +101,8 @@ void World::follow(Course course) {
         isolate_services();
         break;
     case Course::second_database:
-        share_an_address();
+    case Course::copied_database:
+        course == Course::second_database ? share_an_address() : move_to_a_copy();
         break;
     case Course::flash_sale:
     case Course::ordered_sale:

@@ -11,7 +11,8 @@
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
 // groups that lack records, and addresses that move; flash_sale.cpp: a hot row;
-// ticket_course.cpp: parts that stay open.
+// moved_addresses.cpp: spot checks and the leader's pauses; ticket_course.cpp: parts that stay
+// open.
 
 #include "tests/simulation/cutter.hpp"
 #include "tests/simulation/deadline_watch.hpp"
@@ -119,7 +120,12 @@ private:
     Timeline& timeline() override { return timeline_; }
     const Weather& weather() const override { return weather_; }
     Bug bug() const override { return bug_; }
-    core::Duration recheck_after() const override { return std::chrono::seconds{cutter_ ? 1 : 0}; }
+    core::Duration recheck_after() const override {
+        return std::chrono::seconds{has_spot_checks_ ? 1 : 0};
+    }
+    bool may_lack_commits(const core::ParticipantName& name) const override {
+        return copy_answers_from_ && name.value() == "alpha";
+    }
     bool writes_old_log() const override { return writes_old_log_; }
     bool prepares_in_order() const override { return prepares_in_order_; }
     Ledger& ledger() override { return ledger_; }
@@ -225,6 +231,18 @@ private:
     void maintain_participants();
     void pause_beyond_deadlines();
     void recheck_to_the_end(const core::ParticipantName& name);
+    // Addresses that change.
+    void move_to_a_copy();
+    void go_through_some_trouble();
+    void move_to(const std::string& url);
+    void move_among_replicas();
+    /// Acts again and again, until the leader has such a registration.
+    void insist_on(const std::string& what, const std::function<void()>& act,
+                   bool (*is_done)(const core::ParticipantDefinition&));
+    void expect_no_pause(const std::string& event);
+    /// Nothing if the call goes elsewhere.
+    [[nodiscard]] std::optional<core::CallResult>
+    answer_of_copy(const core::ParticipantCall& call) const;
     // The group.
     void new_node(std::vector<log::VotingMember> list);
     [[nodiscard]] log::NodeName start_newcomer();
@@ -313,6 +331,8 @@ private:
     std::unique_ptr<TicketCallers> tickets_; ///< in its course only
     std::size_t resumptions_ = 0;
     Milliseconds pauses_last_until_ = 0;
+    bool has_spot_checks_ = false;
+    std::optional<Milliseconds> copy_answers_from_; ///< while there is a copy
     DeadlineWatch deadlines_;
     std::size_t rechecked_ = 0;
     OtherGroup other_group_;

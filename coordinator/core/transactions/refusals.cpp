@@ -20,6 +20,25 @@ Rejected overloaded(Limit limit, std::string detail) {
     return refusal;
 }
 
+std::string why_paused(const ParticipantName& name, PauseCause cause) {
+    const std::string who = "participant '" + name.value() + "'";
+    const std::string resume = "run `concordat participant resume " + name.value() + "`";
+    if (cause == PauseCause::none) {
+        return "an operator has paused " + who;
+    }
+    if (cause == PauseCause::lost_cluster) {
+        return who +
+               " is paused, because it has worked with another cluster, whose transactions and "
+               "locks this one lacks. Bring back the nodes' disks, or a backup with --restore. To "
+               "go on without them, " +
+               resume;
+    }
+    return who +
+           " is paused, because its database has lost commits, or is a copy. List them with "
+           "`concordat participant recheck " +
+           name.value() + "`, repair the data, and " + resume;
+}
+
 bool belongs_to(const Begin& begin, const std::string& owner) noexcept {
     return owner.empty() || begin.caller.empty() || owner == begin.caller;
 }

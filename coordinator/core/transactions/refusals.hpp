@@ -15,6 +15,8 @@ inline constexpr const char* waits_for_locks = "the transaction still waits for 
 [[nodiscard]] Rejected overloaded(Limit limit, std::string detail);
 /// For who comes too late: what was decided, and why.
 [[nodiscard]] std::string already(const Decide& decision);
+/// With the way out, unless an operator has paused it.
+[[nodiscard]] std::string why_paused(const ParticipantName& name, PauseCause cause);
 /// False if another caller has begun the transaction. For `owner`, see EnlistRequest.
 [[nodiscard]] bool belongs_to(const Begin& begin, const std::string& owner) noexcept;
 

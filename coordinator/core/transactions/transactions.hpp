@@ -109,6 +109,7 @@ public:
     [[nodiscard]] bool has_branch_of(const ParticipantName& participant) const;
     void configure(const ParticipantName& participant, const ParticipantDefinition& definition) {
         calls_.configure(participant, definition);
+        rechecks_.configure(participant, definition);
     }
 
 private:

@@ -15,6 +15,9 @@ inline constexpr Spellings<4> spellings<core::StepEnd>{"done", "refused", "undon
 template <>
 inline constexpr Spellings<4> spellings<core::CallStage>{"none", "announced", "accepted", "lost"};
 template <>
+inline constexpr Spellings<4> spellings<core::PauseCause>{"none", "lost_commits",
+                                                          "lost_in_other_shard", "lost_cluster"};
+template <>
 inline constexpr Spellings<3> spellings<core::Evidence>{"none", "earlier_use", "never_committed"};
 template <>
 inline constexpr Spellings<17> spellings<core::BranchPhase>{

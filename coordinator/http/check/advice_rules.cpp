@@ -21,7 +21,7 @@ void advise_on_names(const core::ParticipantsReply& registry, Report& report) {
                 "a service with another database can take this name while the service is down",
                 "concordat participant pin " + name.value());
         }
-        if (definition.paused) {
+        if (definition.paused && definition.pause_cause == core::PauseCause::none) {
             report.advise(Condition::paused, {name.value()},
                           "an operator has paused it, so it gets no new work",
                           "concordat participant resume " + name.value());

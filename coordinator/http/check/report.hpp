@@ -39,6 +39,7 @@ enum class Condition : std::uint8_t {
     no_outbox_facts,
     // One outcome.
     lost_commits,
+    lost_cluster,
     alarms,
     new_timeline,
     other_database,
@@ -137,11 +138,12 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<79> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<80> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
                                                                  "lost-commits",
+                                                                 "lost-cluster",
                                                                  "alarms",
                                                                  "new-timeline",
                                                                  "other-database",

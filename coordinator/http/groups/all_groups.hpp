@@ -13,6 +13,11 @@ namespace concordat::http::groups {
 
 // changes.cpp
 
+/// Shards have no credentials for each other, so a pause for lost commits spreads with the
+/// service's renewals. In an answer this field has the cause of the shard's pause. In a renewal it
+/// says that another shard has found a loss.
+inline constexpr const char* pause_header = "Concordat-Pause";
+
 /// Registrations, pauses and restore points.
 bool change_all(Api& api, const ExchangePtr& exchange);
 /// A hook has no credentials for a lookup, but only one group knows its token.

@@ -1,3 +1,4 @@
+#include "coordinator/core/transactions/views.hpp"
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/groups/homes.hpp"
@@ -54,6 +55,25 @@ void pool_secrets(std::vector<transport::Response>& answers) {
     }
 }
 
+/// Repeats a renewal with the news for the groups that lack it. If that fails, the next one does.
+void spread_pause(Api& api, const ExchangePtr& exchange,
+                  const std::vector<transport::Response>& answers) {
+    const auto has_found_loss = [](const transport::Response& answer) {
+        return answer.headers.find(pause_header) ==
+               concordat::name_of(core::PauseCause::lost_commits);
+    };
+    if (std::ranges::none_of(answers, has_found_loss)) {
+        return;
+    }
+    transport::Request news = exchange->request;
+    news.headers.set(pause_header, concordat::name_of(core::PauseCause::lost_in_other_group));
+    for (std::size_t group = 0; group < answers.size(); ++group) {
+        if (is_confirmed(answers[group]) && !answers[group].headers.contains(pause_header)) {
+            send(api, exchange, group, news, Delivery::here, [](const transport::Response&) {});
+        }
+    }
+}
+
 } // namespace
 
 bool passes_refusal_on(Api& api, const ExchangePtr& exchange,
@@ -86,6 +106,7 @@ bool change_all(Api& api, const ExchangePtr& exchange) {
     send_all(api, exchange, copies_of(*exchange),
              [self = api.shared_from_this(), exchange, harmless](auto answers) {
                  pool_secrets(answers);
+                 spread_pause(*self, exchange, answers);
                  if (!passes_refusal_on(*self, exchange, answers, harmless)) {
                      self->answer(*exchange,
                                   std::move(*std::ranges::find_if(answers, is_confirmed)));

@@ -1,6 +1,7 @@
 #include "coordinator/http/registry/registry_replies.hpp"
 
 #include "coordinator/core/transactions/saga/plan.hpp"
+#include "coordinator/core/transactions/views.hpp"
 #include "coordinator/http/plain/warnings.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
 #include "coordinator/http/reply_text.hpp"
@@ -93,6 +94,9 @@ void append_participant(std::string& out, const core::ParticipantName& name,
     }
     if (definition.paused) {
         writer.boolean("paused", true);
+    }
+    if (definition.pause_cause != core::PauseCause::none) {
+        writer.text("pause_cause", concordat::name_of(definition.pause_cause));
     }
     if (!definition.metadata_headers.empty()) {
         writer.key("metadata");

@@ -1,3 +1,4 @@
+#include "coordinator/core/transactions/views.hpp"
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/groups/all_groups.hpp"
@@ -38,12 +39,18 @@ transport::Response render_removed(const core::Acknowledged&) {
 
 transport::Response render_stored_participant(const Exchange& exchange, const core::Reply& reply) {
     if (const auto* stored = std::get_if<core::ParticipantsReply>(&reply)) {
-        if (stored->items.empty()) { // a renewal of a known name
-            return {.status = 204, .headers = {}, .body = {}};
+        transport::Response response{.status = 204, .headers = {}, .body = {}}; // for a renewal
+        core::PauseCause cause = stored->pause_cause;
+        if (!stored->items.empty()) {
+            const auto& [name, definition] = stored->items.front();
+            response = exchange.definition.secret.empty() ? render_participant(name, definition)
+                                                          : render_with_secret(name, definition);
+            cause = definition.pause_cause;
         }
-        const auto& [name, definition] = stored->items.front();
-        return exchange.definition.secret.empty() ? render_participant(name, definition)
-                                                  : render_with_secret(name, definition);
+        if (cause != core::PauseCause::none) {
+            response.headers.add(groups::pause_header, concordat::name_of(cause));
+        }
+        return response;
     }
     return std::holds_alternative<core::Acknowledged>(reply)
                ? render_participant(core::ParticipantName{exchange.parameter}, exchange.definition)
@@ -165,7 +172,8 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
                                      lacks("/max_concurrent_calls")},
                                     is_renewal,
                                     std::move(databases),
-                                    sets_pin});
+                                    sets_pin,
+                                    exchange->request.headers.contains(groups::pause_header)});
 }
 
 void handle_delete_participant(Api& api, const ExchangePtr& exchange) {

@@ -190,7 +190,7 @@ core::Command extract(wire::Command& command, Checked& check) {
         return core::ReadBarrier{};
     case wire::Command::kPutParticipant:
         return core::PutParticipant{core::ParticipantName{command.put_participant().name()},
-                                    get(command.put_participant().definition())};
+                                    get(command.put_participant().definition(), check)};
     case wire::Command::kRemoveParticipant:
         return core::RemoveParticipant{core::ParticipantName{command.remove_participant().name()}};
     case wire::Command::kOperatorAction:

@@ -157,7 +157,7 @@ public:
         case wire::Snapshot::kParticipantsFieldNumber:
             return parse(participant_, bytes, [this] {
                 content_.participants.emplace_back(core::ParticipantName{participant_.name()},
-                                                   get(participant_.definition()));
+                                                   get(participant_.definition(), check_));
             });
         case wire::Snapshot::kIdempotencyFieldNumber:
             return idempotency_.ParseFromString(bytes) &&

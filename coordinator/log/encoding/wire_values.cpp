@@ -16,6 +16,9 @@ static_assert(vocabulary::all<core::Protocol> == std::array{core::Protocol::two_
 static_assert(vocabulary::all<core::CallStage> ==
               std::array{core::CallStage::none, core::CallStage::announced,
                          core::CallStage::accepted, core::CallStage::lost});
+static_assert(vocabulary::all<core::PauseCause> ==
+              std::array{core::PauseCause::none, core::PauseCause::lost_commits,
+                         core::PauseCause::lost_in_other_group, core::PauseCause::lost_cluster});
 static_assert(vocabulary::all<core::Evidence> == std::array{core::Evidence::none,
                                                             core::Evidence::earlier_use,
                                                             core::Evidence::never_committed});
@@ -272,6 +275,8 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
     out.set_pinned(definition.pinned);
     out.set_announced(definition.announced);
     out.set_secret(definition.secret);
+    out.set_pause_cause(static_cast<std::uint32_t>(definition.pause_cause));
+    out.set_moved(definition.moved);
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
         item.set_key(key);
@@ -478,7 +483,7 @@ core::Decide extract(wire::Decide& decide, Checked& check) {
     return result;
 }
 
-core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
+core::ParticipantDefinition get(const wire::ParticipantDefinition& definition, Checked& check) {
     core::ParticipantDefinition result{definition.base_url(), definition.tls_name(),
                                        core::Duration{definition.call_timeout_ns()},
                                        definition.max_concurrent_calls()};
@@ -495,6 +500,8 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
     result.pinned = definition.pinned();
     result.announced = definition.announced();
     result.secret = definition.secret();
+    result.pause_cause = check.word<core::PauseCause>(definition.pause_cause());
+    result.moved = definition.moved();
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();
     }

@@ -68,7 +68,8 @@ void put(const core::GroupList& list, wire::GroupList& out);
 [[nodiscard]] core::RetentionLimits get(const wire::RetentionLimits& limits);
 [[nodiscard]] core::StepBegun get(const wire::StepBegun& begun, Checked& check);
 [[nodiscard]] core::StepEnded get(const wire::StepEnded& ended, Checked& check);
-[[nodiscard]] core::ParticipantDefinition get(const wire::ParticipantDefinition& definition);
+[[nodiscard]] core::ParticipantDefinition get(const wire::ParticipantDefinition& definition,
+                                              Checked& check);
 [[nodiscard]] core::OperatorAction get(const wire::OperatorAction& action);
 [[nodiscard]] core::Ballot get(const wire::Ballot& ballot);
 

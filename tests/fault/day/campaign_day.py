@@ -143,6 +143,8 @@ def live_through(folder, language, release, rounds):
                 day.play(chosen)
             teams.stop()
             day.judge_until_right("at the end", lambda: site.disagreements(teams.requests))
+            for pause in site.pauses_by_leaders():
+                day.find("at the end", pause)
         finally:
             PICTURE.parent.mkdir(parents=True, exist_ok=True)
             PICTURE.write_text(picture(day.steady_requests(), day.occurrences), encoding="utf-8")

@@ -100,6 +100,14 @@ class SharedInstallation(ReferenceInstallation):
         if sorted(order for (order,) in self.sql("inventory", "SELECT order_id FROM shipment")) != orders:
             yield "the shipments differ from the orders"
 
+    def pauses_by_leaders(self):
+        """No routine event loses a commit."""
+        for service in SERVICES:
+            trail = self.wait(
+                lambda name=service: self.api("GET", f"/v1/audit?object={name}").member("actions"), "audit"
+            )
+            yield from (f"a leader has paused {service}: {one['reason']}" for one in trail if one["who"] == "leader")
+
     def usage(self):
         """Returns the memory in MiB and the open files of each machine, and the sessions of each database role."""
         old_branches = self.sql("order", "SELECT gid FROM pg_prepared_xacts WHERE prepared < now() - interval '5 s'")

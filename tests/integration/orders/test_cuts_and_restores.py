@@ -488,13 +488,14 @@ def test_the_leader_notices_lost_commits_and_lists_exactly_those(bank, shell):
     commit(bank, "2pc")
     wait_until(lambda: metric(node, "concordat_lost_commits"), "the leader notices", explain=bank.log_tails)
     bank.wait_until_settled()
+    wait_until(lambda: "lost_commits" in shell("concordat participant list").stdout, "the leader pauses it")
     shell(block(RESTORE, "participant pause"))
     listed = shell(block(RESTORE, "recheck inventory\n"), status=1)
     assert sorted(line.split()[0] for line in listed.stdout.splitlines()[1:]) == sorted(lost.values())
     assert re.search(r"all commits since \d{4}-", listed.stderr)
     assert shell("concordat participant recheck inventory --show", status=1).stdout == listed.stdout
     health = shell("concordat participant list --health").stdout
-    assert re.search(r"^inventory .* yes +4 +\w{16} \(pinned\)( +\d+ms)?$", health, re.MULTILINE)
+    assert re.search(r"^inventory .* lost_commits +4 +\w{16} \(pinned\)( +\d+ms)?$", health, re.MULTILINE)
 
     expected = bank.servers["orders"].execute("postgres", block(RESTORE, "jsonb_array_elements"))
     present = server.execute("postgres", "SELECT xid, branch::text FROM concordat_outcome WHERE outcome = 'committed'")

@@ -8,6 +8,7 @@ CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
 HOLD = "coordinator/core/transactions/cuts/cuts.cpp"
 LIFE = "coordinator/core/transactions/lifecycle.cpp"
 PROBES = "coordinator/core/transactions/rechecks/probes.cpp"
+RECHECKS = "coordinator/core/transactions/rechecks/rechecks.cpp"
 
 HALF_TRANSACTION = "a cut has half a transaction"
 HALF_SAGA = "a cut has half a saga"
@@ -114,5 +115,21 @@ CUTS: list[Mutant] = [
         "cuts",
         ("a commit is reported as lost",),
         (expression(PROBES, "std::holds_alternative<CallResult::Refused>(result.answer)", "true"),),
+    ),
+    Mutant(
+        "loss_pauses_nobody",
+        "P14",
+        "a spot check lists a lost commit, and the participant goes on getting work",
+        "cuts",
+        ("a copy of a database gets work", "I5: no end of the pause"),
+        (statement(RECHECKS, "registry_.pause(sent.participant, PauseCause::lost_commits);", ""),),
+    ),
+    Mutant(
+        "silent_address_trusted",
+        "P14",
+        "a new address gets work after three questions without an answer",
+        "cuts",
+        ("a copy of a database gets work",),
+        (expression(RECHECKS, "work.recheck != 0 || has_moved(sent.participant)", "work.recheck != 0"),),
     ),
 ]

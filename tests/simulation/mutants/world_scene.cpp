@@ -41,7 +41,8 @@ void run_plain(std::uint64_t seed) {
 }
 
 void run_cuts(std::uint64_t seed) {
-    for (const auto course : {simulation::Course::cuts, simulation::Course::cuts_restored}) {
+    for (const auto course : {simulation::Course::cuts, simulation::Course::cuts_restored,
+                              simulation::Course::copied_database}) {
         static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
     }
 }

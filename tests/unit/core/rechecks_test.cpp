@@ -10,7 +10,7 @@ namespace {
 
 class Rechecking : public OneNode {
 protected:
-    Rechecking() : OneNode(options()) {}
+    explicit Rechecking(const CoordinatorOptions& chosen = options()) : OneNode(chosen) {}
     static CoordinatorOptions options() {
         CoordinatorOptions options = defaults();
         options.recheck_after = 1s;
@@ -66,6 +66,19 @@ protected:
         turn();
         serve();
     }
+    void move_to(const std::string& url) {
+        ask(PutParticipantRequest{ParticipantName{"a"}, {url, "", 10s, 8}, "test"});
+    }
+    void set_pause(bool paused) { ask(PauseRequest{ParticipantName{"a"}, paused, "test", ""}); }
+    void elect() {
+        calls.clear();
+        core.became_leader();
+        turn();
+    }
+    [[nodiscard]] PauseCause cause(const char* name = "a") const {
+        return core.state().find_participant(ParticipantName{name})->pause_cause;
+    }
+    [[nodiscard]] bool was_run(const std::string& xid) const { return outcomes.contains({xid, 0}); }
 
     std::map<std::pair<std::string, std::uint16_t>, Outcome> outcomes; ///< the database of "a"
     int probes = 0;
@@ -93,8 +106,10 @@ TEST_F(Rechecking, lists_exactly_the_lost_commits_after_a_pause) {
     EXPECT_EQ(core.figures().heuristic_alarms, 9U);
 
     recheck(RecheckRequest::Action::clear);
+    set_pause(false);
     pass(1s);
     commit("newer");
+    EXPECT_TRUE(was_run("newer"));
     EXPECT_EQ(recheck().lost_count, 0U);
 }
 
@@ -116,6 +131,149 @@ TEST_F(Rechecking, is_started_by_a_new_leader) {
     turn();
     commit("new");
     EXPECT_EQ(recheck().lost_count, 1U);
+}
+
+TEST_F(Rechecking, pauses_for_the_loss_that_a_spot_check_finds) {
+    commit("lost");
+    outcomes.clear();
+    pass(1s);
+    commit("first");
+    EXPECT_EQ(cause(), PauseCause::lost_commits);
+    commit("waits");
+    EXPECT_FALSE(was_run("waits"));
+    begin();
+    turn();
+    const std::string refusal = std::get<Rejected>(replies.back().second).detail;
+    EXPECT_TRUE(refusal.contains("lost commits") && refusal.contains("participant resume a"));
+    set_pause(false);
+    serve();
+    EXPECT_TRUE(was_run("waits"));
+}
+
+TEST_F(Rechecking, undoes_no_resume_for_a_loss_that_is_listed_or_cleared) {
+    commit("lost");
+    outcomes.clear();
+    pass(1s);
+    commit("first");
+    set_pause(false);
+    for (const char* xid : {"listed", "cleared"}) {
+        pass(1s);
+        elect();
+        commit(xid);
+        EXPECT_EQ(cause(), PauseCause::none) << xid;
+        recheck(RecheckRequest::Action::clear);
+    }
+}
+
+TEST_F(Rechecking, pauses_nobody_for_an_operator) {
+    commit("lost");
+    outcomes.clear();
+    recheck(RecheckRequest::Action::start);
+    serve();
+    EXPECT_EQ(recheck().lost_count, 1U);
+    EXPECT_EQ(cause(), PauseCause::none);
+}
+
+TEST_F(Rechecking, lets_work_reach_a_new_address_as_soon_as_that_has_shown_its_commits) {
+    commit("kept");
+    move_to("http://replica");
+    commit("next");
+    EXPECT_EQ(probes, 1);
+    EXPECT_TRUE(was_run("next"));
+    EXPECT_EQ(cause(), PauseCause::none);
+}
+
+TEST_F(Rechecking, keeps_work_from_a_copy_through_silence_and_elections) {
+    commit("lost");
+    outcomes.clear();
+    move_to("http://copy");
+    begin(1);
+    for (int second = 0; second < 8; ++second) {
+        second == 5 ? elect() : turn();
+        for (; !calls.empty(); calls.pop_front()) {
+            ASSERT_EQ(calls.front().key.operation, Operation::learn);
+            core.call_result({calls.front().key, CallResult::Unknown{"timeout"}});
+        }
+        now += 1s;
+        core.advance(now, {});
+    }
+    pass(1s);
+    pass(1s);
+    EXPECT_EQ(cause(), PauseCause::lost_commits);
+    EXPECT_TRUE(outcomes.empty());
+}
+
+TEST_F(Rechecking, asks_a_new_address_for_a_commit_whose_record_is_forgotten) {
+    commit("lost");
+    for (int other = 0; other < 30; ++other) {
+        BeginRequest request;
+        request.branches.push_back({ParticipantName{"b"}, nullptr, std::nullopt});
+        ask(std::move(request));
+        serve();
+    }
+    ASSERT_EQ(core.state().find(Xid{"lost"}), nullptr);
+    outcomes.clear();
+    move_to("http://copy");
+    serve();
+    EXPECT_EQ(cause(), PauseCause::lost_commits);
+}
+
+TEST_F(Rechecking, checks_a_planned_move_too_unless_an_operator_insists) {
+    commit("kept");
+    set_pause(true);
+    move_to("http://silent");
+    for (const bool is_held : {true, false}) {
+        set_pause(false);
+        EXPECT_EQ(core.state().find_participant(ParticipantName{"a"})->moved, is_held);
+    }
+}
+
+TEST_F(Rechecking, follows_the_pause_of_another_group_but_not_just_after_a_resume) {
+    PutParticipantRequest news{ParticipantName{"a"}, {"http://p", ""}, "a"};
+    news.is_renewal = news.is_lost_in_other_group = true;
+    for (const PauseCause expected : {PauseCause::lost_in_other_group, PauseCause::none}) {
+        ask(news);
+        EXPECT_EQ(cause(), expected);
+        set_pause(false);
+    }
+    pass(10s);
+    ask(news);
+    EXPECT_EQ(cause(), PauseCause::lost_in_other_group);
+}
+
+TEST_F(Rechecking, pauses_a_service_that_renews_an_unknown_name) {
+    const auto cause_after = [this](const char* name, bool is_renewal, bool by_operator) {
+        PutParticipantRequest request{ParticipantName{name}, {"http://p", ""}, name};
+        request.is_renewal = is_renewal;
+        request.by_operator = by_operator;
+        ask(std::move(request));
+        return cause(name);
+    };
+    EXPECT_EQ(cause_after("running", true, false), PauseCause::lost_cluster);
+    EXPECT_EQ(cause_after("running", false, false), PauseCause::lost_cluster) << "it restarts";
+    EXPECT_EQ(cause_after("starting", false, false), PauseCause::none);
+    EXPECT_EQ(cause_after("without-tokens", true, true), PauseCause::none);
+}
+
+class RecheckingInDevelopment : public Rechecking {
+protected:
+    RecheckingInDevelopment() : Rechecking(with_dev()) {}
+    static CoordinatorOptions with_dev() {
+        CoordinatorOptions chosen = options();
+        chosen.is_dev = true;
+        return chosen;
+    }
+};
+
+TEST_F(RecheckingInDevelopment, neither_holds_nor_pauses) {
+    commit("lost");
+    outcomes.clear();
+    pass(1s);
+    move_to("http://other");
+    EXPECT_TRUE(calls.empty());
+    commit("new");
+    EXPECT_EQ(recheck().lost_count, 1U);
+    EXPECT_EQ(cause(), PauseCause::none);
 }
 
 TEST_F(Rechecking, finds_the_run_in_which_a_step_was_done) {

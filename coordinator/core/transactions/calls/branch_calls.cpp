@@ -3,6 +3,7 @@
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/histories/uses.hpp"
+#include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
@@ -81,6 +82,17 @@ bool may_leave_prepared(const CallResult& result) {
 
 constexpr std::string_view paused_error = "an operator has paused the participant";
 
+std::string why_held(const ParticipantName& name, const ParticipantDefinition& definition) {
+    if (definition.pause_cause != PauseCause::none) {
+        return why_paused(name, definition.pause_cause);
+    }
+    return !definition.moved
+               ? std::string()
+               : "its new address has not shown its last commits yet. To go on without that check, "
+                 "run `concordat participant resume " +
+                     name.value() + "`";
+}
+
 /// K1: a step or an undo waits for the end of a cut, and likewise of a pause.
 bool must_park(const VolatileBranch& branch) {
     return (branch.lane->is_cut || branch.lane->is_paused) && branch.transaction->saga &&
@@ -130,7 +142,25 @@ void BranchCalls::configure(const ParticipantName& participant,
     room_.set_places(changed.room, changed.max_concurrent_calls);
     changed.is_paused = definition.paused;
     changed.is_awaited = definition.awaited;
+    std::string why = why_held(participant, definition);
+    if (!changed.why_held.empty() && why != changed.why_held) {
+        end_hold(changed);
+    }
+    changed.why_held = std::move(why);
     release_steps(changed);
+}
+
+void BranchCalls::end_hold(const CallLane& lane) {
+    for (VolatileTransaction* each = live_.oldest(); each != nullptr; each = each->younger) {
+        for (VolatileBranch& branch : each->branches) {
+            if (branch.lane == &lane && branch.last_error == lane.why_held) {
+                branch.last_error.clear();
+                if (branch.retry != 0) {
+                    again_now(branch);
+                }
+            }
+        }
+    }
 }
 
 void BranchCalls::release_steps(CallLane& lane) {
@@ -240,14 +270,17 @@ std::vector<ParticipantCall> BranchCalls::take() {
         } else if (must_park(branch)) {
             scheduler_.park(branch);
             if (branch.lane->is_paused && branch.last_error.empty()) {
-                branch.last_error = paused_error;
+                branch.last_error =
+                    branch.lane->why_held.empty() ? paused_error : branch.lane->why_held;
             }
             if (branch.lane->is_paused) { // earlier undos wait for this one only for a while
                 branch.transaction->driver->woken(*branch.transaction);
             }
+        } else if (!branch.lane->why_held.empty() && begins_work(branch.operation)) {
+            branch.last_error = branch.lane->why_held;
+            put_off(branch, {});
         } else if (const VolatileBranch* paused = paused_step_beside(branch)) {
-            put_off(branch, "an operator has paused participant '" +
-                                paused->spec.participant.value() + "'");
+            put_off(branch, "participant '" + paused->spec.participant.value() + "' is paused");
         } else if (brings_result && !live_.may_get_result(*branch.transaction)) {
             put_off(branch, "the results of other sagas fill transactions.max_pending_size");
         } else {

@@ -66,6 +66,7 @@ public:
     void configure(const ParticipantName& participant, const ParticipantDefinition& definition);
     /// Queues the parked steps again, unless the lane is still cut or paused.
     void release_steps(CallLane& lane);
+    void note_health(CallLane& lane, const CallResult& result);
     void return_slot(CallLane& lane) noexcept { scheduler_.return_slot(lane); }
     [[nodiscard]] const Metadata& metadata_of(const VolatileTransaction& transaction) const;
     /// See CallLane.
@@ -100,8 +101,8 @@ private:
     void note_answer(VolatileBranch& branch, const CallResult& result);
     void note_rows(VolatileBranch& branch, const CallResult& result);
     void note_latency(VolatileBranch& branch, const CallResult& result) const;
-    void note_health(CallLane& lane, const CallResult& result);
     void call_those_who_wait(const CallLane& lane);
+    void end_hold(const CallLane& lane);
 
     CallScheduler scheduler_;
     Flows flows_;

@@ -68,6 +68,8 @@ struct CallLane : LinkedList<CallLane>::Link {
     bool is_awaited = false;               ///< see ParticipantDefinition
     std::uint32_t throttled_in_flight = 0; ///< part of `in_flight`
     std::size_t queued = 0;                ///< in all queues
+    /// Not empty: no work leaves, not even that of running transactions.
+    std::string why_held;
     ParticipantHealth health;
     RecentWork recent_work;
     /// Nothing came back from the last calls; when it was so before, and calls were made again.

@@ -37,7 +37,7 @@ struct Probe {
     /// Rises with the age of finished transactions. 0: the answer says nothing about older ones.
     std::size_t depth = 0;
     Operation operation = Operation::learn;
-    int failures = 0; ///< a spot check gives up, and a recheck does not
+    int failures = 0; ///< a spot check gives up, unless the address is new
 
     [[nodiscard]] BranchNumber asked() const noexcept {
         return asks_for_step && step ? *step : commit.branch;

@@ -272,9 +272,10 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
     }
     if (!refusal && registry_.latest(step.participant)->paused &&
         (transaction.saga->plan.on_hold() & ~progress_of(transaction).closed) != 0) {
-        refusal = rejected(RejectCode::participant_paused,
-                           "an operator has paused participant '" + step.participant.value() +
-                               "', and the saga's steps on hold would keep their locks");
+        refusal =
+            rejected(RejectCode::participant_paused,
+                     why_paused(step.participant, registry_.latest(step.participant)->pause_cause) +
+                         ". The saga's steps on hold would keep their locks");
     }
     if (!refusal) {
         refusal = budget_.check(weight::of(step), transaction.flow->bytes);
