@@ -36,6 +36,19 @@ def test_an_ordinary_transaction_publishes(url, database):
     assert (key, kind, json.loads(payload)) == (b"A-1", "order.placed", ORDER)
 
 
+def test_a_key_needs_a_stable_text(url, database):
+    engine = engine_of(url, poolclass=sa.NullPool)
+    events = Events(SQLAlchemyStore(engine))
+    with Session(engine) as session, session.begin():
+        for key in (object(), ("A", object()), uuid.uuid4, Decimal(1).sqrt, {"a", "b"}, iter("a")):
+            with pytest.raises(ValueError, match="the key of an event has no stable text"):
+                events.publish(session, "orders", ORDER, key=key)
+        for key in (17, ("A", 1), Colour.RED, "<job at 0x1f>"):
+            events.publish(session, "orders", ORDER, key=key)
+    keys = {key for (key,) in database.execute("SELECT key FROM concordat_outbox")}
+    assert keys == {b"17", b"('A', 1)", b"Colour.RED", b"<job at 0x1f>"}
+
+
 def test_a_function_publishes_with_its_commit(url, database):
     service = Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)))
 

@@ -387,6 +387,15 @@ def test_a_consumer_can_choose_its_ids(shop, caplog):
     assert caplog.text.count("id_of") == 1
 
 
+@on_both_servers
+def test_an_address_is_no_id(shop):
+    """Python reuses addresses, so different records would count as duplicates."""
+    (cursor, _), handler = start_cursor(shop, lambda message: message.value), mock.Mock()
+    with pytest.raises(ValueError, match="the result of id_of has no stable text"):
+        shop.wait(cursor.take(message_at(cursor.offset, value=b"a"), handler))
+    handler.assert_not_called()
+
+
 @pytest.mark.parametrize("shop", ["django-unpooled", "django-unpooled-mariadb"], indirect=True)
 def test_once_lets_old_ids_expire_outside_the_callers_transaction(shop, request):
     shop.sql("INSERT INTO concordat_inbox_retention (id, days) VALUES (1, 8)")

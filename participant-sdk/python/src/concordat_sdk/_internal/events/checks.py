@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
+import re
 from typing import Any
 
 from concordat_sdk._internal.mysql import events as mysql
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.store import Adapter
 
+BYTES = (bytes, bytearray, memoryview)
+ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+>")
 MAX_WARNINGS = 10_000
 warned: set[object] = set()
 
@@ -20,6 +24,14 @@ def warn_once(text: str) -> None:
             warned.clear()
         warned.add(text)
         logging.getLogger("concordat").warning("%s", text)
+
+
+def require_stable_text(value: object, what: str) -> None:
+    """Raises ValueError if the text of a key or an id depends on an address or on the order of a set."""
+    if isinstance(value, (str, *BYTES)):
+        return
+    if isinstance(value, (set, frozenset)) or inspect.isroutine(value) or ADDRESS.search(str(value)):
+        raise ValueError(f"{what} has no stable text, because it is of type {type(value).__name__}: use str or bytes")
 
 
 async def has_transaction(store: Adapter, tx: Any) -> bool:

@@ -11,14 +11,13 @@ from typing import Any
 from concordat_sdk._internal import codec, tracing
 from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.doubts import Doubts
-from concordat_sdk._internal.events.checks import has_transaction
+from concordat_sdk._internal.events.checks import BYTES, has_transaction, require_stable_text
 from concordat_sdk._internal.mysql.events import TOPIC
 from concordat_sdk.payloads import Payload
 from concordat_sdk.store import Adapter
 
 MAX_PAYLOAD = 900_000
 RESERVED = ("id", "ce_id", "outbox-created-at")
-BYTES = (bytes, bytearray, memoryview)
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 AUTOCOMMIT = "publish() got a connection in autocommit mode, so the event would commit alone: begin a transaction"
 INSERT = """INSERT INTO {}concordat_outbox (event_id, topic, payload, key, type, headers)
@@ -43,6 +42,7 @@ class Event:
         if not isinstance(payload, Payload):
             payload = Payload.bytes(payload) if isinstance(payload, BYTES) else Payload.text(codec.encode(payload))
         if key is not None and not isinstance(key, BYTES):
+            require_stable_text(key, "the key of an event")
             key = str(key).encode()
         given = dict(headers or {})
         sent = given if "traceparent" in given else tracing.trace_headers(call) | given

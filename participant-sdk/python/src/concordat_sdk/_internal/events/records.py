@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from concordat_sdk._internal.events.checks import require_stable_text
 from concordat_sdk._internal.mysql.events import TOPIC
 from concordat_sdk.store import Value
 
@@ -27,6 +28,7 @@ class Record:
         pairs = list(given.items() if hasattr(given, "items") else given)
         self._first, self._last = dict(reversed(pairs)), dict(pairs)
         if chosen_id is not None:
+            require_stable_text(chosen_id, "the result of id_of")
             self._last |= {"id": _bytes(chosen_id), "ce_id": None}
         self.headers = {name: _text(value) for name, value in self._last.items() if value is not None}
         self._identity = ("id" if self.headers.get("id") else "ce_id", "ce_source")
