@@ -37,7 +37,7 @@ const { TryLater, Unavailable, describe } = require("./shared/errors.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./shared/failures.cjs");
 const { validate } = require("./shared/json.cjs");
 const { prometheusText } = require("./shared/metrics.cjs");
-const { checkSwitches, warnOfMisspellings } = require("./shared/options.cjs");
+const { checkSpelling, checkSwitches } = require("./shared/options.cjs");
 const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
@@ -99,7 +99,7 @@ class Participants {
   /** @param {Store<Tx>} store @param {ParticipantOptions} [options] */
   constructor(store, options = {}) {
     checkSwitches(options);
-    warnOfMisspellings("service", options, options.log);
+    checkSpelling("service", options, options.log);
     const available = (store.connections ?? Infinity) - SPARE_CONNECTIONS;
     this.#options = { ...options, coordinators: [...(options.coordinators ?? [])] };
     this.#groups = options.groups?.length ? new GroupList(options.groups) : undefined;
@@ -146,7 +146,7 @@ class Participants {
 
   /** @param {string} name @param {Reservation<Tx, any>} reservation */
   reservation(name, reservation) {
-    warnOfMisspellings("reservation", reservation, this.#options.log);
+    checkSpelling("reservation", reservation, this.#options.log);
     if ([reservation.reserve, reservation.confirm, reservation.release].some((one) => typeof one !== "function"))
       throw new TypeError("a reservation needs the functions reserve, confirm and release");
     const { functions } = this.#protocol;

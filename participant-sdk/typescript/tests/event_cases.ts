@@ -258,6 +258,10 @@ export const testEvents = (
       assert.deepEqual(await applied(), ["a", 2, 1]);
       assert.deepEqual(await applied(({ value }) => value), ["abc", 0, 0]);
       assert.deepEqual(await applied(() => ""), ["aabc", 0, 0]);
+      await assert.rejects(
+        applied(({ value }) => ["order", String(value)]),
+        /idOf.* an array/,
+      );
       const { cursor, metric } = await startCursor({ idOf: () => assert.fail("no id") });
       await assert.rejects(cursor.take(consumed(0, "a"), nothing), /no id/);
       await cursor.take(consumed(0, "a"), nothing);

@@ -1,5 +1,6 @@
 // Mistakes in options and keys that no compiler finds in JavaScript, or in a configuration file.
 import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
@@ -9,6 +10,8 @@ import { PgStore } from "concordat-sdk/pg";
 import { startDevNode } from "concordat-sdk/testing";
 import { nobody, pool, recorder } from "./database.js";
 
+// The Kafka client needs a newer Node.js than these tests.
+const { checkSpelling } = createRequire(import.meta.resolve("concordat-sdk/pg"))("../shared/options.cjs");
 const store = new PgStore(pool);
 const pairsIn = (lines: string[]) => lines.map((line) => line.match(/(?<=`)\w+(?=`)/g)?.join(" "));
 
@@ -32,10 +35,30 @@ test("a misspelled option of a client, a lock or a transaction gets one warning"
   for (let round = 0; round < 2; round += 1) {
     new Client(coordinators, { tokenfile: "" } as any).joining("shop").endpoint(() => {}, { independant: true } as any);
     await new Locks(coordinators, { owner: "shop", TTL: 5000 } as any).close();
-    await withTransaction(store, () => {}, { isolationLevel: "serializable" } as any);
+    await withTransaction(store, () => {}, { isolationLevel: "read committed" } as any);
   }
   const expected = ["tokenfile tokenFile", "independant independent", "TTL ttl", "isolationLevel isolation"];
   assert.deepEqual(pairsIn(log.lines), expected);
+});
+
+test("a misspelled option is refused if its value asks for a protection", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const joining = new Client([await nobody()]).joining("shop");
+  const [work, service] = [() => assert.fail("the work has run"), new Participants(store)];
+  const record = { topic: "order", partition: 0, offset: 0, timestamp: Date.now() };
+  const steps = { reserve: work, confirm: work, release: work };
+  const slips: [string, () => unknown][] = [
+    ["isolation", () => withTransaction(store, work, { isolationLevel: "Serializable" } as any)],
+    ["isolation", () => joining.transaction(work, { isolation_level: "REPEATABLE READ" } as any)],
+    ["required", () => joining.endpoint(work, { require: true } as any)],
+    ["releaseWhenBegun", () => service.reservation("seats", { ...steps, releaseWhenBegin: true } as any)],
+    ["keepDays", () => once(store, "slips", record, work, { keep_days: 30 } as any)],
+    ["logAppendTime", () => once(store, "slips", record, work, { LogAppendTime: true } as any)],
+    ["idOf", () => checkSpelling("consumer", { groupId: "slips", id_of: work })],
+  ];
+  for (const [meant, slip] of slips) await assert.rejects(async () => slip(), RegExp(`rename it to \`${meant}\``));
+  for (const own of [{ requires: ["admin"] }, { isolationMode: "tenant" }, { require: true, required: false }])
+    joining.endpoint(work, own as any);
 });
 
 test("the switches are accepted as true, and refused as false", async (t) => {
@@ -65,17 +88,22 @@ test("the switches are accepted as true, and refused as false", async (t) => {
   assert.deepEqual(log.lines, []);
 });
 
-test("an event's key that has no text of its own gets a warning", async () => {
-  const [log, counts] = [recorder(), [] as number[]];
+test("an event is refused if a value would not arrive", async () => {
+  const [order, bytes, unawaited] = [{ order: 17 }, Buffer.from("a"), Promise.resolve("a")];
   const publishAll = withTransaction(store, async (tx) => {
-    for (const key of ["a", 17, Buffer.from("a"), { order: 17 }] as any[]) {
-      await publish(store, tx, "orders", {}, { key, log });
-      counts.push(log.lines.length);
-    }
+    const send = (options: object, payload: unknown = {}) => publish(store, tx, "orders", payload, options);
+    for (const key of ["a", 17, bytes, ["a", 17], new URL("urn:a"), { toString: () => "a" }]) await send({ key });
+    await send({ headers: { tenant: "a", attempt: 2, absent: undefined } });
+    for (const key of [order, `${order}`, [order], unawaited, new Map(), () => "a"])
+      await assert.rejects(send({ key }), /the key of an event/);
+    await assert.rejects(send({ type: order }), /the type of an event/);
+    for (const headers of [new Map([["a", "b"]]), new Headers({ a: "b" }), [["a", "b"]]])
+      await assert.rejects(send({ headers }), /Object.fromEntries/);
+    for (const tenant of [bytes, unawaited]) await assert.rejects(send({ headers: { tenant } }), /header tenant/);
+    await assert.rejects(send({}, unawaited), /await it/);
     throw new Error("rolled back");
   });
-  await assert.rejects(publishAll, /rolled back/);
-  assert.deepEqual(counts, [0, 0, 0, 1]);
+  await assert.rejects(publishAll, /^Error: rolled back/);
 });
 
 test("a job whose key cannot be recorded does not run", async () => {

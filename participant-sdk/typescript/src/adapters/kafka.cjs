@@ -3,7 +3,7 @@ const { inboxOf } = require("../events/inbox.cjs");
 const { RecentIds } = require("../events/recent_ids.cjs");
 const { outsideTransaction } = require("../shared/context.cjs");
 const { metricsOf, prometheusText } = require("../shared/metrics.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling } = require("../shared/options.cjs");
 const { deferred, ignore, repeat, settlesWithin } = require("../shared/waiting.cjs");
 const { KafkaClient, describeKafkaError } = require("./kafka_client.cjs");
 const { Partition, SHORTEST_PAUSE } = require("./kafka_partition.cjs");
@@ -33,7 +33,7 @@ class Consumer {
   constructor(store, options) {
     const { name = options.groupId, maxAttempts = Infinity, log = console, ...others } = options;
     const { idOf, fromBeginning = true, keepDays = 8, partitionsConsumedConcurrently = 1, ...settings } = others;
-    warnOfMisspellings("consumer", options, log);
+    checkSpelling("consumer", options, log);
     if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
     if (!(partitionsConsumedConcurrently >= 1))
       throw new TypeError("partitionsConsumedConcurrently must be at least 1");

@@ -7,7 +7,7 @@ const { Rejection } = require("../joining/part.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
 const { checkIsolation } = require("../shared/lending/statement.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling } = require("../shared/options.cjs");
 const { deferred } = require("../shared/waiting.cjs");
 
 /** @import { CallHandler, NestInterceptor } from "@nestjs/common" */
@@ -34,7 +34,7 @@ function wrapMethod(descriptor, around) {
 
 /** @type {typeof import("./nestjs.cjs").Joins} */
 function Joins(options = {}) {
-  warnOfMisspellings("endpoint", options);
+  checkSpelling("endpoint", options);
   checkIsolation(options.isolation);
   return (target, key, descriptor) => {
     // An interceptor of the application may turn an error into a value, or answer before the method has ended.

@@ -5,7 +5,7 @@ const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
-const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling, checkSwitches } = require("../shared/options.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, markedBy } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
@@ -44,7 +44,7 @@ class Client {
   /** @param {Iterable<string>} coordinators @param {ClientOptions} [options] */
   constructor(coordinators, { json = DEFAULT_JSON, reserveRetryXids = false, ...options } = {}) {
     checkSwitches(options);
-    warnOfMisspellings("client", options);
+    checkSpelling("client", options);
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
@@ -74,7 +74,7 @@ class Client {
   async saga(xid, work, options = {}) {
     checkXid(xid);
     this.#checkNew(xid);
-    warnOfMisspellings("transaction", options);
+    checkSpelling("transaction", options);
     const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
     return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
   }

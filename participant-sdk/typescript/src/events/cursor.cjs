@@ -184,7 +184,10 @@ class Cursor {
     const record = { ...message, headers: [message.headerEntries] };
     const options = { ...settings, logAppendTime: message.isAppendTime };
     try {
-      const id = settings.idOf && Buffer.from(settings.idOf(message) ?? "");
+      const chosen = settings.idOf?.(message) ?? "";
+      // Buffer.from() would turn each element into one byte, and so give different records the same id.
+      if (Array.isArray(chosen)) throw new TypeError("idOf() has returned an array: join it into a string");
+      const id = settings.idOf && Buffer.from(chosen);
       return { delivery: new Delivery(name, record, options, id) };
     } catch (error) {
       return {

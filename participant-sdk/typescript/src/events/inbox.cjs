@@ -6,7 +6,7 @@ const { Doubts } = require("../shared/doubts.cjs");
 const { Unavailable } = require("../shared/errors.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
-const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling, checkSwitches } = require("../shared/options.cjs");
 const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_floor.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { LONGEST_STATEMENT } = require("../shared/stores/silence.cjs");
@@ -250,7 +250,7 @@ function inboxOf(store) {
 /** @type {typeof import("../index.cjs").once} */
 async function once(store, consumer, record, effect, options = {}) {
   checkSwitches(options);
-  warnOfMisspellings("once", options, options.log);
+  checkSpelling("once", options, options.log);
   const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
   const result = await inbox.counted(consumer, inbox.once(delivery, effect, options));
   if (inbox.mayTrim) await inbox.upkeep.trim(options.log ?? console);

@@ -4,9 +4,8 @@ const { randomUUID } = require("../shared/builtins.cjs");
 const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
-const { checkSwitches, warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling, checkSwitches } = require("../shared/options.cjs");
 const { traceHeaders } = require("../shared/tracing.cjs");
-const { warnOnce } = require("../shared/warnings.cjs");
 const { askForAutocommit, knownAutocommit } = require("./autocommit.cjs");
 const { Payload, asBytes, toBytes } = require("./payload.cjs");
 const { TOPIC } = require("./records.cjs");
@@ -17,10 +16,29 @@ const MAX_PAYLOAD = 900_000;
 const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
-const OBJECT_KEY = 'publish() turns each object into the same key, "[object Object]": pass a string or bytes';
 const BARE_BYTES = "publish() would turn bare bytes into JSON: use Payload.bytes(), or Payload.json() for that JSON";
 
 const sizeOf = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
+
+const isPromise = (/** @type {any} */ value) => typeof value?.then === "function";
+
+/** Tells whether the text of a value says nothing about its content. @param {unknown} value */
+function lacksText(value) {
+  if (typeof value === "object") return !asBytes(value) && /\[object \w+\]/.test(String(value));
+  return typeof value === "function" || value === "[object Object]";
+}
+
+/** Refuses values whose content would be lost as text or JSON. @param {unknown} payload @param {EventOptions} options */
+function checkValues(payload, { key, type, headers = {} }) {
+  if (asBytes(payload)) throw new TypeError(BARE_BYTES);
+  if (isPromise(payload)) throw new TypeError("the payload of an event is a promise: await it");
+  for (const [name, value] of Object.entries({ key, type }))
+    if (lacksText(value)) throw new TypeError(`the ${name} of an event has no text of its own: pass a string`);
+  if (Symbol.iterator in headers)
+    throw new TypeError("the headers of an event must be a plain object: use Object.fromEntries()");
+  for (const [name, value] of Object.entries(headers))
+    if (asBytes(value) || isPromise(value)) throw new TypeError(`the header ${name} of an event must be a string`);
+}
 
 /** The constructor throws if the event cannot arrive as it is. */
 class OutboxEvent {
@@ -33,11 +51,11 @@ class OutboxEvent {
     const { id, key = null, headers = {}, json = DEFAULT_JSON, log = console } = options;
     this.#store = store;
     checkSwitches(options);
-    warnOfMisspellings("event", options, log);
+    checkSpelling("event", options, log);
     const { store: ofWork, work } = currentContext() ?? {};
     const doubts = ofWork === store ? (currentPart()?.doubts ?? work?.doubts) : undefined;
     this.#doubts = doubts ?? new Doubts(store, options, "publish()");
-    if (asBytes(payload)) throw new TypeError(BARE_BYTES);
+    checkValues(payload, options);
     const name = RESERVED.find((one) => Object.hasOwn(headers, one));
     if (name) throw new TypeError(`the relay drops the reserved header ${name}: rename it, or use the option \`id\``);
     const bare = () => (typeof payload === "string" ? payload : (json.stringify(payload) ?? "null"));
@@ -45,7 +63,6 @@ class OutboxEvent {
     const all = "traceparent" in headers ? headers : { ...traceHeaders(), ...headers };
     const count = Object.keys(all).length;
     this.#row = { id, topic, value, key, type: options.type ?? "", headers: count > 0 ? JSON.stringify(all) : null };
-    if (key?.toString() === "[object Object]") warnOnce(store, log, OBJECT_KEY);
     const limit = options.maxPayloadBytes ?? MAX_PAYLOAD;
     if (Buffer.byteLength(value ?? "") > limit)
       throw new RangeError(

@@ -12,7 +12,7 @@ const { checkCommitted } = require("../shared/coordinators/interactive.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { checkIsolation } = require("../shared/lending/statement.cjs");
 const { beforeResponse } = require("../shared/lending/watch.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling } = require("../shared/options.cjs");
 const { Aborted, NotBegun, XID, marked } = require("../shared/outcomes.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
@@ -130,7 +130,7 @@ class Joining {
 
   /** @param {(tx: any) => any} work @param {TransactionOptions} [options] */
   async transaction(work, options = {}) {
-    warnOfMisspellings("transaction", options, this.#options.log);
+    checkSpelling("transaction", options, this.#options.log);
     const [scope, isolation] = [currentScope(), checkIsolation(options.isolation)];
     if (scope?.part) return this.#nest(scope.part, (tx) => awaitQueries(work(tx)), isolation);
     const xid = this.group?.newXid() ?? randomUUID();
@@ -282,7 +282,7 @@ class Joining {
   endpoint(handler, options = {}) {
     if (typeof handler !== "function") throw new TypeError("endpoint() takes the handler of a route");
     checkIsolation(options.isolation);
-    warnOfMisspellings("endpoint", options, this.#options.log);
+    checkSpelling("endpoint", options, this.#options.log);
     if (options.independent && this.local?.owner) throw new TypeError(NOT_INDEPENDENT);
     /** @param {IncomingMessage} request @param {ServerResponse} response @param {Next} [next] */
     const wrapped = async (request, response, next) => {

@@ -2,7 +2,7 @@
 const { AsyncLocalStorage, randomUUID } = require("../shared/builtins.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
-const { warnOfMisspellings } = require("../shared/options.cjs");
+const { checkSpelling } = require("../shared/options.cjs");
 const { markedBy } = require("../shared/outcomes.cjs");
 const { ignore, unlessAborted } = require("../shared/waiting.cjs");
 const { Lease, sleepAwareClock } = require("./lease.cjs");
@@ -62,7 +62,7 @@ class Locks {
 
   /** @param {Iterable<string>} coordinators @param {LocksOptions} options */
   constructor(coordinators, options) {
-    warnOfMisspellings("locks", options);
+    checkSpelling("locks", options);
     const { owner, ttl = 15_000, deadline = 30_000, token, tokenFile, tls } = options ?? {};
     if (typeof owner !== "string" || !NAME.test(owner)) throw new TypeError("owner must match [A-Za-z0-9._:/-]{1,128}");
     if (!(ttl >= 1000 && ttl <= 60_000)) throw new TypeError("ttl must be from 1000 to 60000 milliseconds");

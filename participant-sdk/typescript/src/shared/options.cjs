@@ -1,4 +1,4 @@
-// Warns of misspelled options, which no compiler finds in JavaScript or in a configuration file. Other unknown names
+// Finds misspelled options, which no compiler finds in JavaScript or in a configuration file. Other unknown names
 // pass, because applications share one object between the library and their own code.
 const { warnOnce } = require("./warnings.cjs");
 
@@ -22,6 +22,19 @@ const NAMES = {
   consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently", "idOf"],
 };
 
+/**
+ * The values that ask for a protection of data. With another value, a similar name may be the application's own.
+ * @type {Record<string, (value: any) => boolean>}
+ */
+const PROTECTS = {
+  isolation: (value) => typeof value === "string" && /serializable|repeatable/i.test(value),
+  required: (value) => value === true,
+  releaseWhenBegun: (value) => value === true,
+  logAppendTime: (value) => value === true,
+  keepDays: (value) => value > 8,
+  idOf: (value) => typeof value === "function",
+};
+
 /** Removes case, separators, and endings that other libraries give to such options. @param {string} name */
 const stemOf = (name) => name.toLowerCase().replace(/[_-]|(?<=.{4})(ms|seconds|level|mode|path|file)$/g, "");
 
@@ -35,12 +48,14 @@ function isSimilar(a, b) {
 }
 
 /** @param {keyof typeof NAMES} kind @param {object | undefined} options @param {Log} [log] */
-function warnOfMisspellings(kind, options, log) {
+function checkSpelling(kind, options, log) {
   const [known, given, to] = [NAMES[kind], Object.keys(options ?? {}), log ?? console];
   for (const name of given.filter((one) => !known.includes(one))) {
     const meant = known.findLast((one) => isSimilar(stemOf(name), stemOf(one)));
-    if (meant && !given.includes(meant))
-      warnOnce(to, to, `the option \`${name}\` is ignored: did you mean \`${meant}\`?`);
+    if (!meant || given.includes(meant)) continue;
+    if (PROTECTS[meant]?.(Object(options)[name]))
+      throw new TypeError(`the option \`${name}\` is unknown: rename it to \`${meant}\``);
+    warnOnce(to, to, `the option \`${name}\` is ignored: did you mean \`${meant}\`?`);
   }
 }
 
@@ -53,5 +68,5 @@ function checkSwitches(options) {
       );
 }
 
+exports.checkSpelling = checkSpelling;
 exports.checkSwitches = checkSwitches;
-exports.warnOfMisspellings = warnOfMisspellings;

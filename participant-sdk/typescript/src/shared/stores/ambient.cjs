@@ -2,7 +2,7 @@
 const { currentContext, currentPart, findContext, runInContext, surroundings, within } = require("../context.cjs");
 const { inBlock } = require("../lending/blocks.cjs");
 const { checkIsolation, rankOf } = require("../lending/statement.cjs");
-const { warnOfMisspellings } = require("../options.cjs");
+const { checkSpelling } = require("../options.cjs");
 const { traitsOf } = require("./traits.cjs");
 
 /** @import { Isolation, Store } from "../../index.cjs" */
@@ -108,7 +108,7 @@ async function inNewTransaction(store, transaction, work, isolation) {
  * @returns {Promise<T>}
  */
 async function withTransaction(store, work, options) {
-  warnOfMisspellings("transaction", options);
+  checkSpelling("transaction", options);
   const [context, isolation] = [contextOf(store), checkIsolation(options?.isolation)];
   if (!context) {
     const task = () => inNewTransaction(store, (body) => store.transaction(body), work, isolation);
