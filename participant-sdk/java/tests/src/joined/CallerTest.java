@@ -23,6 +23,7 @@ import org.springframework.boot.restclient.RestTemplateBuilder;
 import org.springframework.boot.restclient.autoconfigure.RestClientAutoConfiguration;
 import org.springframework.boot.restclient.autoconfigure.RestTemplateAutoConfiguration;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.context.runner.ReactiveWebApplicationContextRunner;
 import org.springframework.boot.test.context.runner.WebApplicationContextRunner;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -136,6 +137,30 @@ class CallerTest {
         fails(named.withBean(DriverManagerDataSource.class), "database=false");
         fails(application.withBean(Hidden.class), "must not be private");
         fails(application.withBean(WithoutUnit.class), "as in 30s");
+    }
+
+    /** A batch job may share the properties of a servlet application. */
+    @Test
+    void endpointsStopOnlyAReactiveApplication() {
+        String[] caller = {"concordat.coordinators=" + Peer.URL, "concordat.joining.name=shop"};
+        String endpoints = "concordat.joining.endpoints=/debit";
+        var joining = AutoConfigurations.of(JoiningAutoConfiguration.class);
+        var reactive =
+                new ReactiveWebApplicationContextRunner()
+                        .withConfiguration(joining)
+                        .withPropertyValues(caller);
+        reactive.run(context -> assertThat(context).hasNotFailed());
+        reactive.withPropertyValues(endpoints)
+                .run(
+                        context ->
+                                assertThat(context)
+                                        .getFailure()
+                                        .hasMessageContaining("WebFlux handlers cannot join"));
+        new ApplicationContextRunner()
+                .withConfiguration(joining)
+                .withPropertyValues(caller)
+                .withPropertyValues(endpoints)
+                .run(context -> assertThat(context).hasNotFailed());
     }
 
     static class Checkout {

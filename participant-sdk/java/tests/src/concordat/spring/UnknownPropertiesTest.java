@@ -16,7 +16,7 @@ import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.logging.Logger;
 
-/** A mistyped property gets a warning, and does not stop the application. */
+/** A mistyped property gets a warning. One of joined transactions stops the application. */
 @Isolated("it filters the library's logger")
 class UnknownPropertiesTest {
     private static List<String> warnings(Map<String, Object> variables, String... properties) {
@@ -70,11 +70,33 @@ class UnknownPropertiesTest {
                         warnings(
                                 Map.of("CONCORDAT_JOINING_CLIENT", "stock"),
                                 "concordat.secrets-file=x",
-                                "concordat.join.clients=stock"))
+                                "concordat.join.clients=stock",
+                                "concordat.joining.clients[0]=${concordat.join.clients}"))
                 .containsExactlyInAnyOrder(
                         "the property concordat.joining.client is unknown and has no effect: did you mean clients?",
                         "the property concordat.secrets-file is unknown and has no effect: did you mean secret-file?",
                         "the property concordat.join.clients is unknown and has no effect");
+    }
+
+    @Test
+    void aMisspeltPropertyOfJoinedTransactionsStopsTheStart() {
+        for (String name :
+                List.of(
+                        "joinning.required-endpoints",
+                        "join.requiredEndpoints[0]",
+                        "joining.require-endpoints")) {
+            new ApplicationContextRunner()
+                    .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
+                    .withSystemProperties("concordat." + name + "=/debit")
+                    .run(
+                            context ->
+                                    assertThat(context)
+                                            .getFailure()
+                                            .hasStackTraceContaining(
+                                                    "rename it to concordat.joining.required-endpoints"));
+        }
+        assertThat(warnings(Map.of(), "concordat.logging.name=a", "concordat.join.retries=3"))
+                .hasSize(2);
     }
 
     @Test

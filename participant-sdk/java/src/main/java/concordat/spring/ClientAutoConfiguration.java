@@ -32,7 +32,7 @@ public class ClientAutoConfiguration {
 
     @Bean
     static SmartInitializingSingleton concordatUnknownProperties(Environment environment) {
-        return () -> UnknownProperties.warn(environment);
+        return () -> UnknownProperties.check(environment);
     }
 
     @Bean

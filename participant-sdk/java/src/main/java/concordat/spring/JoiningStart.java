@@ -4,6 +4,7 @@ import concordat.Joining;
 
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.util.ClassUtils;
 
 import java.lang.System.Logger.Level;
 
@@ -30,6 +31,12 @@ final class JoiningStart implements SmartInitializingSingleton {
         if (!settings.isUsed(application.getBeanFactory())) {
             return;
         }
+        if (settings.hasEndpoints() && isReactive()) {
+            throw new IllegalStateException(
+                    "WebFlux handlers cannot join, so their writes would stay after an abort: serve"
+                            + " the endpoints of concordat.joining with Spring MVC, or remove"
+                            + " them from the properties if this application does not serve them");
+        }
         JoinedDatabases.add(
                 settings.databases(),
                 application.getBean(Joining.class),
@@ -40,6 +47,12 @@ final class JoiningStart implements SmartInitializingSingleton {
         } else if (!settings.hasEndpoints() && settings.clients().isEmpty()) {
             warn("no call carries the transaction: list the services in concordat.joining.clients");
         }
+    }
+
+    /** Spring Boot 3 and 4 have this interface in different packages. */
+    private boolean isReactive() {
+        return ClassUtils.getAllInterfacesAsSet(application).stream()
+                .anyMatch(type -> type.getName().endsWith("ReactiveWebApplicationContext"));
     }
 
     private static void warn(String message) {
