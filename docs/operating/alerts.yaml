@@ -64,10 +64,13 @@ groups:
         annotations:
           summary: A consumer has failed at one offset for five minutes, and the later records of that partition wait
       - alert: ConcordatRecordsNotApplied
-        expr: max by (job, group, consumer) (concordat_inbox_parked_records + concordat_inbox_lost_offsets) > 0
+        expr: |-
+          max by (job, group, consumer) (concordat_inbox_parked_records + concordat_inbox_lost_offsets) > 0
+          or max by (job, group, consumer) (concordat_inbox_id_conflicts_total > 0
+            unless concordat_inbox_id_conflicts_total == concordat_inbox_id_conflicts_total offset 1h)
         labels: {severity: warning}
         annotations:
-          summary: A consumer has parked records, or Kafka has deleted records before it read them
+          summary: A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them
       - alert: ConcordatTransactionsNeedAttention
         expr: max by (job, group) (concordat_transactions_needing_attention) > 0
         for: 0m

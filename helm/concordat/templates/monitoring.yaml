@@ -84,10 +84,14 @@ spec:
             summary: A consumer has failed at one offset for five minutes, and the later records of that partition wait
             runbook_url: {{ $runbook }}#concordatconsumerblocked
         - alert: ConcordatRecordsNotApplied
-          expr: max by (job, group, consumer) (concordat_inbox_parked_records{{ $services }} + concordat_inbox_lost_offsets{{ $services }}) > 0
+          {{- /* Most libraries create the counter with the first conflict, which increase() would miss. */}}
+          expr: |-
+            max by (job, group, consumer) (concordat_inbox_parked_records{{ $services }} + concordat_inbox_lost_offsets{{ $services }}) > 0
+            or max by (job, group, consumer) (concordat_inbox_id_conflicts_total{{ $services }} > 0
+              unless concordat_inbox_id_conflicts_total{{ $services }} == concordat_inbox_id_conflicts_total{{ $services }} offset 1h)
           labels: {severity: warning}
           annotations:
-            summary: A consumer has parked records, or Kafka has deleted records before it read them
+            summary: A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them
             runbook_url: {{ $runbook }}#concordatrecordsnotapplied
         - alert: ConcordatTransactionsNeedAttention
           expr: max by (job, group) (concordat_transactions_needing_attention{{ $job }}) > 0

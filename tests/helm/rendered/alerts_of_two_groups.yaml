@@ -152,9 +152,26 @@ tests:
         alertname: ConcordatRecordsNotApplied
         exp_alerts:
           - exp_labels: {severity: warning, job: s, consumer: b}
-            exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}
+            exp_annotations: {summary: "A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them"}
           - exp_labels: {severity: warning, job: s, consumer: c}
-            exp_annotations: {summary: "A consumer has parked records, or Kafka has deleted records before it read them"}
+            exp_annotations: {summary: "A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them"}
+  # The counter of a appears with its first conflict, that of b rises after an hour, and that of c stays at 0.
+  - interval: 1m
+    input_series:
+      - {series: 'concordat_inbox_id_conflicts_total{job="s", consumer="a"}', values: '_ _ 1x80'}
+      - {series: 'concordat_inbox_id_conflicts_total{job="s", consumer="b"}', values: '0x65 2x15'}
+      - {series: 'concordat_inbox_id_conflicts_total{job="s", consumer="c"}', values: '0x80'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ConcordatRecordsNotApplied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, consumer: a}
+            exp_annotations: {summary: "A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them"}
+      - eval_time: 70m
+        alertname: ConcordatRecordsNotApplied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, consumer: b}
+            exp_annotations: {summary: "A consumer has parked records or skipped different records with one id, or Kafka has deleted records before it read them"}
   # The service a is in trouble. The service b restarts once, and c has a library without facts.
   - interval: 1m
     input_series:
