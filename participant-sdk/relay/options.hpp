@@ -42,6 +42,7 @@ struct Options {
         std::string sasl_password_file;
         std::string sasl_token_url;
         std::string sasl_token_scope;
+        std::string sasl_token_form;
         std::string sasl_token_ca_file;
         std::string sasl_keytab_file;
         std::string ca_file;

@@ -23,7 +23,7 @@ def encoded(raw: bytes) -> str:
 
 
 class IdentityProvider(Stub):
-    """`requests` holds the forms of all that were answered with a token, which is good for `seconds`."""
+    """`requests` holds the forms, with their `query`, of all that were answered with a token, which is good for `seconds`."""
 
     seconds = 600
 
@@ -51,6 +51,7 @@ class IdentityProvider(Stub):
 
     def _answer(self, method: str, path: str, headers, body: bytes) -> tuple[int, dict[str, object]]:
         form = dict(urllib.parse.parse_qsl(body.decode()))
+        path, _, form["query"] = path.partition("?")
         scheme, _, credentials = headers["Authorization"].partition(" ")
         name, _, secret = base64.b64decode(credentials).decode().partition(":")
         name, secret = urllib.parse.unquote(name), urllib.parse.unquote(secret)

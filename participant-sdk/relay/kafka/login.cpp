@@ -128,6 +128,7 @@ std::expected<Properties, std::string> login_properties(const Options::Kafka& op
                       {"sasl.oauthbearer.client.id", options.sasl_username},
                       {"sasl.oauthbearer.client.secret", std::move(password)},
                       {"sasl.oauthbearer.scope", options.sasl_token_scope},
+                      {"sasl.oauthbearer.token.form", options.sasl_token_form},
                       {"https.ca.location", options.sasl_token_ca_file}};
     } else {
         properties = {{"sasl.username", options.sasl_username},

@@ -234,7 +234,7 @@ void Producer::report(rd_kafka_t*, const rd_kafka_message_t* message, void* self
 void Producer::trouble(rd_kafka_t* handle, int code, const char* reason, void* self) {
     auto& producer = *static_cast<Producer*>(self);
     auto error = static_cast<rd_kafka_resp_err_t>(code);
-    std::string text = kafka::describe_error(handle, code, reason);
+    std::string text = kafka::handle_error(handle, code, reason);
     if (error == RD_KAFKA_RESP_ERR__FATAL) {
         std::array<char, 512> detail{};
         error = rd_kafka_fatal_error(handle, detail.data(), detail.size());

@@ -41,7 +41,7 @@ std::map<std::string, std::string> dead_letter_settings(const Options& options) 
 
 void DeadLetter::note_trouble(rd_kafka_t* handle, int code, const char* reason, void* self) {
     if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
-        static_cast<DeadLetter*>(self)->trouble_ = kafka::describe_error(handle, code, reason);
+        static_cast<DeadLetter*>(self)->trouble_ = kafka::handle_error(handle, code, reason);
     }
 }
 

@@ -210,7 +210,7 @@ void KafkaSource::trouble(rd_kafka_t* handle, int code, const char* reason, void
     // That all brokers are down only sums up the errors before it; fatal_error() tells the other.
     if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN && code != RD_KAFKA_RESP_ERR__FATAL) {
         static_cast<KafkaSource*>(self)->listener_.on_source_event(
-            Event::Kind::trouble, kafka::describe_error(handle, code, reason));
+            Event::Kind::trouble, kafka::handle_error(handle, code, reason));
     }
 }
 

@@ -20,9 +20,10 @@ using std::chrono::seconds;
 using std::chrono::system_clock;
 
 constexpr std::string_view file_scheme = "file://";
-constexpr seconds longest_keeping{60};
-constexpr seconds of_file{60};     // then it is read again
-constexpr seconds unless_told{60}; // "expires_in" is only recommended
+constexpr seconds distrusted_keeping{60};
+constexpr seconds reported_life{20}; // well above the time that a caller may wait for a token
+constexpr seconds of_file{60};       // then it is read again
+constexpr seconds unless_told{60};   // "expires_in" is only recommended
 constexpr seconds longest_life{86'400};
 constexpr std::size_t longest_reason = 300;
 
@@ -68,10 +69,13 @@ TokenResult read_file(const std::string& path) {
 }
 
 TokenResult ask(const TokenRequest& request) {
-    const auto url = transport::parse_base_url(request.url);
+    // Errors leave the query out, because it may hold a key.
+    const std::string endpoint = request.url.substr(0, request.url.find('?'));
+    const auto url = transport::parse_base_url(endpoint);
     if (!url) {
+        const std::string shown = transport::without_user(request.url);
         return std::unexpected(
-            fmt::format("{}: {}", transport::without_user(request.url), url.error()));
+            fmt::format("{}: {}", shown.substr(0, shown.find('?')), url.error()));
     }
     auto tls = transport::TlsContext::load_if_any({{}, {}, request.ca_file});
     if (!tls) {
@@ -79,14 +83,18 @@ TokenResult ask(const TokenRequest& request) {
     }
     transport::OutboundRequest message;
     // Some endpoints insist on their last slash, which a base URL has not.
-    message.target = url->base_path + (request.url.ends_with('/') ? "/" : "");
+    message.target = url->base_path + (endpoint.ends_with('/') ? "/" : "");
     if (message.target.empty()) {
         message.target = "/";
     }
+    message.target += request.url.substr(endpoint.size());
     message.content_type = "application/x-www-form-urlencoded";
     message.body = "grant_type=client_credentials";
     if (!request.scope.empty()) {
         message.body += "&scope=" + transport::percent_encode(request.scope);
+    }
+    if (!request.form.empty()) {
+        message.body += "&" + request.form;
     }
     message.headers.add("Accept", "application/json");
     message.headers.add("Authorization",
@@ -108,11 +116,11 @@ TokenResult ask(const TokenRequest& request) {
     client.stop();
     threads.stop();
     if (!answer) {
-        return std::unexpected(fmt::format("{}: {}", request.url, answer.error().detail));
+        return std::unexpected(fmt::format("{}: {}", endpoint, answer.error().detail));
     }
     auto token = read_token_answer(answer->status, answer->body, system_clock::now());
     if (!token) {
-        return std::unexpected(fmt::format("{} {}", request.url, token.error()));
+        return std::unexpected(fmt::format("{} {}", endpoint, token.error()));
     }
     return token;
 }
@@ -145,22 +153,22 @@ TokenResult TokenSource::get(Clock::time_point now) {
     if (failures_ != known_failures) {
         return std::unexpected(failure_); // of somebody who asked while this caller waited
     }
-    const auto keep_for =
-        std::min<Clock::duration>((kept_.expiry - fetched_at_) / 2, longest_keeping);
-    if (now >= fetched_at_ && now < fetched_at_ + keep_for) {
-        return kept_;
+    Clock::duration keep_for = (kept_.expiry - fetched_at_) / 2;
+    if (is_distrusted_) {
+        keep_for = std::min<Clock::duration>(keep_for, distrusted_keeping);
     }
-    auto token = fetch_(request_);
-    if (token) {
-        kept_ = *token;
-        fetched_at_ = now;
-    } else if (now + seconds(1) < kept_.expiry) {
-        return kept_;
-    } else {
-        failure_ = token.error();
-        ++failures_;
+    if (now < fetched_at_ || now >= fetched_at_ + keep_for) {
+        if (auto token = fetch_(request_)) {
+            kept_ = std::move(*token);
+            fetched_at_ = now;
+            is_distrusted_ = false;
+        } else if (now + seconds(1) >= kept_.expiry) {
+            failure_ = token.error();
+            ++failures_;
+            return token;
+        }
     }
-    return token;
+    return AccessToken{.value = kept_.value, .expiry = std::min(kept_.expiry, now + reported_life)};
 }
 
 } // namespace concordat::kafka

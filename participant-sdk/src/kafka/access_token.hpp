@@ -22,6 +22,7 @@ struct TokenRequest {
     std::string scope;      // empty: the endpoint's default
     std::string ca_file;    // whom to trust as the endpoint; empty: whom the system trusts
     std::string extensions; // "name=value,…", for the brokers, beside the token
+    std::string form;       // "name=value&…", further fields for the endpoint, URL-encoded
 
     [[nodiscard]] bool operator==(const TokenRequest&) const = default;
 };
@@ -45,10 +46,12 @@ public:
     explicit TokenSource(TokenRequest request, Fetch fetch = fetch_token)
         : request_(std::move(request)), fetch_(std::move(fetch)) {}
 
-    // Several clients, and those that are made anew while brokers are away, share a token for a
-    // minute: the endpoint is not asked by each of them. While it is away the last one is given
-    // for as long as brokers take it.
+    // All clients share a token for half its life. While the endpoint is away, the last one is
+    // given for as long as brokers take it. The result expires within seconds, because librdkafka
+    // asks again only near the expiry, even if brokers refuse the token.
     [[nodiscard]] TokenResult get(Clock::time_point now = Clock::now());
+    // Brokers may be refusing the token, so get() replaces it once it is a minute old. Never waits.
+    void distrust() noexcept { is_distrusted_ = true; }
     [[nodiscard]] const TokenRequest& request() const noexcept { return request_; }
 
 private:
@@ -59,6 +62,7 @@ private:
     Clock::time_point fetched_at_;
     std::string failure_;
     std::atomic<unsigned> failures_{0};
+    std::atomic<bool> is_distrusted_{false};
 };
 
 // The token of an endpoint's answer, which came at `now`.

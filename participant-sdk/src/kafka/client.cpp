@@ -30,20 +30,25 @@ using Properties = std::map<std::string, std::string>;
 // names the source, and they are kept here.
 class Sources {
 public:
-    // The source's name. One with another secret takes the place of the earlier one.
+    // The source's name. One with another secret takes the place of the earlier one. A new client
+    // often replaces one that brokers have refused, so it distrusts the token.
     std::string add(TokenRequest request) {
-        std::string name = fmt::format("{} {} {} {} {}", request.url, request.client_id,
-                                       request.scope, request.ca_file, request.extensions);
+        std::string name =
+            fmt::format("{} {} {} {} {} {}", request.url, request.client_id, request.scope,
+                        request.ca_file, request.extensions, request.form);
         const std::lock_guard lock(mutex_);
         std::shared_ptr<TokenSource>& source = sources_[name];
         if (source == nullptr || source->request() != request) {
             source = std::make_shared<TokenSource>(std::move(request));
         }
+        source->distrust();
         return name;
     }
+    // Null for a client that logs in another way.
     std::shared_ptr<TokenSource> find(const std::string& name) {
         const std::lock_guard lock(mutex_);
-        return sources_.at(name);
+        const auto found = sources_.find(name);
+        return found == sources_.end() ? nullptr : found->second;
     }
 
 private:
@@ -184,10 +189,11 @@ std::expected<Configuration, std::string> make_configuration(Properties properti
     }
     Configuration configuration(rd_kafka_conf_new(), rd_kafka_conf_destroy);
     rd_kafka_conf_set_log_cb(configuration.get(), print_if_read);
-    constexpr std::array<std::string_view, 6> known{
+    constexpr std::array<std::string_view, 7> known{
         "sasl.oauthbearer.method",    "sasl.oauthbearer.token.endpoint.url",
         "sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
-        "sasl.oauthbearer.scope",     "sasl.oauthbearer.extensions"};
+        "sasl.oauthbearer.scope",     "sasl.oauthbearer.extensions",
+        "sasl.oauthbearer.token.form"};
     const auto method = properties.find("sasl.oauthbearer.method");
     const bool is_ours = method != properties.end() && method->second == "oidc" &&
                          std::ranges::none_of(properties, [&](const auto& property) {
@@ -201,7 +207,8 @@ std::expected<Configuration, std::string> make_configuration(Properties properti
                              .client_secret = take(properties, "sasl.oauthbearer.client.secret"),
                              .scope = take(properties, "sasl.oauthbearer.scope"),
                              .ca_file = take(properties, "https.ca.location"),
-                             .extensions = take(properties, "sasl.oauthbearer.extensions")};
+                             .extensions = take(properties, "sasl.oauthbearer.extensions"),
+                             .form = take(properties, "sasl.oauthbearer.token.form")};
         if (request.url.empty()) {
             return std::unexpected("kafka property sasl.oauthbearer.token.endpoint.url is needed");
         }
@@ -246,7 +253,13 @@ std::expected<rd_kafka_t*, std::string> make_client(rd_kafka_type_t type,
     return handle;
 }
 
-std::string describe_error(rd_kafka_t* handle, int code, const char* reason) {
+std::string handle_error(rd_kafka_t* handle, int code, const char* reason) {
+    if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION) {
+        if (const auto source =
+                sources().find(value_of(rd_kafka_conf(handle), "sasl.oauthbearer.config"))) {
+            source->distrust();
+        }
+    }
     // Earlier versions repeat their nonce, which Kafka 4 answers with "invalid credentials".
     constexpr int first_with_correct_scram = 0x02'06'01'00;
     std::string text = reason == nullptr ? "" : reason;

@@ -27,10 +27,12 @@ def test_relay_has_a_token_of_the_identity_provider(world, outbox, tmp_path, mon
     """A wrong secret is said, and a corrected one needs no restart. A token is renewed before it ends."""
     broker, provider, _ = world
     monkeypatch.setattr(provider, "seconds", 4)
+    earlier = len(provider.requests)
     secret = tmp_path / "secret"
     secret.write_text("guess\n", encoding="utf-8")
     with outbox.relay(**guarded(broker, "OAUTHBEARER", kafka__sasl_username="relay", kafka__sasl_password_file=secret,
-                                kafka__sasl_token_url=provider.url, kafka__sasl_token_scope="publish all",
+                                kafka__sasl_token_url=f"{provider.url}?tenant=a/", kafka__sasl_token_scope="publish all",
+                                kafka__sasl_token_form="audience=kafka&resource=a%26b",
                                 kafka__sasl_token_ca_file=provider.authority)) as relay:
         outbox.publish_many("tokens", 20)
         wait_until(lambda: "invalid_client" in relay.reasons().get("kafka", ""), relay.log)
@@ -40,7 +42,8 @@ def test_relay_has_a_token_of_the_identity_provider(world, outbox, tmp_path, mon
         asked = len(provider.requests)
         wait_until(lambda: len(provider.requests) > asked, relay.log)
         assert "guess" not in relay.log() and "a+b" not in relay.log()
-    assert {form["scope"] for form in provider.requests} == {"publish all"}
+    wanted = {"scope": "publish all", "query": "tenant=a/", "audience": "kafka", "resource": "a&b"}
+    assert all(wanted.items() <= form.items() for form in provider.requests[earlier:])
 
 
 def test_token_may_come_from_a_file(world, outbox, tmp_path):

@@ -51,6 +51,7 @@ TEST(TokenSource, is_asked_once_by_many_and_outlives_a_provider_that_is_away) {
         return AccessToken{std::to_string(asked), start + seconds(1000 * asked)};
     });
     EXPECT_EQ(source.get(start)->value, "1");
+    source.distrust();
     EXPECT_EQ(source.get(start + seconds(59))->value, "1");
     EXPECT_EQ(source.get(start + seconds(60))->value, "2");
     is_away = true;
@@ -59,6 +60,19 @@ TEST(TokenSource, is_asked_once_by_many_and_outlives_a_provider_that_is_away) {
     is_away = false;
     EXPECT_EQ(source.get(start + seconds(2001))->value, "5");
     EXPECT_EQ(source.get(start)->value, "6") << "the clock was set back";
+}
+
+TEST(TokenSource, replaces_a_long_lived_token_only_after_a_refusal) {
+    int asked = 0;
+    TokenSource source({}, [&](const TokenRequest&) -> TokenResult {
+        return AccessToken{std::to_string(++asked), start + std::chrono::hours(24)};
+    });
+    EXPECT_LE(source.get(start)->expiry, start + seconds(30)) << "librdkafka must ask again soon";
+    EXPECT_EQ(source.get(start + seconds(3600))->value, "1") << "providers charge for tokens";
+    source.distrust();
+    EXPECT_EQ(source.get(start + seconds(3601))->value, "2");
+    EXPECT_EQ(source.get(start + seconds(7200))->value, "2");
+    EXPECT_EQ(source.get(start + std::chrono::hours(13))->value, "3");
 }
 
 // How often the provider is asked when a second caller comes while the first one waits.
