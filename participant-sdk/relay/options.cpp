@@ -49,7 +49,7 @@ constexpr daemon::Setting<Options> option_table[] = {
     {"database.timeout", "5s", "limit for connecting and for each statement",
      duration<&Options::database, &Options::Database::timeout>},
     {"database.require_replica", "false",
-     "MySQL and MariaDB: events wait while the server commits without a semi-synchronous replica",
+     "MySQL and MariaDB: events also wait while semi-synchronous replication is disabled",
      parsed<daemon::parse_bool, &Options::database, &Options::Database::require_replica>},
     {"kafka.bootstrap_servers", "", "host:port of some brokers, separated by commas",
      text<&Options::kafka, &Options::Kafka::bootstrap_servers>},

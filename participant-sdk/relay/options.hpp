@@ -31,7 +31,7 @@ struct Options {
         std::string password_file;
         std::string schema;
         std::chrono::milliseconds timeout{5000};
-        bool require_replica = false;
+        bool require_replica = false; // also while semi-synchronous replication is disabled
     } database;
 
     struct Kafka {

@@ -33,38 +33,39 @@ std::string value_of(const MysqlResult& shown, std::string_view name) {
 }
 
 DatabaseError not_acknowledged() {
-    return {.detail = "events wait, because no semi-synchronous replica acknowledges them"};
+    return {.detail = "events wait, because no semi-synchronous replica acknowledges them, so a "
+                      "failover could undo their transactions. Connect a replica. To run without "
+                      "one, SET GLOBAL rpl_semi_sync_source_enabled = OFF; MariaDB says master"};
 }
 
 } // namespace
 
 OrError<> Durability::check_replication(MysqlConnection& connection) {
-    const auto shown =
-        connection.run({show_semi_sync("VARIABLES", {"enabled", "wait_point", "wait_no_slave"}),
-                        show_semi_sync("STATUS", {"status", "clients", "no_tx"})});
+    const auto shown = connection.run({show_semi_sync("VARIABLES", {"enabled", "wait_no_slave"}),
+                                       show_semi_sync("STATUS", {"status", "clients", "no_tx"})});
     if (!shown) {
         return std::unexpected(shown.error());
     }
     const MysqlResult& settings = shown->at(0);
     const MysqlResult& status = shown->at(1);
     is_semi_synchronous_ = connection.has_binary_log() && value_of(settings, "enabled") == "ON";
-    shows_commits_early_ = value_of(settings, "wait_point") != "AFTER_SYNC";
     unacknowledged_commits_ = integer(value_of(status, "no_tx"));
     // MariaDB's status stays ON in this case.
     const bool skips_waiting =
         value_of(settings, "wait_no_slave") == "OFF" && value_of(status, "clients") == "0";
     const bool waits = is_semi_synchronous_ && value_of(status, "status") == "ON" && !skips_waiting;
-    if (requires_replica_ && !waits) {
-        return std::unexpected(DatabaseError{
-            .detail = "events wait, because the server commits without a semi-synchronous replica: "
-                      "connect one, or switch database.require_replica off"});
-    }
     const bool is_lost = is_semi_synchronous_ && !waits;
     if (!std::exchange(has_lost_replica_, is_lost) && is_lost) {
-        daemon::log_event(
-            daemon::Severity::warning, "replica_lost",
-            {{"message", "the server has stopped waiting for its replica, so a fail-over can undo "
-                         "published events: set database.require_replica to hold them back"}});
+        daemon::log_event(daemon::Severity::warning, "replica_lost",
+                          {{"message", not_acknowledged().detail}});
+    }
+    if (is_lost) {
+        return std::unexpected(not_acknowledged());
+    }
+    if (requires_replica_ && !is_semi_synchronous_) {
+        return std::unexpected(DatabaseError{
+            .detail = "events wait, because semi-synchronous replication is disabled: enable it "
+                      "and connect a replica, or switch database.require_replica off"});
     }
     next_check_ = std::chrono::steady_clock::now() + replication_check_interval;
     return {};
@@ -76,8 +77,7 @@ OrError<> Durability::await(MysqlConnection& connection, std::int16_t own_bucket
             return checked;
         }
     }
-    const bool awaits_replica = is_semi_synchronous_ && (shows_commits_early_ || !has_written_);
-    if (connection.has_binary_log() && !awaits_replica && !requires_replica_) {
+    if (connection.has_binary_log() && !is_semi_synchronous_) {
         return {};
     }
     // A commit also succeeds when the server gives its replica up, or after KILL QUERY. The server
@@ -88,9 +88,7 @@ OrError<> Durability::await(MysqlConnection& connection, std::int16_t own_bucket
         if (done && is_semi_synchronous_) {
             done = check_replication(connection);
         }
-        if (!done || !is_semi_synchronous_ || has_lost_replica_ ||
-            unacknowledged_commits_ == before) {
-            has_written_ = done.has_value();
+        if (!done || !is_semi_synchronous_ || unacknowledged_commits_ == before) {
             return done;
         }
     }

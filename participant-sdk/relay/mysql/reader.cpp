@@ -106,7 +106,7 @@ void MysqlReader::go_back(std::int64_t /*id*/) {
 }
 
 void MysqlReader::restart() {
-    durability_ = Durability(options_.database);
+    durability_.forget_server();
     forget_ids();
 }
 

@@ -80,17 +80,24 @@ def test_a_server_that_gives_its_replica_up(pair, kafka, tmp_path):
     outbox = Outbox(pair.primary, kafka, tmp_path)
     topic = outbox.topic()
     with contextlib.ExitStack() as later:
-        later.callback(pair.set, timeout=3_600_000)
+        later.callback(pair.set, timeout=3_600_000, enabled=1)
         pair.set(timeout=1)
         with pair.cut_off():
             outbox.publish((topic, "a", "0"))
             with outbox.relay() as relay:
-                relay.told("replica_lost")
+                assert "Connect a replica" in relay.told("replica_lost").get("message")
+                wait_until(
+                    lambda: "_enabled = OFF" in relay.reasons().get("database", "") or not outbox.count(), relay.log
+                )
+                assert outbox.records(topic) == []
+                pair.set(enabled=0)  # the remedy for a server that is to have no replica
                 relay.wait_deleted(1)
                 assert relay.terminate() == 0
             outbox.publish((topic, "a", "1"))
             strict = later.enter_context(outbox.relay(database__require_replica="true"))
-            wait_until(lambda: "without a semi-synchronous replica" in strict.reasons().get("database", ""), strict.log)
+            wait_until(lambda: "replication is disabled" in strict.reasons().get("database", ""), strict.log)
+            pair.set(enabled=1)
+            wait_until(lambda: "replica acknowledges" in strict.reasons().get("database", ""), strict.log)
             assert len(outbox.records(topic)) == 1
             pair.set(timeout=3_600_000)
         strict.wait_deleted(1)
@@ -109,7 +116,7 @@ def test_a_killed_wait_is_no_acknowledgement(pairs, kafka, tmp_path, pool):
             outbox.execute(f"KILL QUERY {session}")
         return "replica acknowledges" in relay.log() or relay.metric("published_total") > 1
 
-    with outbox.relay(lease__duration="1h", database__require_replica="true") as relay:
+    with outbox.relay(lease__duration="1h") as relay:
         outbox.wait_until_left(0, relay)
         outbox.execute("CREATE TABLE acknowledged (a int)")
         with pair.cut_off():
@@ -130,8 +137,8 @@ def test_a_server_that_does_not_wait_for_an_absent_replica(pairs, kafka, tmp_pat
         with pair.cut_off():
             wait_until(lambda: outbox.execute("SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'")[0][1] == "0", "a cut")
             outbox.publish((topic, "a", "0"))
-            relay = later.enter_context(outbox.relay(database__require_replica="true"))
-            wait_until(lambda: "without a semi-synchronous replica" in relay.log() or not outbox.count(), relay.log)
+            relay = later.enter_context(outbox.relay())
+            wait_until(lambda: "replica acknowledges" in relay.log() or not outbox.count(), relay.log)
             assert relay.metric("published_total") == 0
         outbox.wait_until_left(0, relay)
 
