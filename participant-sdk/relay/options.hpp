@@ -82,7 +82,7 @@ struct Options {
 
     struct Policy {
         RefusalPolicy on_refused = RefusalPolicy::block;
-        std::map<std::string, RefusalPolicy> topics; // by the row's topic
+        std::map<std::string, RefusalPolicy> topics; // by the row's topic, or by Kafka's
     } policy;
 
     struct Http {

@@ -140,7 +140,10 @@ OrError<bool> Publisher::remove_refused_rows() {
 }
 
 OrError<> Publisher::condemn(const Refusal& refusal) {
-    const auto special = options_.policy.topics.find(refusal.topic);
+    auto special = options_.policy.topics.find(refusal.topic);
+    if (special == options_.policy.topics.end()) {
+        special = options_.policy.topics.find(envelope_.topic(refusal.topic));
+    }
     const RefusalPolicy policy =
         special == options_.policy.topics.end() ? options_.policy.on_refused : special->second;
     const std::int64_t epoch = grant_.epochs[refusal.bucket];

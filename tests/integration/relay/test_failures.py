@@ -243,11 +243,12 @@ def test_row_beyond_the_relays_own_limit_is_refused_without_disturbing_the_rest(
     assert_in_order(outbox.records(topic), 100)
 
 
-def test_policy_of_a_topic_wins_over_the_general_one(outbox):
-    """block and skip are chosen per topic."""
+@pytest.mark.parametrize("prefix", ["", "outbox.event."])
+def test_policy_of_a_topic_wins_over_the_general_one(outbox, prefix):
+    """block and skip are chosen per topic, by its name in the rows or in Kafka."""
     strict = outbox.topic("strict", max_message_bytes=3000)
     lax = outbox.topic("lax", max_message_bytes=3000)
-    options = {f"policy__topics.{lax}": "skip"}
+    options = {f"policy__topics.{prefix}{lax}": "skip"}
     with outbox.relay(**options):
         outbox.publish(strict, "k", TOO_LARGE)
         outbox.publish(lax, "k", TOO_LARGE)
