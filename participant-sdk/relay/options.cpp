@@ -109,6 +109,9 @@ constexpr daemon::Setting<Options> option_table[] = {
      "the producer is recreated after this long without any acknowledgement; if only one topic is "
      "silent, its rows wait while one of them tests it",
      duration<&Options::kafka, &Options::Kafka::stall_timeout>},
+    {"kafka.accept_unreplicated", "false",
+     "publish to topics with one replica, although Kafka has several brokers",
+     parsed<daemon::parse_bool, &Options::kafka, &Options::Kafka::accept_unreplicated>},
     {"pipeline.batch_rows", "4000", "rows read at once",
      size<0, &Options::pipeline, &Options::Pipeline::batch_rows>},
     {"pipeline.window_rows", "16000", "rows that may be in memory and not yet acknowledged",

@@ -53,6 +53,7 @@ struct Options {
         std::size_t max_message_bytes = 1'000'000;
         std::size_t batch_bytes = 1'000'000;
         std::chrono::milliseconds stall_timeout{30'000};
+        bool accept_unreplicated = false;
         // Passed to librdkafka as they are; what the relay's guarantees rest on is refused.
         std::map<std::string, std::string> properties;
     } kafka;

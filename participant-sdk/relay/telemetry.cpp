@@ -1,6 +1,7 @@
 #include "participant-sdk/relay/telemetry.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::relay {
 
@@ -25,13 +26,13 @@ double LatencyHistogram::sum_seconds() const noexcept {
     return static_cast<double>(sum_microseconds_.load(std::memory_order_relaxed)) / 1e6;
 }
 
-void Telemetry::set_trouble(const std::string& subject, const std::string& text) {
+bool Telemetry::set_trouble(const std::string& subject, const std::string& text) {
     const std::lock_guard lock(mutex_);
     if (text.empty()) {
         troubles_.erase(subject);
-    } else {
-        troubles_[subject] = text;
+        return false;
     }
+    return std::exchange(troubles_[subject], text) != text;
 }
 
 std::map<std::string, std::string> Telemetry::troubles() const {

@@ -69,8 +69,8 @@ struct Telemetry {
     static constexpr const char* quota = "quota";
     // A subject. One partition owes acknowledgements, and the others may be well.
     static constexpr const char* partition = "partition";
-    // Sentences for /readyz and the status route; empty: no trouble.
-    void set_trouble(const std::string& subject, const std::string& text);
+    // Sentences for /readyz and the status route; empty: no trouble. True: the text is new.
+    bool set_trouble(const std::string& subject, const std::string& text);
     [[nodiscard]] std::map<std::string, std::string> troubles() const;
     // The instance whose bucket has the oldest pending row; empty: none.
     void set_oldest_owner(std::string instance);

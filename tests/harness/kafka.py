@@ -30,7 +30,7 @@ from process_watch import Watch, poll
 START_SECONDS = 240  # a broker takes two; many at once on a busy machine take their time
 STOP_SECONDS = 30
 FETCH_ATTEMPTS = 3  # as for the other packages, see scripts/setup
-API_VERSIONS, ALTER_CLIENT_QUOTAS = 18, 49  # requests of Kafka's protocol
+METADATA, API_VERSIONS, ALTER_PARTITION_REASSIGNMENTS, ALTER_CLIENT_QUOTAS = 3, 18, 45, 49  # requests of Kafka's protocol
 SOURCE = Path(__file__).resolve().parents[2]
 
 VERSION = os.environ.get("CONCORDAT_KAFKA", "4.4.0")
@@ -224,6 +224,22 @@ class KafkaBroker:
         if error:
             raise KafkaFailure(f"the broker refused the quota: {reply!r}")
 
+    def reassign(self, topic: str, replicas: list[int]) -> None:
+        """Moves partition 0 to these brokers, as kafka-reassign-partitions.sh does."""
+        # In this request a length is one byte and counts one more, and each structure ends with a zero.
+        partition = struct.pack(f">iB{len(replicas)}iB", 0, len(replicas) + 1, *replicas, 0)
+        entry = bytes([len(topic) + 1]) + topic.encode() + b"\2" + partition + b"\0"
+        body = b"\0" + struct.pack(">i", 60_000) + b"\2" + entry + b"\0"
+        reply = self._ask(ALTER_PARTITION_REASSIGNMENTS, body, START_SECONDS)
+        if not reply.endswith(topic.encode() + b"\2" + bytes(10)):  # partition 0, without an error or a message
+            raise KafkaFailure(f"the broker refused the reassignment: {reply!r}")
+
+    def listed_brokers(self) -> int:
+        """How many brokers the metadata shows."""
+        no_topics = struct.pack(">i?", 0, False)
+        _correlation, _throttle, count = struct.unpack_from(">iii", self._ask(METADATA, no_topics, START_SECONDS, 4))
+        return count
+
     def close(self):
         if self.process is not None:
             self.process.send_signal(signal.SIGCONT)
@@ -317,9 +333,9 @@ class KafkaBroker:
         if done.returncode != 0:
             raise KafkaFailure(f"{main_class} failed:\n{done.stdout}{done.stderr}")
 
-    def _ask(self, api_key, body, seconds):
-        """Sends version 0 of a request. Returns the reply, which is empty if the broker closes the connection."""
-        request = struct.pack(">hhih", api_key, 0, 1, 2) + b"hi" + body
+    def _ask(self, api_key, body, seconds, version=0):
+        """Sends a request. Returns the reply, which is empty if the broker closes the connection."""
+        request = struct.pack(">hhih", api_key, version, 1, 2) + b"hi" + body
         with socket.create_connection((self.host, self.port), seconds) as connection, connection.makefile("rb") as reply:
             connection.sendall(struct.pack(">i", len(request)) + request)
             return reply.read(int.from_bytes(reply.read(4), "big"))

@@ -126,6 +126,8 @@ struct Options {
     // Unless the port is 0, run() answers GET /metrics there with Consumer::metrics().
     std::string metrics_address = "127.0.0.1";
     std::uint16_t metrics_port = 0;
+    // By default a record waits while `dead_letter_topic` has one replica among several brokers.
+    bool accept_unreplicated = false;
 };
 
 struct Statistics {

@@ -187,15 +187,17 @@ bool Publisher::condemn_row(const Batch& batch, Row& row, const Topic& topic) {
 
 // The rows name another topic than Kafka does, and a wrong rule shows only in Kafka's name.
 void Publisher::show_refusal(const std::string& name, const std::string& detail) {
-    telemetry_.set_trouble("topic " + name, fmt::format("{} (envelope.topic_rule gives {})", detail,
-                                                        envelope_.topic(name)));
+    const std::string topic = envelope_.topic(name);
+    if (telemetry_.set_trouble("topic " + name,
+                               fmt::format("{} (envelope.topic_rule gives {})", detail, topic))) {
+        daemon::log_event(daemon::Severity::warning, "topic_refused",
+                          {{"topic", topic}, {"message", detail}});
+    }
 }
 
 void Publisher::hold_refused_topic(const Batch& batch, Row& row, Topic& topic,
                                    const std::string& detail) {
     const std::string name(batch.topic(row));
-    daemon::log_event(daemon::Severity::warning, "topic_refused",
-                      {{"topic", topic.kafka_topic}, {"message", detail}});
     show_refusal(name, detail);
     rows_.set_stalled(topic, false); // it is the cluster's answer that ends this
     holds_.hold_topic(name, row.id);
@@ -206,6 +208,7 @@ bool Publisher::send_row(Batch& batch, Row& row, Topic& topic) {
     const RowView& view = batch.view(row);
     const auto now_ms = static_cast<std::int64_t>(wall_clock_seconds_ * 1000);
     const std::int64_t timestamp_ms = envelope_.describe(view, now_ms, headers_, topic.time_limit);
+    has_sent_future_time_ = has_sent_future_time_ || reader_.clock_ahead().count() < 0;
     spans_.begin(row.id, topic.kafka_topic, headers_);
     const rd_kafka_resp_err_t code = producer_->produce({.topic = &topic.kafka_topic,
                                                          .key = view.key,
@@ -303,7 +306,14 @@ void Publisher::on_report(void* tag, rd_kafka_resp_err_t code, std::int32_t part
         return;
     }
     const Fault fault = classify(code);
-    if (fault == Fault::record) {
+    if (code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP && has_sent_future_time_) {
+        // The row is not to blame. This machine's time is no substitute: if it were behind instead,
+        // Kafka would delete the record as expired.
+        topics_->distrust(
+            topic.kafka_topic,
+            "Kafka rejects time stamps from the future: correct the database's clock");
+        topic.ready = false;
+    } else if (fault == Fault::record) {
         suspects_.push_back(refusal_of(batch, row, code));
     } else if (fault == Fault::topic) {
         topics_->distrust(topic.kafka_topic, rd_kafka_err2str(code));

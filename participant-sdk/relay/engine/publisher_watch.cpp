@@ -135,13 +135,14 @@ std::vector<std::string> Publisher::waiting_topics() const {
     return out;
 }
 
-// Of topics that may have grown.
+// Topics may have grown, or have turned out to be unreplicated.
 void Publisher::count_partitions() {
     for (auto& [name, topic] : known_topics_) {
         if (!topic.ready) {
             continue;
         }
         const TopicState state = topics_->look_up(topic.kafka_topic);
+        topic.ready = state.kind != TopicState::Kind::refused;
         if (state.kind == TopicState::Kind::ready && state.partitions != topic.partitions.count()) {
             topic.partitions.set_count(state.partitions);
             daemon::log_event(

@@ -14,6 +14,8 @@ namespace concordat::relay {
 namespace {
 
 constexpr std::string_view placeholder = "${topic}";
+// Clocks may differ by this much. Kafka 4 rejects a time stamp that is an hour ahead.
+constexpr std::int64_t future_limit_ms = 60'000;
 
 std::string_view default_rule(EnvelopePreset preset) noexcept {
     return preset == EnvelopePreset::debezium ? "outbox.event.${topic}" : "${topic}";
@@ -75,7 +77,7 @@ std::int64_t Envelope::describe(const RowView& row, std::int64_t now_ms, RecordH
         add_row_headers(*row.headers_json, headers);
     }
     const std::int64_t created_ms = row.created_at_us / 1000;
-    if (now_ms - created_ms <= time_limit.count()) {
+    if (now_ms - created_ms <= time_limit.count() && created_ms - now_ms <= future_limit_ms) {
         return created_ms;
     }
     headers.emplace_back(outbox::created_at_header, std::to_string(created_ms));

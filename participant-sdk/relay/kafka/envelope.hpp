@@ -62,7 +62,7 @@ public:
     // day unless told otherwise (producer.id.expiration.ms), and take any batch of one that they do
     // not know. A row that has waited for longer than `time_limit` bears the time of sending,
     // `now_ms`, and its own in the header created_at_header: consumers know repeats by the day of
-    // the row.
+    // the row. So does a row from the future, which a wrong clock has written.
     [[nodiscard]] std::int64_t
     describe(const RowView& row, std::int64_t now_ms, RecordHeaders& headers,
              std::chrono::milliseconds time_limit = usual_time_limit) const;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <span>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -28,23 +29,6 @@ constexpr std::chrono::seconds longest_handle_lifetime{24};
 bool lets_brokers_make_topics(const Options::Kafka& options) {
     const auto property = options.properties.find("allow.auto.create.topics");
     return property != options.properties.end() && property->second != "false";
-}
-
-TopicState judge(const rd_kafka_metadata_topic& topic) {
-    TopicState state;
-    if (topic.err == RD_KAFKA_RESP_ERR_NO_ERROR && topic.partition_cnt > 0) {
-        state.kind = TopicState::Kind::ready;
-        state.partitions = topic.partition_cnt;
-        const std::span partitions(topic.partitions, static_cast<std::size_t>(topic.partition_cnt));
-        state.replicas =
-            std::ranges::min(partitions, {}, &rd_kafka_metadata_partition::replica_cnt).replica_cnt;
-        return state;
-    }
-    state.detail = rd_kafka_err2str(topic.err);
-    if (classify(topic.err) == Fault::topic) {
-        state.kind = TopicState::Kind::refused;
-    }
-    return state;
 }
 
 } // namespace
@@ -119,6 +103,32 @@ void TopicProber::count_again(const std::string& topic) {
     wake_.notify_all();
 }
 
+TopicState TopicProber::judge(const rd_kafka_metadata_topic& topic) const {
+    if (!options_.accept_unreplicated && replication_.is_unreplicated(topic)) {
+        return {.kind = TopicState::Kind::refused,
+                .detail = std::string(kafka::Replication::refusal) + "kafka.accept_unreplicated"};
+    }
+    TopicState state;
+    if (topic.err == RD_KAFKA_RESP_ERR_NO_ERROR && topic.partition_cnt > 0) {
+        state.kind = TopicState::Kind::ready;
+        state.partitions = topic.partition_cnt;
+        const std::span partitions(topic.partitions, static_cast<std::size_t>(topic.partition_cnt));
+        state.replicas =
+            std::ranges::min(partitions, {}, &rd_kafka_metadata_partition::replica_cnt).replica_cnt;
+        return state;
+    }
+    state.detail = rd_kafka_err2str(topic.err);
+    if (classify(topic.err) == Fault::topic) {
+        state.kind = TopicState::Kind::refused;
+    }
+    return state;
+}
+
+bool TopicProber::needs_single_broker(const TopicState& state) const noexcept {
+    return state.kind == TopicState::Kind::ready && state.replicas == 1 &&
+           !options_.accept_unreplicated;
+}
+
 TopicProber::Answers TopicProber::ask_one_by_one(const std::vector<std::string>& topics) {
     Answers out;
     for (const std::string& topic : topics) {
@@ -139,6 +149,7 @@ TopicProber::Answers TopicProber::ask_one_by_one(const std::vector<std::string>&
             out[topic] = {.kind = TopicState::Kind::unknown, .detail = rd_kafka_err2str(error)};
         } else {
             brokers_ = metadata->broker_cnt;
+            replication_.note(*metadata);
             for (const rd_kafka_metadata_topic& answer :
                  std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
                 out[topic] = judge(answer);
@@ -170,6 +181,7 @@ TopicProber::Answers TopicProber::ask_about_all(const std::vector<std::string>& 
         return out;
     }
     brokers_ = metadata->broker_cnt;
+    replication_.note(*metadata);
     for (const rd_kafka_metadata_topic& topic :
          std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
         if (const auto found = out.find(topic.topic); found != out.end()) {
@@ -237,6 +249,7 @@ bool TopicProber::ask_cluster() {
         RD_KAFKA_RESP_ERR_NO_ERROR) {
         return false;
     }
+    replication_.note(*metadata); // this topic usually names all brokers, also absent ones
     rd_kafka_metadata_destroy(metadata);
     handle_lifetime_ = first_handle_lifetime;
     return true;
@@ -247,7 +260,9 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
     std::vector<std::string> open;
     const auto now = std::chrono::steady_clock::now();
     for (const auto& [topic, state] : topics_) {
-        if ((state.kind != TopicState::Kind::ready || to_count_.contains(topic)) &&
+        const bool is_outdated = to_count_.contains(topic) ||
+                                 (needs_single_broker(state) && replication_.has_several_brokers());
+        if ((state.kind != TopicState::Kind::ready || is_outdated) &&
             !refused_writes_.pauses(topic, now)) {
             open.push_back(topic);
         }
@@ -270,8 +285,8 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
         TopicState& known = topics_[topic];
         // An answer that is no answer does not undo an earlier one.
         if (state.kind != TopicState::Kind::unknown || known.kind == TopicState::Kind::unknown) {
-            any_change =
-                any_change || known.kind != state.kind || known.partitions != state.partitions;
+            any_change = any_change || known.kind != state.kind ||
+                         known.partitions != state.partitions || known.detail != state.detail;
             known = std::move(state);
         }
     }
@@ -305,12 +320,20 @@ void TopicProber::run() {
         const bool open = std::ranges::any_of(topics_, [](const auto& entry) {
             return entry.second.kind != TopicState::Kind::ready;
         });
+        const auto single = std::ranges::find_if(
+            topics_, [this](const auto& entry) { return needs_single_broker(entry.second); });
         if (open || !cluster_answers_) {
             wake_.wait_for(lock,
                            std::clamp(took * share_of_time, ask_again_after, longest_look_pause),
                            stop_waiting);
-        } else {
+        } else if (single == topics_.end()) {
             wake_.wait(lock, stop_waiting);
+        } else if (const std::string topic = single->first;
+                   !wake_.wait_for(lock, longest_look_pause, stop_waiting)) {
+            // Other brokers may have been down so far. Only the answer's brokers matter here.
+            lock.unlock();
+            std::ignore = ask_one_by_one({topic});
+            lock.lock();
         }
     }
 }

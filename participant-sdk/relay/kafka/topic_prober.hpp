@@ -1,7 +1,8 @@
 // Knows which Kafka topics can be written to.
 //
 // What: asks the cluster about a topic before the first record is sent to it, and again and again
-// about those that are missing; about a few of them one by one, about many by one question.
+// about those that are missing or unreplicated; about a few of them one by one, about many by one
+// question.
 // Why: librdkafka would hold records of a missing topic back, fail them, and let later ones pass
 // when the topic appears in between.
 //
@@ -13,6 +14,7 @@
 #include "participant-sdk/relay/kafka/refused_writes.hpp"
 #include "participant-sdk/relay/options.hpp"
 #include "participant-sdk/relay/telemetry.hpp"
+#include "participant-sdk/src/kafka/replication.hpp"
 
 #include <librdkafka/rdkafka.h>
 
@@ -35,7 +37,7 @@ struct TopicState {
     enum class Kind : std::uint8_t {
         unknown, // not answered yet, or the cluster is away
         ready,
-        refused, // missing, forbidden, invalid
+        refused, // missing, forbidden, invalid, unreplicated
     };
     Kind kind = Kind::unknown;
     std::string detail;
@@ -88,6 +90,9 @@ private:
     using Answers = std::unordered_map<std::string, TopicState>;
     [[nodiscard]] Answers ask_one_by_one(const std::vector<std::string>& topics);
     [[nodiscard]] Answers ask_about_all(const std::vector<std::string>& topics);
+    [[nodiscard]] TopicState judge(const rd_kafka_metadata_topic& topic) const;
+    // It is ready only because Kafka has shown no second broker.
+    [[nodiscard]] bool needs_single_broker(const TopicState& state) const noexcept;
     void read_settings(Answers& answers);
 
     const Options::Kafka& options_;
@@ -98,6 +103,7 @@ private:
     std::chrono::steady_clock::time_point handle_made_;
     std::chrono::seconds handle_lifetime_ = first_handle_lifetime;
     int brokers_ = 0; // in the latest answer
+    kafka::Replication replication_;
     std::mutex mutex_;
     std::condition_variable wake_;
     std::unordered_map<std::string, TopicState> topics_;

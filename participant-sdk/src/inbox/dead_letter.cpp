@@ -61,6 +61,41 @@ std::expected<void, std::string> DeadLetter::open() {
     return {};
 }
 
+std::unexpected<std::string> DeadLetter::failure(rd_kafka_resp_err_t code) const {
+    return std::unexpected(trouble_.empty()
+                               ? std::string(rd_kafka_err2str(code))
+                               : fmt::format("{} ({})", rd_kafka_err2str(code), trouble_));
+}
+
+// A topic that the brokers are just creating is an error too, because its replicas are unknown.
+std::expected<void, std::string> DeadLetter::check_topic() {
+    const std::unique_ptr<rd_kafka_topic_t, void (*)(rd_kafka_topic_t*)> topic(
+        rd_kafka_topic_new(handle_.get(), options_.dead_letter_topic.c_str(), nullptr),
+        rd_kafka_topic_destroy);
+    if (topic == nullptr) {
+        return failure(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION);
+    }
+    const rd_kafka_metadata_t* metadata = nullptr;
+    auto code = rd_kafka_metadata(handle_.get(), 0, topic.get(), &metadata, send_timeout_ms);
+    rd_kafka_poll(handle_.get(), 0); // for note_trouble()
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return failure(code);
+    }
+    replication_.note(*metadata);
+    code = metadata->topic_cnt == 1 ? metadata->topics->err : RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC;
+    const bool is_unreplicated =
+        code == RD_KAFKA_RESP_ERR_NO_ERROR && replication_.is_unreplicated(*metadata->topics);
+    rd_kafka_metadata_destroy(metadata);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return failure(code);
+    }
+    if (is_unreplicated) {
+        return std::unexpected(
+            fmt::format("{}inbox::Options::accept_unreplicated", kafka::Replication::refusal));
+    }
+    return {};
+}
+
 std::expected<void, std::string> DeadLetter::send(const rd_kafka_message_t& message,
                                                   const std::string& reason) {
     // A fatal error ends an idempotent producer; the record comes again, and needs a new one.
@@ -71,6 +106,11 @@ std::expected<void, std::string> DeadLetter::send(const rd_kafka_message_t& mess
     if (handle_ == nullptr) {
         if (const auto opened = open(); !opened) {
             return opened;
+        }
+    }
+    if (!options_.accept_unreplicated) {
+        if (auto checked = check_topic(); !checked) {
+            return checked;
         }
     }
     rd_kafka_headers_t* original = nullptr;
@@ -109,9 +149,7 @@ std::expected<void, std::string> DeadLetter::send(const rd_kafka_message_t& mess
         rd_kafka_poll(handle_.get(), 100);
     }
     if (*report != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return std::unexpected(trouble_.empty()
-                                   ? std::string(rd_kafka_err2str(*report))
-                                   : fmt::format("{} ({})", rd_kafka_err2str(*report), trouble_));
+        return failure(*report);
     }
     trouble_.clear();
     return {};

@@ -1,8 +1,11 @@
 // Sends a record that cannot be handled to the dead-letter topic.
 //
-// What: one producer, made on first use; send() returns when the broker has the copy.
+// What: one producer, made on first use; send() returns when the broker has the copy. It refuses an
+// unreplicated topic, because the consumer forgets the record afterwards.
 // Threading: one thread. Errors: in words; effect unknown, so send() may leave a second copy.
 #pragma once
+
+#include "participant-sdk/src/kafka/replication.hpp"
 
 #include <concordat/inbox.hpp>
 
@@ -33,9 +36,12 @@ private:
     };
     static void note_trouble(rd_kafka_t* handle, int code, const char* reason, void* self);
     [[nodiscard]] std::expected<void, std::string> open();
+    [[nodiscard]] std::expected<void, std::string> check_topic();
+    [[nodiscard]] std::unexpected<std::string> failure(rd_kafka_resp_err_t code) const;
 
     const Options& options_;
     std::string trouble_; // the latest of the way to the brokers, with their address
+    kafka::Replication replication_;
     std::unique_ptr<rd_kafka_t, Destroy> handle_;
 };
 

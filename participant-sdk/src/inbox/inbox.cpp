@@ -114,8 +114,8 @@ private:
     // The service's function, as a part of the trace that the record names.
     [[nodiscard]] std::expected<void, HandlerError> handle(const Record& record,
                                                            const Arrival& arrival);
-    // Parks the record, or makes it a dead letter.
-    [[nodiscard]] bool put_aside(const Message& message, const std::string& reason);
+    // Parks the record, or makes it a dead letter. If Kafka takes none, `reason` also says why.
+    [[nodiscard]] bool put_aside(const Message& message, std::string& reason);
     [[nodiscard]] unsigned failures_of(const Message& message) const;
     void fail(const Message& message, const std::string& detail, Outcome outcome);
 
@@ -494,11 +494,13 @@ std::expected<void, HandlerError> Consumer::State::handle(const Record& record,
     return done;
 }
 
-bool Consumer::State::put_aside(const Message& message, const std::string& reason) {
+bool Consumer::State::put_aside(const Message& message, std::string& reason) {
     const bool parks = options_.on_failure == OnFailure::park;
     if (!parks) {
         if (const auto sent = dead_letter_.send(*message, reason); !sent) {
-            tell(Event::Kind::trouble, fmt::format("dead-letter topic: {}", sent.error()));
+            const std::string trouble = fmt::format("dead-letter topic: {}", sent.error());
+            tell(Event::Kind::trouble, trouble);
+            reason += "; " + trouble;
             return false;
         }
     }

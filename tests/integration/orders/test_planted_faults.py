@@ -319,7 +319,8 @@ def test_events_that_do_not_arrive_are_named_and_the_remedies_work(installation,
         on.sql("UPDATE concordat_outbox SET created_at = now() - interval '30 s'")
         wait_until(lambda: "late-events" in check_until(on.group.urls, []).advice, "the check gives advice")
         on.sql("UPDATE concordat_outbox SET created_at = now() - interval '1 day'")
-        assert "24h" in check_until(on.group.urls, ["old-events"]).findings["old-events"]["cause"]
+        finding = check_until(on.group.urls, ["old-events"]).findings["old-events"]
+        assert "24h" in finding["cause"] and "only one replica" in finding["remedy"]
         astray.terminate()
     with Relay(tmp_path, url, broker.bootstrap) as relay:
         check_until(on.group.urls, [])

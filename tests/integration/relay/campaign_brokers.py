@@ -65,6 +65,8 @@ class Pipeline:
     def relay(self, number, **options):
         machine = self.site.machines[number]
         options |= {"http__address": machine.address, "http__admin": "false", "lease__instance": f"relay-{number}"}
+        if (self.name, number) != ("mixed", 0):  # That one is of the last release, which publishes to any topic.
+            options["kafka__accept_unreplicated"] = "true"
         with machine.inside():
             return Relay(self.site.folder, self.url, self.site.bootstrap, self.commands[number], **options)
 

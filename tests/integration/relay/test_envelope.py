@@ -247,3 +247,20 @@ def test_clock_of_the_relay_does_not_matter(outbox):
     [record] = outbox.records(topic)
     assert abs(record["timestamp"] - written) <= 1
     assert header(record, "outbox-created-at") is None
+
+
+def test_events_arrive_once_a_database_clock_that_was_ahead_is_corrected(outbox):
+    """Kafka rejects their time stamps meanwhile, which is no reason to park a key."""
+    topic = outbox.topic(partitions=1, message_timestamp_after_max_ms=3_600_000)
+    clock = "CREATE OR REPLACE FUNCTION wrong.clock_timestamp() RETURNS timestamptz LANGUAGE sql AS $$SELECT {}$$"
+    outbox.execute("CREATE SCHEMA wrong; " + clock.format("pg_catalog.clock_timestamp() + interval '2 days'"))
+    [(written,)] = outbox.execute(
+        "INSERT INTO concordat_outbox (topic, key, payload, created_at) VALUES (%s, 'k', 'x', date_trunc('second', now()) "
+        "+ interval '2 days') RETURNING (extract(epoch FROM created_at) * 1000)::bigint", (topic,))
+    with outbox.relay(database__conninfo=f"{outbox.url}?options=-csearch_path%3Dwrong%2Cpg_catalog%2Cpublic") as relay:
+        assert "correct the database's clock" in relay.told("topic_refused", "key_parked").get("message", "")
+        outbox.execute(clock.format("pg_catalog.clock_timestamp()"))
+        outbox.wait_empty(relay.log)
+    [record] = outbox.records(topic)
+    assert abs(record["timestamp"] / 1000 - time.time()) < 600
+    assert header(record, "outbox-created-at") == str(written)

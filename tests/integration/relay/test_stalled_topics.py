@@ -1,14 +1,16 @@
 """A topic of which Kafka acknowledges nothing, because its partitions have no leader, keeps nobody else waiting.
 
 Two real brokers, of which the one that has the topic is down. The relay tries the topic with one row and holds the
-others back.
+others back. Such a topic has one replica, so the last tests are about the relay's refusal of those.
 """
+
+import functools
 
 import pytest
 
 from conftest import Outbox, assert_in_order, first_deliveries
 from kafka import KafkaBroker
-from relay_process import pause
+from relay_process import pause, probe, records
 from stack import wait_until
 
 
@@ -17,6 +19,7 @@ def two_brokers():
     """A cluster of its own; topics live on the first broker or, with partitions="N@2", on the second."""
     soon = {"broker.session.timeout.ms": "2000", "broker.heartbeat.interval.ms": "200"}
     with KafkaBroker(properties=soon) as first, KafkaBroker(properties=soon, joins=first) as second:
+        probe("create", first.bootstrap, "__consumer_offsets:1@1")  # so that it never names the second broker
         yield first, second
 
 
@@ -26,6 +29,7 @@ class HalfDead:
     def __init__(self, postgres, brokers, folder):
         first, self.broker = brokers
         self.outbox = Outbox(postgres, first, folder)
+        self.outbox.relay = functools.partial(self.outbox.relay, kafka__accept_unreplicated="true")
         # All before it dies: it may be the one that is named as controller.
         self.stuck = self.outbox.topic("stuck", partitions="4@2")
         self.also_stuck = [self.outbox.topic(f"stuck{number}", partitions="1@2") for number in range(6)]
@@ -212,3 +216,76 @@ def test_stuck_rows_are_named_and_delay_a_hand_over_only_for_a_lease(half_dead):
             outbox.wait_empty(second.log)
     assert_in_order(delivered(outbox, fine), 200)
     assert_in_order(delivered(outbox, stuck), 100)
+
+
+@pytest.fixture
+def outbox(postgres, two_brokers, tmp_path):
+    first, second = two_brokers
+    wait_until(lambda: first.listed_brokers() == 2, "both brokers are listed")
+    made = Outbox(postgres, first, tmp_path)
+    yield made
+    if second.process is None:
+        second.start()
+    postgres.drop_database(made.database)
+
+
+def trouble_of(relay, topic):
+    return relay.get("/v1/outbox")[1]["troubles"].get(f"topic {topic}", "")
+
+
+def test_events_wait_until_their_topic_is_replicated(outbox):
+    """The topic is missing at first, so the cause changes while the events wait."""
+    safe, lonely = outbox.topic("safe", "1@1"), f"t{outbox.number}.lonely"
+    outbox.kafka.reassign(f"outbox.event.{safe}", [1, 2])
+    outbox.publish_many(lonely, 100)
+    with outbox.relay() as relay:
+        relay.told("topic_refused")
+        outbox.topic("lonely", "1@1")
+        wait_until(lambda: "kafka.accept_unreplicated" in relay.log() or not outbox.outstanding(), relay.log)
+        outbox.publish_many(safe, 100)
+        wait_until(lambda: outbox.outstanding() <= 100, relay.log)
+        assert outbox.records(lonely) == []
+        assert "only one replica" in trouble_of(relay, lonely)
+        assert relay.reasons() == {}
+        outbox.kafka.reassign(f"outbox.event.{lonely}", [1, 2])
+        outbox.wait_empty(relay.log)
+        assert trouble_of(relay, lonely) == ""
+    assert_in_order(outbox.records(lonely), 100)
+
+
+def test_a_broker_that_is_down_changes_no_verdict(outbox, two_brokers):
+    first, second = two_brokers
+    here, there, safe = (outbox.topic(*one) for one in (("here", "1@1"), ("there", "1@2"), ("safe", "1@1")))
+    first.reassign(f"outbox.event.{safe}", [1, 2])
+    second.kill()
+    wait_until(lambda: first.listed_brokers() == 1, "the metadata omits the second broker")
+    with outbox.relay() as relay:
+        outbox.publish(safe, "key", "goes on")
+        outbox.wait_empty(relay.log)
+        for topic in (here, there):  # Only the replicas of the other topics name the second broker.
+            outbox.publish(topic, "key", "waits")
+            wait_until(lambda topic=topic: trouble_of(relay, topic) or not outbox.outstanding(), relay.log)
+            assert "only one replica" in trouble_of(relay, topic)
+        assert relay.terminate() == 0
+    outbox.execute("DELETE FROM concordat_outbox WHERE topic = %s", (there,))
+    with outbox.relay() as relay:  # Nothing shows this relay a second broker, until that is back.
+        outbox.wait_empty(relay.log)
+        second.start()
+        wait_until(lambda: outbox.publish(here, "key", "more") and "only one replica" in trouble_of(relay, here), relay.log)
+
+
+@pytest.mark.parametrize("remedy", ["replicate", "accept"])
+def test_a_dead_letter_waits_until_its_topic_is_replicated(outbox, remedy):
+    outbox.make_effect_table()
+    topic, dead = outbox.topic(partitions="1@1"), f"t{outbox.number}.dead"
+    probe("create", outbox.kafka.bootstrap, f"{dead}:1@1")
+    probe("send", outbox.kafka.bootstrap, f"outbox.event.{topic}", '{"value": "bad"}')
+    flags = ["--accept-unreplicated"] if remedy == "accept" else []
+    with outbox.worker(topic, "--fail-value", "bad", "--fail-times", "-1", "--no-retry", "--dead-letter", dead, *flags) as worker:
+        if remedy == "replicate":
+            wait_until(lambda: "retrying" in worker.log() or "dead_lettered" in worker.log(), worker.log)
+            assert records(outbox.kafka.bootstrap, dead) == []
+            assert "; dead-letter topic: the topic has only one replica" in worker.log()
+            outbox.kafka.reassign(dead, [1, 2])
+        wait_until(lambda: "dead_lettered" in worker.log(), worker.log)
+    assert [record["value"] for record in records(outbox.kafka.bootstrap, dead)] == ["bad"]

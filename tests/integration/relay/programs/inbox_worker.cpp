@@ -4,7 +4,7 @@
 //                [--fail-times N] [--no-retry] [--dead-letter TOPIC] [--attempts N] [--batch N]
 //                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--swallow]
 //                [--takes-no-events] [--instance ID] [--group NAME] [--property NAME=VALUE]...
-//                [--id-is-key] [--metrics-port PORT] [--obey]
+//                [--id-is-key] [--metrics-port PORT] [--obey] [--accept-unreplicated]
 //
 // A record whose value is V fails N times (with an exception, after it has written its effect) and
 // succeeds then; with N below 0 it fails for ever. With --catch the handler makes an error of its
@@ -204,6 +204,7 @@ int main(int argc, char** argv) {
     app.add_option("--instance", instance);
     app.add_option("--group", options.group);
     app.add_option("--dead-letter", options.dead_letter_topic);
+    app.add_flag("--accept-unreplicated", options.accept_unreplicated);
     app.add_option("--attempts", options.max_attempts);
     app.add_option("--batch", options.batch_records);
     int retry_ms = 0;
