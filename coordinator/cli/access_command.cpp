@@ -9,10 +9,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <memory>
+#include <string_view>
 
 namespace concordat::cli {
 namespace {
@@ -25,12 +27,19 @@ struct TokenWish {
 
 constexpr mode_t of_token = 0600;
 
-ExitCode print_line(const TokenWish& wish, const std::string& file) {
+ExitCode print_line(const TokenWish& wish, const std::string& file, bool is_named) {
     if (file.empty()) {
         fmt::print(stderr, "concordat: --token-file names where the token is, or shall be\n");
         return ExitCode::usage;
     }
     const bool is_reused = std::filesystem::exists(file);
+    if (is_reused && !is_named) {
+        fmt::print(stderr,
+                   "concordat: CONCORDAT_TOKEN_FILE names your own token. Name the file of {}'s "
+                   "token with --token-file\n",
+                   wish.name);
+        return ExitCode::usage;
+    }
     if (!is_reused && !write_whole_file(file, transport::new_secret() + "\n", of_token)) {
         fmt::print(stderr, "concordat: {}: {}\n", file, std::strerror(errno));
         return ExitCode::refused;
@@ -40,7 +49,7 @@ ExitCode print_line(const TokenWish& wish, const std::string& file) {
         fmt::print(stderr, "concordat: {}\n", token.error());
         return ExitCode::usage;
     }
-    if (is_reused) { // CONCORDAT_TOKEN_FILE usually names the operator's own token
+    if (is_reused) {
         fmt::print(stderr,
                    "concordat: warning: this line gives the name {0} to the existing token in {1}. "
                    "If that token belongs to another caller, discard the line, and run the command "
@@ -81,8 +90,11 @@ void add_access_command(CommandLine& line) {
         .add_option("--locks", wish->lock_prefixes,
                     "Restrict the caller to locks whose names have this prefix; repeat")
         ->allow_extra_args(false);
-    line.on(command,
-            [&line, wish](Session&) { return print_line(*wish, line.settings.token_file); });
+    line.on(command, [&line, wish](Session&) {
+        const bool is_named = std::ranges::any_of(
+            line.arguments, [](std::string_view word) { return word.starts_with("--token-file"); });
+        return print_line(*wish, line.settings.token_file, is_named);
+    });
 }
 
 } // namespace concordat::cli

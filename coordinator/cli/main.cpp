@@ -8,7 +8,10 @@
 
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <csignal>
+#include <cstdio>
+#include <cstring>
 #include <exception>
 #include <string>
 #include <vector>
@@ -101,7 +104,13 @@ int run(int argc, char** argv) {
         fmt::print(stderr, "concordat: this concerns only shard {}\n", line.settings.group);
     }
     concordat::cli::Session session(line.settings);
-    return static_cast<int>(line.action(session));
+    const ExitCode code = line.action(session);
+    // A reader that has gone, such as `head`, has what it wanted.
+    if (std::fflush(stdout) != 0 && errno != EPIPE && code == ExitCode::ok) {
+        fmt::print(stderr, "concordat: the output cannot be written: {}\n", std::strerror(errno));
+        return static_cast<int>(ExitCode::unhealthy);
+    }
+    return static_cast<int>(code);
 }
 
 } // namespace

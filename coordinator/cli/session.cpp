@@ -1,6 +1,7 @@
 #include "coordinator/cli/session.hpp"
 
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/json_members.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/transport/io_threads.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -223,8 +224,16 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
             }
             continue;
         }
-        if (answer->status < 400) {
+        if (answer->status < 300 && (answer->body.empty() || Json::accept(answer->body))) {
             return *answer;
+        }
+        if (answer->status < 400) { // such as a gateway's redirect or login page
+            fmt::print(stderr,
+                       "concordat: {}: the answer (status {}) is not that of a node or relay. "
+                       "Check the URL, and any proxy in front of it\n",
+                       transport::without_user(server), answer->status);
+            return std::unexpected(request.method == "GET" ? ExitCode::unhealthy
+                                                           : ExitCode::outcome_unknown);
         }
         fmt::print(stderr, "concordat: {}: {}\n", server, describe_problem(*answer));
         next_step = next_step_with(settings(), *answer);

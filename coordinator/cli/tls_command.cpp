@@ -83,6 +83,13 @@ ExitCode init(const Wish& wish) {
             fmt::print(stderr, "concordat: --host '{}': is no host name or address\n", names);
             return ExitCode::usage;
         }
+        if (hosts.front() == "ca") {
+            fmt::print(stderr,
+                       "concordat: --host '{}': its files would replace those of the CA. Put "
+                       "another name first\n",
+                       names);
+            return ExitCode::usage;
+        }
         if (!write(folder / hosts.front(), made)) {
             return ExitCode::refused;
         }

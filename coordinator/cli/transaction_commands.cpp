@@ -278,7 +278,8 @@ ExitCode report_undecided(const TransactionFacts& facts) {
 ExitCode report_outcome(const std::string& body, bool asked_to_wait) {
     const auto facts = transaction_facts(body);
     if (!facts) {
-        return ExitCode::ok;
+        fmt::print(stderr, "concordat: the answer is not a transaction. Check --server\n");
+        return ExitCode::outcome_unknown;
     }
     if (facts->outcome == name_of(Outcome::committed)) {
         return ExitCode::ok;

@@ -47,6 +47,40 @@ def test_seconds_may_have_a_unit(concordat):
     assert "wait=120" in concordat("--curl", "txn", "submit", "--branch", "a={}", "--wait", "2m").stdout
 
 
+def test_the_callers_own_token_gets_no_other_name(concordat, tmp_path, monkeypatch):
+    monkeypatch.setenv("CONCORDAT_TOKEN_FILE", str(tmp_path / "own"))
+    assert concordat("access", "token", "me", "--role", "operator").returncode == OK
+    refused = concordat("access", "token", "shop", "--role", "client")
+    assert (refused.returncode, refused.stdout) == (USAGE, "")
+    assert concordat("access", "token", "shop", "--role", "client", "--token-file", tmp_path / "shop").returncode == OK
+
+
+def test_a_certificate_never_replaces_its_ca(concordat, tmp_path):
+    concordat("tls", "init", tmp_path)
+    key = (tmp_path / "ca.key").read_text()
+    assert concordat("tls", "init", tmp_path, "--host", "ca,10.0.0.1").returncode == USAGE
+    assert (tmp_path / "ca.key").read_text() == key
+
+
+def test_output_that_is_not_written_is_a_failure(tmp_path):
+    command = [program("concordat"), "access", "token", "shop", "--role", "client", "--token-file", tmp_path / "token"]
+    with open("/dev/full", "wb") as full:
+        assert subprocess.run(command, stdout=full, timeout=60, check=False).returncode == UNHEALTHY
+
+
+@pytest.mark.parametrize("response", [(302, b"", {"Location": "/login"}), (200, "<p>Sign in")])
+def test_a_gateways_answer_is_no_success(concordat, response):
+    with Stub(lambda *_: response) as gateway:
+        assert concordat("txn", "submit", "--branch", "a={}", server=gateway.url).returncode == OUTCOME_UNKNOWN
+        assert concordat("participant", "pause", "a", server=gateway.url).returncode == OUTCOME_UNKNOWN
+        assert concordat("participant", "list", server=gateway.url).returncode == UNHEALTHY
+
+
+def test_only_a_transaction_proves_a_commit(concordat):
+    with Stub(lambda *_: (200, {"status": "ok"})) as other:
+        assert concordat("txn", "submit", "--branch", "a={}", server=other.url).returncode == OUTCOME_UNKNOWN
+
+
 def test_a_reused_token_gets_a_warning(concordat, tmp_path):
     new, reused = (concordat("access", "token", name, "--role", "client", "--token-file", tmp_path / "token") for name in "ab")
     assert new.stderr == "" and reused.returncode == OK
