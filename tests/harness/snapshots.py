@@ -34,6 +34,7 @@ def cut_snapshots(
         ",".join(servers),
         *options,
         "snapshot",
+        "--with-sagas",
         *PATIENT[:-1],
         str(attempts),
         *database_options(urls),

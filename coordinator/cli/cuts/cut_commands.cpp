@@ -17,8 +17,8 @@ namespace {
 struct CutArguments {
     std::vector<std::string> databases;
     CutOptions cut;
-    std::vector<std::string> command; ///< of `snapshot`
-    RestorePointOptions point;        ///< of `restore-point`
+    SnapshotOptions snapshot;
+    RestorePointOptions point;
 };
 
 std::string check_cut_limit(const std::string& text) {
@@ -62,7 +62,7 @@ CutResult<Databases> connect_for_cut(const Settings& settings, const CutArgument
 ExitCode run_snapshot(Session& session, const CutArguments& arguments) {
     auto databases = connect_for_cut(session.settings(), arguments);
     const auto status =
-        databases ? run_with_snapshots(session, *databases, arguments.cut, arguments.command)
+        databases ? run_with_snapshots(session, *databases, arguments.cut, arguments.snapshot)
                   : std::unexpected(databases.error());
     if (!status && report_failure(status.error()) == ExitCode::usage) {
         return ExitCode::usage;
@@ -85,10 +85,13 @@ void add_snapshot(CommandLine& line) {
         "snapshot", "Run a report or a dump on a consistent snapshot of several databases");
     command
         .add_option(
-            "COMMAND", arguments->command,
+            "COMMAND", arguments->snapshot.command,
             "The command, after --; it finds the snapshots in CONCORDAT_SNAPSHOT_<PARTICIPANT>")
         ->required();
     add_cut_options(command, *arguments);
+    command.add_flag(
+        "--with-sagas", arguments->snapshot.accepts_sagas,
+        "Accept unfinished sagas; the command must allow for those in CONCORDAT_CUT_SAGAS_FILE");
     line.on(command, [arguments, words = line.arguments](Session& session) {
         // CLI11 reads an argument such as [a,b] as a list, so the command is taken as it was typed.
         const auto mark =
@@ -96,7 +99,7 @@ void add_snapshot(CommandLine& line) {
         if (words.end() - mark < 2) {
             return report_failure({ExitCode::usage, "put -- before the command"});
         }
-        arguments->command.assign(mark + 1, words.end());
+        arguments->snapshot.command.assign(mark + 1, words.end());
         return run_snapshot(session, *arguments);
     });
 }
@@ -142,8 +145,8 @@ void add_restore_point(CommandLine& line) {
                     "A participant whose database needs no id and no archived WAL; repeat")
         ->take_all()
         ->allow_extra_args(false);
-    command.add_flag("--strict", point.is_strict,
-                     "Fail instead of warning if a database's owner or archive cannot be checked");
+    command.add_flag("--strict")
+        ->description("Ignored, because a check that is impossible always fails");
     line.on(command,
             [arguments](Session& session) { return run_restore_point(session, *arguments); });
 }

@@ -169,7 +169,7 @@ CutFailure unknown_owner(const std::string& name, const RegisteredParticipant& p
 CutResult<RegisteredParticipants> list_registered(Session& session) {
     CutFailure failure{ExitCode::unreachable, "no server", "Check --server"};
     for (const std::string& server : session.settings().servers) {
-        const auto answer = session.ask(server, {.target = "/v1/participants"});
+        const auto answer = session.ask(server, {.target = "/v1/participants?health=true"});
         if (!answer) {
             if (failure.code == ExitCode::unreachable) {
                 failure.cause = transport::without_user(server) + ": " + answer.error();
@@ -180,7 +180,9 @@ CutResult<RegisteredParticipants> list_registered(Session& session) {
         if (answer->status == 200 && document.contains("participants")) {
             RegisteredParticipants registered;
             for (const Json& item : items(document, "participants")) {
-                registered[cell(item, "name")] = {cell(item, "database"), item.contains("plain")};
+                registered[cell(item, "name")] = {
+                    cell(item, "database"), item.contains("plain"),
+                    item.value("health", Json::object()).contains("lost")};
             }
             return registered;
         }
@@ -224,13 +226,24 @@ CutResult<> check_ids(const RegisteredParticipants& registered,
             !identity.ids.contains(id)) {
             return std::unexpected(foreign_database(name, identity, registered));
         }
+        for (const auto& [user, participant] : registered) {
+            if (participant.has_lost_commits &&
+                (user == name || identity.ids.contains(participant.database))) {
+                return std::unexpected(database_failure(
+                    ExitCode::refused, user, "it has lost commits that the other databases have",
+                    fmt::format(
+                        "Repair them first (docs/operating/restore.md). To accept the loss, run: "
+                        "concordat participant recheck {} --clear --yes --reason TEXT",
+                        user)));
+            }
+        }
     }
     return {};
 }
 
-CutResult<Unchecked> check_owners(Databases& databases, const RegisteredParticipants& registered,
-                                  const DatabaseIdentities& identities,
-                                  const std::vector<std::string>& exempt) {
+CutResult<> check_owners(Databases& databases, const RegisteredParticipants& registered,
+                         const DatabaseIdentities& identities,
+                         const std::vector<std::string>& exempt) {
     std::vector<std::string> doubtful;
     for (const auto& [name, identity] : identities) {
         const std::string& id = registered.at(name).database;
@@ -245,7 +258,7 @@ CutResult<Unchecked> check_owners(Databases& databases, const RegisteredParticip
     if (!named) {
         return std::unexpected(named.error());
     }
-    Unchecked unchecked;
+    CutResult<> verdict; // a database that is evidently wrong is reported first
     for (const std::string& name : doubtful) {
         const RegisteredParticipant& participant = registered.at(name);
         const DatabaseIdentity& identity = identities.at(name);
@@ -255,11 +268,11 @@ CutResult<Unchecked> check_owners(Databases& databases, const RegisteredParticip
         if (!is_own) {
             return std::unexpected(is_own.error());
         }
-        if (!*is_own) {
-            unchecked.emplace(name, unknown_owner(name, participant, identity));
+        if (!*is_own && verdict) {
+            verdict = std::unexpected(unknown_owner(name, participant, identity));
         }
     }
-    return unchecked;
+    return verdict;
 }
 
 } // namespace concordat::cli

@@ -19,6 +19,7 @@ namespace concordat::cli {
 struct RegisteredParticipant {
     std::string database; ///< its id; empty: the group knows none
     bool is_plain = false;
+    bool has_lost_commits = false; ///< that are not recorded as repaired
 };
 using RegisteredParticipants = std::map<std::string, RegisteredParticipant>;
 
@@ -39,19 +40,17 @@ using DatabaseIdentities = std::map<std::string, DatabaseIdentity>; ///< by part
 
 [[nodiscard]] CutResult<DatabaseIdentities> read_identities(Databases& databases);
 
-/// Refuses a name that is not registered, and a database that lacks the id of its participant.
+/// Refuses a name that is not registered, a database that lacks the id of its participant, and one
+/// that is known to have lost commits.
 [[nodiscard]] CutResult<> check_ids(const RegisteredParticipants& registered,
                                     const DatabaseIdentities& identities);
 
-/// What could not be checked, by participant.
-using Unchecked = std::multimap<std::string, CutFailure>;
-
 /// After check_ids(). Where ids prove nothing, it looks for branches that the participant's peers
-/// name, and refuses a database that is evidently not its own. Participants in `exempt` are
+/// name, and refuses a database that has none of them. Participants in `exempt` are
 /// skipped.
-[[nodiscard]] CutResult<Unchecked> check_owners(Databases& databases,
-                                                const RegisteredParticipants& registered,
-                                                const DatabaseIdentities& identities,
-                                                const std::vector<std::string>& exempt);
+[[nodiscard]] CutResult<> check_owners(Databases& databases,
+                                       const RegisteredParticipants& registered,
+                                       const DatabaseIdentities& identities,
+                                       const std::vector<std::string>& exempt);
 
 } // namespace concordat::cli

@@ -1,5 +1,6 @@
 #include "coordinator/cli/cuts/restore_point.hpp"
 
+#include "coordinator/cli/cuts/owners.hpp"
 #include "coordinator/cli/dated_backups.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/groups/listed_groups.hpp"
@@ -69,14 +70,11 @@ CutResult<std::vector<std::string>> check_coverage(const RegisteredParticipants&
     return without;
 }
 
-struct PointScope {
-    std::vector<std::string> without;
-    std::set<std::string> unchecked; ///< participants, with and without the caller's consent
-};
-
 /// Checks that the databases are those of the group's participants, and that their WAL is kept.
-CutResult<PointScope> check_scope(Session& session, Databases& databases, const WalServers& servers,
-                                  const RestorePointOptions& point) {
+/// Returns the participants that get no mark.
+CutResult<std::vector<std::string>> check_scope(Session& session, Databases& databases,
+                                                const WalServers& servers,
+                                                const RestorePointOptions& point) {
     const auto registered = list_registered(session);
     if (!registered) {
         return std::unexpected(registered.error());
@@ -85,27 +83,21 @@ CutResult<PointScope> check_scope(Session& session, Databases& databases, const 
     if (!identities) {
         return std::unexpected(identities.error());
     }
-    if (const auto checked = check_ids(*registered, *identities); !checked) {
-        return std::unexpected(checked.error());
+    if (const auto known = check_ids(*registered, *identities); !known) {
+        return std::unexpected(known.error());
     }
     auto without = check_coverage(*registered, *identities, point);
     if (!without) {
         return std::unexpected(without.error());
     }
-    auto unchecked = check_owners(databases, *registered, *identities, point.wal.unchecked);
-    if (!unchecked) {
-        return std::unexpected(unchecked.error());
+    auto checked = check_owners(databases, *registered, *identities, point.wal.unchecked);
+    if (checked) {
+        checked = servers.check_keepers();
     }
-    unchecked->merge(servers.unchecked());
-    PointScope scope{std::move(*without), {point.wal.unchecked.begin(), point.wal.unchecked.end()}};
-    for (const auto& [participant, failure] : *unchecked) {
-        if (point.is_strict) {
-            return std::unexpected(failure);
-        }
-        fmt::print(stderr, "concordat: warning: {}. {}\n", failure.cause, failure.remedy);
-        scope.unchecked.insert(participant);
+    if (!checked) {
+        return std::unexpected(checked.error());
     }
-    return scope;
+    return without;
 }
 
 /// The leader's URL comes last, because it may be reachable only from the other nodes.
@@ -270,15 +262,11 @@ void record_point(Session& session, const log::RestorePoint& point) {
 }
 
 void print_point(const log::RestorePoint& point, const Cut& cut, const CutStates& states,
-                 const PointScope& scope, bool json) {
-    Json document{{"restore_point", point.name},
-                  {"at", point.time},
-                  {"state", states.begin()->first},
-                  {"held_ms", cut.held_ms},
-                  {"sagas", cut.sagas},
-                  {"databases", databases_of(point)},
-                  {"without", point.without},
-                  {"unchecked", scope.unchecked}};
+                 const std::set<std::string>& unchecked, bool json) {
+    Json document{
+        {"restore_point", point.name}, {"at", point.time},      {"state", states.begin()->first},
+        {"held_ms", cut.held_ms},      {"sagas", cut.sagas},    {"databases", databases_of(point)},
+        {"without", point.without},    {"unchecked", unchecked}};
     for (const log::PointMark& mark : point.marks) {
         for (const std::string& participant : mark.participants) {
             document["wal_files"][participant] = mark.wal_file;
@@ -325,9 +313,9 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     if (!servers) {
         return std::unexpected(servers.error());
     }
-    const auto scope = check_scope(session, databases, *servers, point);
-    if (!scope) {
-        return std::unexpected(scope.error());
+    const auto without = check_scope(session, databases, *servers, point);
+    if (!without) {
+        return std::unexpected(without.error());
     }
     std::time_t marked_at = 0;
     const auto mark = [&](const Cut& open) {
@@ -354,12 +342,13 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     const log::RestorePoint made{.name = full_point_name(point, *cut),
                                  .time = utc_text(marked_at),
                                  .marks = servers->marks(),
-                                 .without = scope->without};
+                                 .without = *without};
     if (auto stored = store_points(states, made); !stored) {
         return stored;
     }
     record_point(session, made);
-    print_point(made, *cut, states, *scope, session.settings().json);
+    print_point(made, *cut, states, {point.wal.unchecked.begin(), point.wal.unchecked.end()},
+                session.settings().json);
     if (point.keep == 0) {
         return {};
     }

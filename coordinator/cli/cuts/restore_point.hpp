@@ -26,7 +26,6 @@ struct RestorePointOptions {
     std::size_t keep = 0;             ///< how many dated points stay; 0: none is dated or deleted
     std::vector<std::string> without; ///< participants that get no mark
     WalOptions wal;
-    bool is_strict = false; ///< what cannot be checked is refused, and no warning
 };
 
 /// A check for CLI11: the complaint about a name, or an empty text.

@@ -236,19 +236,13 @@ CutResult<int> run_in_cut(const Cut& cut, const std::vector<std::string>& comman
     }
     variables.push_back("CONCORDAT_CUT=" + cut.id);
     variables.push_back("CONCORDAT_CUT_SAGAS_FILE=" + *path);
-    if (!cut.sagas.empty()) {
-        fmt::print(stderr,
-                   "concordat: warning: unfinished sagas may be half done in the snapshots. "
-                   "$CONCORDAT_CUT_SAGAS_FILE lists {}\n",
-                   cut.sagas.size());
-    }
     return run_child(command, std::move(variables));
 }
 
 } // namespace
 
 CutResult<int> run_with_snapshots(Session& session, Databases& databases, CutOptions options,
-                                  const std::vector<std::string>& command) {
+                                  const SnapshotOptions& snapshot) {
     if (const auto checked = databases.check(sql_snapshot_obstacles); !checked) {
         return std::unexpected(checked.error());
     }
@@ -261,7 +255,18 @@ CutResult<int> run_with_snapshots(Session& session, Databases& databases, CutOpt
         return std::unexpected(chosen.error());
     }
     Snapshots snapshots(databases);
-    const auto verify = [&](const Cut& confirmed) {
+    const auto verify = [&](const Cut& confirmed) -> CutResult<> {
+        if (!snapshot.accepts_sagas && !confirmed.sagas.empty()) {
+            return std::unexpected(CutFailure{
+                .code = ExitCode::conflict,
+                .cause =
+                    fmt::format("the saga {} is unfinished, and may be half done in the snapshots",
+                                *confirmed.sagas.begin()),
+                .remedy =
+                    "Raise --attempts. Or add --with-sagas, and let the command allow for the "
+                    "sagas in $CONCORDAT_CUT_SAGAS_FILE",
+                .is_transient = true});
+        }
         const auto covered = scope.verify();
         return covered ? snapshots.verify(confirmed) : covered;
     };
@@ -271,7 +276,7 @@ CutResult<int> run_with_snapshots(Session& session, Databases& databases, CutOpt
     if (!cut) {
         return std::unexpected(scope.explained(cut.error()));
     }
-    return run_in_cut(*cut, command, snapshots.variables());
+    return run_in_cut(*cut, snapshot.command, snapshots.variables());
 }
 
 } // namespace concordat::cli

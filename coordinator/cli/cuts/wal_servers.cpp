@@ -145,24 +145,21 @@ CutResult<> WalServers::use_slot(const std::string& argument) {
     return {};
 }
 
-Unchecked WalServers::unchecked() const {
-    Unchecked all;
+CutResult<> WalServers::check_keepers() const {
     for (const Server& server : servers_) {
         for (const std::string& name : server.mark.participants) {
             if (server.keeper != Keeper::unknown || server.consenting.contains(name)) {
                 continue;
             }
-            all.emplace(
-                name,
-                database_failure(
-                    ExitCode::refused, name,
-                    server.no_archiver + ", so nothing shows that the point's WAL is kept",
-                    fmt::format("Archive the WAL, or add --slot {0}=SLOT for pg_receivewal. If a "
-                                "provider keeps the WAL, add --unchecked {0}",
-                                name)));
+            return std::unexpected(database_failure(
+                ExitCode::refused, name,
+                server.no_archiver + ", so nothing shows that the point's WAL is kept",
+                fmt::format("Archive the WAL, or add --slot {0}=SLOT for pg_receivewal. If a "
+                            "provider keeps the WAL, add --unchecked {0}",
+                            name)));
         }
     }
-    return all;
+    return {};
 }
 
 CutResult<> WalServers::mark(const std::string& name) {

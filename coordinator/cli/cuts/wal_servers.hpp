@@ -8,7 +8,7 @@
 //
 // Threading: one thread. Ownership: the databases must outlive the object.
 
-#include "coordinator/cli/cuts/owners.hpp"
+#include "coordinator/cli/cuts/databases.hpp"
 #include "coordinator/log/backup_file.hpp"
 
 #include <chrono>
@@ -32,8 +32,8 @@ public:
     [[nodiscard]] static CutResult<WalServers> inspect(Databases& databases,
                                                        const WalOptions& options);
 
-    /// Participants whose server has no archiver, unless the options provide for them.
-    [[nodiscard]] Unchecked unchecked() const;
+    /// Refuses a server without an archiver, unless the options provide for its participants.
+    [[nodiscard]] CutResult<> check_keepers() const;
     /// Writes one mark on each server. It replaces the marks of an earlier call.
     [[nodiscard]] CutResult<> mark(const std::string& name);
     /// Closes the WAL files of the marks, and waits until archivers or slots have them.

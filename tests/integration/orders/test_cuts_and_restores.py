@@ -112,7 +112,8 @@ def breaking_first_cut(bank, meanwhile=lambda: None):
 
 def listing(bank, change):
     """A proxy that answers with change(participants) instead of the registry's list."""
-    return proxy_to(bank, lambda _, path, answer: path == "/v1/participants" and change(answer.json["participants"]))
+    route = "/v1/participants?health=true"
+    return proxy_to(bank, lambda _, path, answer: path == route and change(answer.json["participants"]))
 
 
 def without_ids(*names):
@@ -260,7 +261,7 @@ def test_a_snapshot_cuts_every_name_that_may_use_its_databases(bank, shell, tmp_
 
         with listing(bank, registers_late) as proxy:
             assert listed(proxy) == {here}
-        point = json.loads(shell(point_command(urls | {"returns": urls["orders"]}, "--strict")).stdout)
+        point = json.loads(shell(point_command(urls | {"returns": urls["orders"]})).stdout)
         assert [one["participants"] for one in point["databases"]] == [["orders", "returns"]]
 
 
@@ -275,12 +276,24 @@ def test_a_snapshot_cuts_the_names_of_other_schemas(bank):
         server.execute("postgres", 'DROP SCHEMA "a b" CASCADE')
 
 
+def test_a_command_never_sees_half_a_saga_unless_it_asks(bank, shell):
+    command = [program("concordat"), "-s", bank.cluster.urls[0], "snapshot", *PATIENT, *database_options(bank.urls)]
+    with half_saga(bank, "orders") as xid:
+        once = snapshot_command(bank.urls, "echo", "ran", options=["--attempts=1", "--limit=2s"])
+        wait_until(lambda: "add --with-sagas" in shell(once, NO_SNAPSHOT).stderr, "the way out is named")
+        report = ["--", "sh", "-c", 'cat "$CONCORDAT_CUT_SAGAS_FILE"; echo ran']
+        waiting = subprocess.Popen([*command, *report], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        assert any(f"the saga {xid} is unfinished" in line for line in waiting.stderr)
+    assert (waiting.communicate(timeout=90)[0], waiting.returncode) == ("ran\n", 0)
+
+
 def test_another_user_reads_the_sagas_from_a_file_that_is_removed(bank, shell, tmp_path):
     as_other = "runuser -u postgres --" if os.geteuid() == 0 else ""
     report = f'F=$CONCORDAT_CUT_SAGAS_FILE; echo "$F"; stat -c %a "$F" "${{F%/*}}"; {as_other} cat "$F"; exit 3'
     tmp_path.chmod(0o700)
     with half_saga(bank, "orders") as xid:
-        done = shell("umask 077; " + snapshot_command(bank.urls, "sh", "-ec", report), 3, TMPDIR=str(tmp_path))
+        command = snapshot_command(bank.urls, "sh", "-ec", report, options=[*PATIENT, "--with-sagas"])
+        done = shell(f"umask 077; {command}", 3, TMPDIR=str(tmp_path))
     file, *rest = done.stdout.split()
     assert rest == ["644", "711", xid] and not Path(file).parent.exists()
 
@@ -327,9 +340,7 @@ def test_the_printed_grants_are_enough(bank, shell):
     assert list(json.loads(done.stdout)["wal_files"]) == ["orders"]
 
     server.execute("postgres", "REVOKE SELECT ON concordat_branch, concordat_identity FROM reporter")
-    done = shell(point)  # these rights were enough for version 0.5.0
-    assert "warning" in done.stderr and json.loads(done.stdout)["unchecked"] == ["orders"]
-    server.execute("postgres", re.search("GRANT .*", shell(f"{point} --strict", 1).stderr)[0])
+    server.execute("postgres", re.search("GRANT .*", shell(point, 1).stderr)[0])
     assert json.loads(shell(f"{point} --strict").stdout)["unchecked"] == []
 
 
@@ -339,7 +350,7 @@ def test_the_backup_role_of_schema_apply_is_enough(bank, shell):
     shell('concordat schema apply --database "$ORDERS" --grant backup=nightly')
     urls = {"orders": server.url().replace(server.user, "nightly")}
     shell(snapshot_command(urls, "true"))
-    assert json.loads(shell(f"{point_command(urls)} --strict").stdout)["unchecked"] == []
+    assert json.loads(shell(point_command(urls)).stdout)["unchecked"] == []
 
 
 def newest_point(bank):
@@ -368,19 +379,18 @@ def test_a_restore_point_refuses_foreign_databases_before_it_cuts(bank, shell, t
         ):
             assert words in shell(point_command(urls), 1, CONCORDAT_SERVER=proxy).stderr
         assert cuts_so_far(bank) == before != [] and not (tmp_path / "state").exists()
-        shell(point_command({"orders": orders, "inventory": inventory}, "--strict"), CONCORDAT_SERVER=proxy)
+        shell(point_command({"orders": orders, "inventory": inventory}), CONCORDAT_SERVER=proxy)
 
 
 def test_the_database_of_a_plain_service_needs_no_tables(bank, shell):
     register_participant(bank.cluster, "mail", "http://127.0.0.1:9", plain={"do": {"path": "/send", "repeats": True}})
     try:
         point = point_command({"mail": bank.servers["orders"].url("template1")})
-        assert "warning" in shell(point).stderr
-        assert "--unchecked mail" in shell(f"{point} --strict", 1).stderr
-        shell(f"{point} --strict --unchecked mail")
+        assert "--unchecked mail" in shell(point, 1).stderr
+        shell(f"{point} --unchecked mail")
 
         server = bank.servers["orders"]  # the consent for `mail` says nothing about the WAL of `orders`
-        point = point_command({"mail": server.url("template1"), "orders": server.url()}, "--strict", "--unchecked=mail")
+        point = point_command({"mail": server.url("template1"), "orders": server.url()}, "--unchecked=mail")
         with server.archiving_by("/bin/true"):
             assert "add --unchecked orders" in shell(point, 1).stderr
             shell(f"{point} --unchecked orders")
@@ -409,17 +419,20 @@ def test_a_server_without_an_archiver_needs_a_slot_or_consent(bank, shell, tmp_p
     server, received = bank.servers["payments"], tmp_path / "wal"
     point = point_command({"payments": server.url()})
     received.mkdir()
+    shell(point)
     command = [server.binaries / "pg_receivewal", "-d", server.url(), "-D", received, "--slot=keeper", "--synchronous"]
     receiver = Program("pg_receivewal", command, tmp_path / "receiver.log")
     server.execute("postgres", "SELECT pg_create_physical_replication_slot('keeper', true)")
     with server.archiving_by("/bin/true"):
-        assert "warning: database of payments: archive_command keeps nothing" in shell(point).stderr
-        assert "--slot payments=" in shell(f"{point} --strict", 1).stderr
-        assert json.loads(shell(f"{point} --strict --unchecked payments").stdout)["unchecked"] == ["payments"]
+        kept = shutil.copy(tmp_path / "state", tmp_path / "state-20000101T000000Z")
+        refused = shell(f"{point} --keep 1", 1).stderr
+        assert "archive_command keeps nothing" in refused and "--slot payments=" in refused
+        assert list(tmp_path.glob("state*")) == [kept]
+        assert json.loads(shell(f"{point} --unchecked payments").stdout)["unchecked"] == ["payments"]
         assert "the slot keeper has no receiver" in shell(f"{point} --slot payments=keeper --wait 1", 7).stderr
         receiver.start()
         try:
-            made = json.loads(shell(f"{point} --strict --slot payments=keeper").stdout)
+            made = json.loads(shell(f"{point} --slot payments=keeper").stdout)
         finally:
             receiver.kill()
     assert any(received.glob(made["wal_files"]["payments"] + "*"))
@@ -497,11 +510,16 @@ def test_the_leader_notices_lost_commits_and_lists_exactly_those(bank, shell):
     health = shell("concordat participant list --health").stdout
     assert re.search(r"^inventory .* lost_commits +4 +\w{16} \(pinned\)( +\d+ms)?$", health, re.MULTILINE)
 
+    assert "inventory: it has lost commits" in shell(point_command(bank.urls), 1).stderr
+    assert "inventory: it has lost commits" in shell(snapshot_command(bank.urls, "true"), NO_SNAPSHOT).stderr
+    shell(snapshot_command({"orders": bank.urls["orders"]}, "true"))
+
     expected = bank.servers["orders"].execute("postgres", block(RESTORE, "jsonb_array_elements"))
     present = server.execute("postgres", "SELECT xid, branch::text FROM concordat_outcome WHERE outcome = 'committed'")
     assert set(expected) - set(present) == {(lost["2pc"], "0"), (lost["3pc"], "0")}
     shell(block(RESTORE, "participant repaired"), COUNT="4")
     wait_until(lambda: not metric(node, "concordat_lost_commits"), "the alarm ends")
+    shell(point_command(bank.urls))
     server.execute("postgres", "DELETE FROM concordat_alarm")
     assert "not checked again: 4" in shell("concordat participant recheck inventory").stderr
     assert not server.execute("postgres", "SELECT xid FROM concordat_alarm")
