@@ -105,14 +105,23 @@ std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std:
     if (!found) {
         return std::nullopt;
     }
-    const BackupPaths& dated = found->dated;
     BackupPaths surplus = found->abandoned;
-    const auto sound = std::ranges::find_if(dated, [&](const std::filesystem::path& backup) {
-        return dated.size() <= keep || backup.filename() == added || log::check_backup_file(backup);
-    });
     BackupPaths kept;
-    for (auto backup = dated.begin(); backup != dated.end(); ++backup) {
-        (kept.size() < keep || backup == sound ? kept : surplus).push_back(*backup);
+    std::vector<log::BackupFacts> sound; // of those that stay
+    for (const std::filesystem::path& backup : found->dated) {
+        const auto facts = log::check_backup_file(backup);
+        if (facts && facts->point) {
+            continue;
+        }
+        const bool is_last_copy =
+            facts && std::ranges::none_of(sound, [&facts](const log::BackupFacts& newer) {
+                return log::why_still_needed(*facts, newer).empty();
+            });
+        const bool stays = kept.size() < keep || is_last_copy;
+        (stays ? kept : surplus).push_back(backup);
+        if (stays && facts) {
+            sound.push_back(*facts);
+        }
     }
     return remove_backups(surplus) ? std::optional{kept} : std::nullopt;
 }

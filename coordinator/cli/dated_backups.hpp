@@ -28,8 +28,9 @@ using FilesOfBackup = std::function<BackupPaths(const std::filesystem::path&)>;
                                     const std::filesystem::path& added,
                                     const FilesOfBackup& files_of);
 
-/// Deletes all but the newest `keep`, and what killed commands have left of `file` an hour ago. If
-/// the newest ones are all damaged, the newest sound one stays too.
+/// Deletes all but the newest `keep`, and what killed commands have left of `file` an hour ago. A
+/// sound backup stays until a newer one has all its decisions. Restore points stay, and do not
+/// count.
 [[nodiscard]] bool prune_dated_backups(const std::filesystem::path& file, std::size_t keep);
 
 /// Gives `file`, which holds `content`, a dated name. Then prunes, and lists the rest. The new name

@@ -39,6 +39,7 @@ constexpr std::uint64_t mark_lsn = 4;
 constexpr std::uint64_t mark_wal_file = 5;
 
 constexpr std::string_view backup_magic = "CCDTSNP\n";
+constexpr const char* unreadable_backup = "it cannot be read";
 constexpr std::size_t backup_header_bytes = 48;
 constexpr std::size_t backup_frame_bytes = 8;
 
@@ -209,10 +210,14 @@ std::string counted(std::uint64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-/// Empty if `next` continues `former`.
+} // namespace
+
 std::string_view why_still_needed(const BackupFacts& former, const BackupFacts& next) {
     // A restore skips 1,024 entries for each millisecond since 1970, or since the last restore.
     constexpr std::uint64_t leap_of_a_restore = 1ULL << 32U;
+    if (former.point) {
+        return "the state of a restore point";
+    }
     if (former.group != next.group) {
         return "a state of another cluster";
     }
@@ -222,8 +227,6 @@ std::string_view why_still_needed(const BackupFacts& former, const BackupFacts& 
     const bool was_restored_since = next.restored && next.entry - former.entry > leap_of_a_restore;
     return was_restored_since ? "a state from before the cluster was restored" : "";
 }
-
-} // namespace
 
 std::expected<BackupFacts, std::string> check_backup(std::string_view bytes) {
     if (!bytes.starts_with(backup_magic)) {
@@ -258,7 +261,7 @@ std::expected<BackupFacts, std::string> check_backup_file(const std::filesystem:
         bytes.resize(size);
         stream.seekg(0).read(bytes.data(), static_cast<std::streamsize>(size));
     }
-    return stream && !error ? check_backup(bytes) : std::unexpected("it cannot be read");
+    return stream && !error ? check_backup(bytes) : std::unexpected(unreadable_backup);
 }
 
 std::string describe(const BackupFacts& facts) {
@@ -340,6 +343,11 @@ std::expected<std::string, std::string> keep_former_backup(const std::filesystem
         return std::string();
     }
     const auto former = check_backup_file(place);
+    if (!former && former.error() == unreadable_backup) {
+        return std::unexpected(file.string() +
+                               " cannot be read, and may hold decisions that the new backup lacks. "
+                               "Make it readable, or move it away");
+    }
     if (!former) {
         return fmt::format("the former {} is not kept: {}", file.string(), former.error());
     }

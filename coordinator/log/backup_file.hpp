@@ -64,6 +64,9 @@ check_backup_file(const std::filesystem::path& file);
 [[nodiscard]] std::expected<std::string, std::string>
 check_point(const std::filesystem::path& file, const std::optional<std::string>& wanted);
 
+/// What `former` holds and `next` lacks. Empty: `next` continues it.
+[[nodiscard]] std::string_view why_still_needed(const BackupFacts& former, const BackupFacts& next);
+
 /// Call it before `next` replaces `file`. If the file may hold decisions that `next` lacks, it gets
 /// a second name in its folder. Returns a warning, or an empty text. After an error the caller must
 /// not replace the file.

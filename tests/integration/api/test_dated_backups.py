@@ -64,6 +64,24 @@ def test_a_full_volume_gets_room_and_keeps_a_sound_backup(url, tmp_path):
     assert names_in(tmp_path) == OLD[2:]
 
 
+def test_the_last_backup_of_a_lost_cluster_stays(url, tmp_path, tmp_path_factory):
+    with Cluster(1, tmp_path_factory.mktemp("lost")) as lost:
+        lost.start()
+        fill(lost.urls[0], tmp_path, *OLD[:2])
+    fill(url, tmp_path, *OLD[2:])
+    assert save(url, tmp_path / LATEST, 1).returncode == 0
+    assert names_in(tmp_path)[:-2] == [OLD[1]]
+
+
+def test_an_unreadable_backup_is_not_replaced(url, tmp_path):
+    fill(url, tmp_path, LATEST)
+    (tmp_path / LATEST).chmod(0)
+    limit = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+    command = [*limit, program("concordat"), "-s", url, "cluster", "save", tmp_path / LATEST]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 1 and "move it away" in done.stderr
+
+
 def test_the_new_backup_stays_when_the_clock_went_back(url, tmp_path):
     fill(url, tmp_path, "shop-99990101T000000Z.state")
     assert save(url, tmp_path / "shop.state", 1).returncode == 0

@@ -62,3 +62,8 @@ def test_keep_deletes_only_its_own_points_and_only_after_a_success(clusters, dat
     assert set(tmp_path.iterdir()) == before
     added = Path(json.loads(run(*pruning).stdout)["state"])
     assert set(tmp_path.iterdir()) == before - {dated(2000), dated(9997)} | {added}
+
+    added = added.rename(dated(2005))  # The backup may get the same second.
+    run("cluster", "save", tmp_path / "shop.point", "--keep=1")
+    assert added.exists() and dated(2001).exists() and not dated(2003).exists()
+    assert list(tmp_path.glob("shop.point.*")), "the point under that name has got another one"
