@@ -22,7 +22,7 @@ namespace concordat::app {
 struct RestoreOrder {
     std::filesystem::path source;       ///< a backup, a folder of backups, or a data directory
     bool replaces = false;              ///< the node's log may be set aside
-    bool forces = false;                ///< also if it may hold more than the source
+    bool forces = false;                ///< also if it may hold more, or the source is old
     std::optional<std::string> point{}; ///< the source must be this restore point's state
 };
 

@@ -66,6 +66,10 @@ constexpr Setting node_settings[] = {
      "= a single node. Afterwards the log records the members, and this list only supplies their "
      "addresses.",
      parsed<parse_members, &Configuration::members>},
+    {"node.grow", "false",
+     "A single node that was bootstrapped without node.members starts with a list of several. It "
+     "leads alone until an operator adds the others.",
+     parsed<parse_bool, &Configuration::log, &log::Options::grows>},
     {"node.replace_after", "5m",
      "After a member has been unreachable for this long, a node with its id and an empty disk "
      "replaces it; 0s: only on an operator's command.",

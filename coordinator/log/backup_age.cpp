@@ -18,27 +18,30 @@ core::WallTime newest_time_in(const core::SnapshotContent& backup) {
     };
     std::ranges::for_each(backup.unfinished, note);
     backup.finished.for_each(note);
+    for (const auto& [index, action] : backup.audit) {
+        newest = std::max(newest, action.at);
+    }
     return newest;
 }
 
 } // namespace
 
-std::string warning_about_age(const core::SnapshotContent& backup, core::WallTime now) {
+std::string objection_to_age(const core::SnapshotContent& backup, core::WallTime now) {
     const core::WallTime newest = newest_time_in(backup);
     if (newest == core::WallTime{}) {
         return {};
     }
     if (newest - now > usual_skew) {
         return fmt::format(
-            "warning: this machine's clock is {} minutes behind the backup's last transaction. "
-            "Fencing tokens come from this clock. If it is wrong, correct it and restore again\n",
+            "this machine's clock is {} minutes behind the backup's last entry. "
+            "Fencing tokens come from this clock. If it is wrong, correct it and restore again",
             std::chrono::floor<std::chrono::minutes>(newest - now).count());
     }
     if (now - newest > usual_outcome_retention) {
         return fmt::format(
-            "warning: the backup's last transaction is {} days old, and participants keep outcomes "
+            "the backup's last entry is {} days old, and participants keep outcomes "
             "for {} by default. If the cluster has worked since, they may have forgotten commits: "
-            "use a newer backup, or reconcile your data\n",
+            "use a newer backup or disk, or reconcile your data",
             std::chrono::floor<std::chrono::days>(now - newest).count(),
             usual_outcome_retention.count());
     }

@@ -8,9 +8,8 @@
 
 namespace concordat::log {
 
-/// A line for the operator if the backup is too old, or this machine's clock is behind it.
-/// Otherwise empty. It is no refusal, because an idle group's fresh backup looks old too.
-[[nodiscard]] std::string warning_about_age(const core::SnapshotContent& backup,
-                                            core::WallTime now);
+/// Sentences for the operator if the backup is too old, or this machine's clock is behind it.
+/// Otherwise empty. An idle group's fresh backup looks old too.
+[[nodiscard]] std::string objection_to_age(const core::SnapshotContent& backup, core::WallTime now);
 
 } // namespace concordat::log

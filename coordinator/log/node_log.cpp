@@ -286,6 +286,17 @@ std::string check(const Options& options) {
     return {};
 }
 
+/// A node that has once started without members would lead alone, whatever its settings list now.
+bool would_lead_alone(const Options& options, const Recovered& recovered) {
+    const auto logged = members_in(recovered);
+    if (options.members.size() < 2 || options.grows || options.is_told_nodes || !logged ||
+        logged->size() != 1) {
+        return false;
+    }
+    const std::string address = contact_of(logged->front().address).peer_address;
+    return address.empty() || address == "single";
+}
+
 /// The same bytes. The first of them also go to `head`.
 ByteSource keeping_head(const ByteSource& data, std::string& head) {
     return [&data, &head](std::span<char> buffer) {
@@ -343,6 +354,15 @@ std::expected<std::unique_ptr<NodeLog>, OpenError> open_node_log(Options options
     if (!opened) {
         const OpenError::Cause cause = cause_of(opened.error());
         return std::unexpected(OpenError{std::move(opened.error()), cause});
+    }
+    if (would_lead_alone(options, opened->recovered)) {
+        return std::unexpected(OpenError{
+            "this node has bootstrapped a cluster without node.members, and would go on to lead it "
+            "alone. To keep its data, set node.grow to true, and add the others with `concordat "
+            "member add ID --yes --reason TEXT`. To bootstrap a new cluster with them, run "
+            "concordatd --data " +
+                options.data_directory.string() + " --set-aside any",
+            OpenError::Cause::settings});
     }
     opened->recovered.terms = terms_in(head);
     for (const std::string& note : opened->recovered.notes) {

@@ -272,7 +272,7 @@ RestoredGroup restored_group(const SnapshotMetadata& saved, core::SnapshotConten
 }
 
 SavedOrNot restore_state(const Options& options, const std::filesystem::path& file,
-                         const FindOriginal& find_original) {
+                         const FindOriginal& find_original, bool forces) {
     if (std::error_code error; !std::filesystem::is_regular_file(file, error)) {
         return failure(file.string() + ": there is no such file");
     }
@@ -297,7 +297,12 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     const Peer member = admitted_id(options.node.value(), incarnation);
     const auto now =
         std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-    const std::string warning = warning_about_age(content, now);
+    const std::string objection = objection_to_age(content, now);
+    if (!objection.empty() && !forces) {
+        return failure(objection + ". To go on with this state, use --force, which also gives up "
+                                   "any newer log of the nodes");
+    }
+    const std::string warning = objection.empty() ? "" : "warning: " + objection + '\n';
     const RestoredGroup group = restored_group(
         *loaded, std::move(content), as_only_member(options, member), now, !original.empty());
     StorageOptions storage;

@@ -7,6 +7,8 @@ node:
   data_directory: ""
   # The nodes that bootstrap the cluster: "id,peer host:port,api url" separated by ';'. Empty = a single node. Afterwards the log records the members, and this list only supplies their addresses.
   members: ""
+  # A single node that was bootstrapped without node.members starts with a list of several. It leads alone until an operator adds the others.
+  grow: "false"
   # After a member has been unreachable for this long, a node with its id and an empty disk replaces it; 0s: only on an operator's command.
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into a folder "former-N" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.

@@ -96,6 +96,7 @@ def test_longer_list_makes_no_second_leader(tmp_path, specification, make_partic
         target = f"/v1/transactions/{xid}"
         assert Api(first.url, specification)("PUT", target, transaction(one, two)).json["outcome"] == "committed"
         alone.terminate()
+        first.command += ["--set", "node.grow=true"]
         for node in three.nodes:
             node.start()
         first.wait_until_ready()

@@ -1,6 +1,7 @@
 """Members come and go while the group works: disks are lost, nodes are added and removed."""
 
 import json
+import re
 import shutil
 import subprocess
 
@@ -97,6 +98,21 @@ def test_command_replaces_at_once(tmp_path, specification, make_participant, xid
         assert (trail[0]["action"], trail[0]["reason"]) == ("cluster.add-member", "new disk")
 
 
+def test_a_node_that_began_without_members_does_not_lead_three_alone(tmp_path):
+    with Cluster(3, tmp_path, QUICK) as three:
+        first = three.nodes[0]
+        alone = Node(1, int(first.url.rsplit(":", 1)[1]), 0, [""], tmp_path, QUICK)
+        alone.start()
+        alone.wait_until_ready()
+        alone.terminate()
+        first.start()
+        assert first.wait_for_exit() == 2 and "set node.grow to true" in first.log_text()
+        way_out = re.search(r"run concordatd (--data .* any)", first.log_text())[1]
+        subprocess.run([program("concordatd"), *way_out.split()], timeout=60, check=True)
+        three.start()
+        assert members(three.wait_for_leader()) == {1, 2, 3}
+
+
 def test_group_grows_from_one_and_shrinks(tmp_path, specification, make_participant, xid):
     """A single node becomes three, with what it had decided; then one goes, and its leader too."""
     with Cluster(3, tmp_path, QUICK) as three:
@@ -107,6 +123,7 @@ def test_group_grows_from_one_and_shrinks(tmp_path, specification, make_particip
         alone.wait_until_ready()
         commit(three, specification, make_participant, xid, alone)
         alone.terminate()
+        first.command += ["--set", "node.grow=true"]
         for node in three.nodes:
             node.start()
         for node in three.nodes:

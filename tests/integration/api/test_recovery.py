@@ -1,8 +1,10 @@
 """`concordatd --restore` and `--set-aside` verify first, delete no log, and can be repeated."""
 
+import hashlib
 import os
 import shutil
 import subprocess
+from datetime import datetime
 from pathlib import Path
 
 import manual
@@ -132,6 +134,29 @@ def test_a_newer_disk_gives_way_only_by_force(stopped):
     offline(node, "--restore", node.data / "former-1", "--force")
     node.start()
     assert knows(node, "three")
+
+
+@pytest.mark.parametrize(("days", "cause"), [(-31, "31 days old"), (1, "minutes behind")])
+def test_a_backup_of_the_wrong_age_is_restored_only_by_force(tmp_path, days, cause):
+    def varint(number: int) -> bytes:
+        return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
+
+    file = tmp_path / "saved"
+    with Cluster(1, tmp_path, SMALL) as one:
+        one.start()
+        [node] = one.nodes
+        assert succeeds(node, "participant", "set", "stock", "--url", "http://127.0.0.1:9")
+        [action] = wait_until(lambda: call("GET", f"{node.url}/v1/audit").json["actions"], "the trail has it")
+        save(node, file)
+    at = round(datetime.fromisoformat(action["at"]).timestamp() * 1000)
+    content = file.read_bytes()[:-32].replace(varint(at), varint(at + days * 86_400_000))
+    file.write_bytes(content + hashlib.sha256(content).digest())
+    shutil.rmtree(node.data)
+    node.data.mkdir()
+    said = refusal(node, "--restore", file, "--replace")
+    assert cause in said and "use --force" in said
+    assert "excludes" in offline(node, "--restore", file, "--save", tmp_path / "other", code=2)
+    assert cause in offline(node, "--restore", file, "--force")
 
 
 def test_a_command_that_stays_in_a_start_script_replaces_no_log(stopped):

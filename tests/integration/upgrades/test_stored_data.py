@@ -154,7 +154,8 @@ def test_a_replica_takes_over_only_an_address_that_was_stored_as_announced(versi
 
 
 def restore(cluster, *options):
-    return subprocess.run([*cluster.nodes[0].command, "--restore", *options], capture_output=True, text=True, timeout=60, check=False)
+    """The stored backups grow older than --restore accepts by itself."""
+    return subprocess.run([*cluster.nodes[0].command, "--force", "--restore", *options], capture_output=True, text=True, timeout=60, check=False)
 
 
 @pytest.mark.parametrize("version", stored.since("0.2.0"))  # 0.1.0 makes no backups

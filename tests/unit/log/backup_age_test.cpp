@@ -23,14 +23,14 @@ core::SnapshotContent finished_at(core::WallTime last) {
     return content;
 }
 
-TEST(BackupAge, ARecentBackupNeedsNoWarning) {
+TEST(BackupAge, ARecentBackupIsAccepted) {
     for (const core::WallTime now : {saved - minutes{1}, saved, saved + days{29}}) {
-        EXPECT_EQ(warning_about_age(finished_at(saved), now), "");
+        EXPECT_EQ(objection_to_age(finished_at(saved), now), "");
     }
 }
 
 TEST(BackupAge, ParticipantsMayHaveForgottenWhatFollowedAnOldOne) {
-    EXPECT_TRUE(warning_about_age(finished_at(saved), saved + days{31}).contains("31 days old"));
+    EXPECT_TRUE(objection_to_age(finished_at(saved), saved + days{31}).contains("31 days old"));
 }
 
 TEST(BackupAge, AnUnfinishedTransactionCounts) {
@@ -38,16 +38,16 @@ TEST(BackupAge, AnUnfinishedTransactionCounts) {
     const auto record = std::make_shared<core::TransactionRecord>();
     record->begin.created_at = saved;
     content.unfinished.push_back(record);
-    EXPECT_EQ(warning_about_age(content, saved), "");
+    EXPECT_EQ(objection_to_age(content, saved), "");
 }
 
 TEST(BackupAge, ABackupFromTheFutureShowsAWrongClock) {
     EXPECT_TRUE(
-        warning_about_age(finished_at(saved), saved - minutes{90}).contains("90 minutes behind"));
+        objection_to_age(finished_at(saved), saved - minutes{90}).contains("90 minutes behind"));
 }
 
-TEST(BackupAge, ABackupWithoutTransactionsHasNoAge) {
-    EXPECT_EQ(warning_about_age({}, saved), "");
+TEST(BackupAge, AnEmptyBackupHasNoAge) {
+    EXPECT_EQ(objection_to_age({}, saved), "");
 }
 
 } // namespace

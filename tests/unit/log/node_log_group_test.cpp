@@ -383,6 +383,7 @@ TEST(NodeLogGroup, does_not_grow_by_a_longer_list_in_the_settings) {
     // A single node that is restarted with three members beside two empty ones stays the group.
     bool alone = true;
     Group group{3, [&](Options& options) {
+                    options.grows = true;
                     if (alone) {
                         options.members.resize(1);
                         options.peer_listen_address.clear();
