@@ -69,12 +69,13 @@ def process_of(machine: Machine, name: str) -> str:
         (NODE, TLS, "CONCORDAT_API__LISTEN=0.0.0.0:8700", "or set api.insecure"),
         (NODE, TLS, "CONCORDAT_API_ACCESS_FILE=/etc/concordat/access", "CONCORDAT_API__ACCESS_FILE? Rename"),
         (NODE, TLS + "---\napi: {access_file: /etc/concordat/access}\n", "", "Move its settings into the first"),
+        (NODE, TLS, "CONCORDATD_OPTIONS=", "runs without /etc/concordat/concordatd.yaml"),
         (RELAY, KAFKA + "  linger: 1ms\n  linger: 2ms\n", "", "'kafka.linger' stands in line 3, too. Keep only one"),
         (RELAY, ADMIN, "", "Set http.token_file"),
         (RELAY, CA, "", "Set kafka.security_protocol to ssl"),
         (RELAY, LOGIN + "  properties: {security.protocol: SSL}\n", "", "Set kafka.security_protocol to sasl_ssl"),
     ],
-    ids=["open", "open by a variable", "misspelt", "two documents", "repeated", "admin", "unused CA", "unused login"],
+    ids=["open", "by a variable", "misspelt", "documents", "ignored", "repeated", "admin", "unused CA", "unused login"],
 )
 def test_the_old_program_stays(machine: Machine, name: str, settings: str, variables: str, advice: str) -> None:
     start_old(machine, name, settings, variables)
@@ -89,12 +90,13 @@ def test_the_old_program_stays(machine: Machine, name: str, settings: str, varia
     ("name", "settings", "variables", "drop_in"),
     [
         (NODE, "", "", ""),
+        (NODE, "# No settings yet.\n", "CONCORDATD_OPTIONS=", ""),
         (NODE, OPEN, "CONCORDAT_API__ACCESS_FILE=/etc/concordat/access", ""),
         (NODE, OPEN, "", "CONCORDAT_API__INSECURE=true"),
         (RELAY, ADMIN, "CONCORDAT_RELAY_OPTIONS=--http.token_file=/etc/concordat/token", ""),
         (RELAY, CA + "  properties: {security.protocol: SSL}\nhttp: {admin: true}\n", "", ""),
     ],
-    ids=["loopback", "tokens", "insecure", "admin with a token", "TLS by a property"],
+    ids=["loopback", "bare", "tokens", "insecure", "admin with a token", "TLS by a property"],
 )
 def test_a_correct_set_up_passes(machine: Machine, name: str, settings: str, variables: str, drop_in: str) -> None:
     start_old(machine, name, settings, variables)

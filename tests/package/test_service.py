@@ -19,9 +19,9 @@ IS_MOVED = "test -d /var/lib/concordat && test ! -L /var/lib/concordat && test !
 TAKE_PORT = "systemd-run --unit=other --socket-property=ListenStream=127.0.0.1:8700 true"
 SETTINGS = """
     mkdir -p /etc/concordat
-    echo 'CONCORDATD_OPTIONS="--config /etc/concordat/concordatd.yaml"' > /etc/default/concordatd
     printf 'node:\\n  data_directory: /srv/concordat\\n' > /etc/concordat/concordatd.yaml
 """
+NAME_SETTINGS = """echo 'CONCORDATD_OPTIONS="--config /etc/concordat/concordatd.yaml"' > /etc/default/concordatd"""
 
 
 @pytest.fixture
@@ -94,9 +94,19 @@ def test_the_settings_name_the_data_directory(machine):
     machine.run("test -e /srv/concordat/identity && test ! -e /var/lib/concordat/identity")
 
 
+def test_settings_that_come_later_do_not_make_the_node_leave_its_log(machine: Machine) -> None:
+    machine.run(f"systemctl start concordatd && {REMEMBER}")
+    machine.run(f"{SETTINGS} install -d -o concordat -m 700 /srv/concordat")
+    assert "before you upgrade the next node" in machine.run(f"! {INSTALL}")
+    said = machine.run("systemctl status --full concordatd", check=False)
+    assert "this node's log is in /var/lib/concordat" in said
+    machine.run(f"mv /var/lib/concordat/* /srv/concordat && systemctl start concordatd && {REMEMBERED}")
+    machine.run("dpkg --configure concordatd")
+
+
 def test_an_upgrade_keeps_data_that_are_not_where_the_settings_say(machine):
     """Version 0.1.0 did not heed the setting."""
-    machine.run(f"{INSTALL_EARLIER} && {SETTINGS} systemctl start concordatd && {REMEMBER}")
+    machine.run(f"{INSTALL_EARLIER} && {SETTINGS} {NAME_SETTINGS} && systemctl start concordatd && {REMEMBER}")
     said = machine.run(f"{INSTALL} && {REMEMBERED}")
     assert "the data stay in /var/lib/concordat, although the settings name /srv/concordat" in said
 
@@ -122,12 +132,13 @@ def test_a_node_is_restarted_after_what_may_pass(machine, trouble):
     machine.run(f"{trouble} && journalctl --follow --unit=concordatd | grep --max-count=1 'Scheduled restart job'")
 
 
-def test_removal_stops_the_node_and_purging_says_what_it_deletes(machine):
-    machine.run("systemctl enable --now concordatd")
+def test_removal_stops_the_node_and_purging_keeps_the_decisions(machine):
+    machine.run(f"systemctl enable --now concordatd && {REMEMBER}")
     machine.run("dpkg --remove concordatd && ! pgrep concordatd && test -e /var/lib/concordat/identity")
     said = machine.run("dpkg --purge concordatd")
-    assert "deleting /var/lib/concordat\n" in said
-    machine.run("test ! -e /var/lib/concordat && test ! -L /etc/systemd/system/multi-user.target.wants/concordatd.service")
+    assert "/var/lib/concordat is kept" in said
+    machine.run("test ! -L /etc/systemd/system/multi-user.target.wants/concordatd.service")
+    machine.run(f"{INSTALL} && systemctl start concordatd && {REMEMBERED}")
 
 
 def test_backup_and_restore_as_the_documentation_has_them(machine):
