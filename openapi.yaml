@@ -16,6 +16,9 @@ info:
     Any node accepts any request, because followers forward to the leader. Every error is an RFC 9457 problem document
     that says whether the request took effect. Unknown fields in a request body are errors. HEAD works wherever GET does.
 
+    In a request, a field that is null counts as absent, although its schema does not list that type. Null is a value only
+    for `payload` and `compensation`, and for `body` and `result` in the registration of an external HTTP API.
+
     In names of routes and fields, `group` means a cluster or shard, `cut` a consistent snapshot, `plain` an external
     HTTP API, and `recheck` a scan for lost commits.
 

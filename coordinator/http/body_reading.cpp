@@ -7,7 +7,8 @@
 namespace concordat::http {
 
 std::string_view or_empty_object(std::string_view body) {
-    return body.empty() || body == wire::byte_order_mark ? std::string_view("{}") : body;
+    const bool is_absent = body.empty() || body == wire::byte_order_mark || body == "null";
+    return is_absent ? std::string_view("{}") : body;
 }
 
 void read_duration(wire::JsonReader& reader, std::optional<core::Duration>& out) {

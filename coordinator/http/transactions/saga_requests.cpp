@@ -58,7 +58,7 @@ std::optional<core::Undo> read_undo(JsonReader& reader) {
         return std::nullopt;
     }
     core::Undo undo;
-    reader.object([&](std::string_view key) {
+    reader.object({"payload"}, [&](std::string_view key) {
         if (key == "participant") {
             read_participant(reader, undo.participant);
         } else if (key == "payload") {
@@ -107,7 +107,7 @@ public:
         has_after_ = false;
         has_compensation_ = false;
         const bool is_object =
-            reader_.object([&](std::string_view key) { read_member(key, branch, step); });
+            reader_.object({"payload", "compensation"}, [&](std::string_view key) { read_member(key, branch, step); });
         if (!is_object) {
             return;
         }
@@ -116,7 +116,7 @@ public:
         }
         step.after |= step.uses;
         if (step.joined) {
-            if (branch.payload) {
+            if (branch.payload && *branch.payload != "null") {
                 reader_.complain_about("payload",
                                        "is not for a joined step: its request has done the work");
             }
@@ -233,7 +233,7 @@ private:
             check_hold(step);
         } else if (step.pivot && has_pivot_) {
             reader_.complain_about("pivot", "is true for an earlier step already");
-        } else if ((step.pivot || has_pivot_) && has_compensation_) {
+        } else if ((step.pivot || has_pivot_) && step.undo) {
             reader_.complain_about("compensation", "never happens: once the pivot is done, the "
                                                    "saga only goes forward");
         } else if (!step.pivot && !has_pivot_ && !has_compensation_) {
@@ -273,7 +273,7 @@ private:
                                    "already, so say false");
         } else if (step.delay != core::Duration::zero()) {
             reader_.complain_about("delay", "is not for a step on hold: delay the step before it");
-        } else if (has_compensation_) {
+        } else if (step.undo) {
             reader_.complain_about("compensation",
                                    "never happens: what is on hold is released when "
                                    "the saga fails; leave it out");
@@ -407,7 +407,6 @@ Decoded<core::AnswerRequest> decode_answer(std::string_view body) {
         }
     });
     out.is_done = is_done.value_or(false);
-    out.result = out.result && *out.result == "null" ? nullptr : out.result;
     if (is_object && out.step.empty()) {
         reader.complain_about("step", "is missing");
     }

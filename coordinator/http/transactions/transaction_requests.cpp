@@ -43,7 +43,7 @@ void read_wait_for(JsonReader& reader, core::WaitFor& out) {
 core::BranchSpec read_branch(JsonReader& reader) {
     core::BranchSpec branch;
     bool named = false;
-    const bool is_object = reader.object([&](std::string_view key) {
+    const bool is_object = reader.object({"payload"}, [&](std::string_view key) {
         if (key == "participant") {
             named = true;
             const auto text = reader.string();

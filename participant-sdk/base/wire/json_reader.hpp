@@ -14,8 +14,10 @@
 
 #include "participant-sdk/base/wire/characters.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -45,14 +47,28 @@ public:
 
     /// Calls `on_member(name)` for every member; it must consume the value by one of the calls
     /// below, or complain. Repeated names are complaints. False when the value was not an object.
+    /// A member that is null counts as absent, because many serialisers write unset members so.
     template <class OnMember>
     bool object(OnMember&& on_member) {
-        std::vector<std::string> seen;
-        return read_object(&seen, on_member);
+        return object({}, on_member);
     }
 
-    /// The same for what others may have written after a later version of the format: any number of
-    /// members, under any names. The first complaint ends the reading.
+    /// The same, but null is a value of the members in `nullable`.
+    template <class OnMember>
+    bool object(std::initializer_list<std::string_view> nullable, OnMember&& on_member) {
+        std::vector<std::string> seen;
+        const auto unless_absent = [&](std::string_view name) {
+            if (next() == 'n' && std::ranges::find(nullable, name) == nullable.end()) {
+                raw();
+            } else {
+                on_member(name);
+            }
+        };
+        return read_object(&seen, unless_absent);
+    }
+
+    /// For what others may have written after a later version of the format: any number of members,
+    /// under any names, null ones included. The first complaint ends the reading.
     template <class OnMember>
     bool lenient_object(OnMember&& on_member) {
         most_complaints_ = 1;

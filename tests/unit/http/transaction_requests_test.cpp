@@ -106,6 +106,7 @@ TEST(TransactionRequests, digests_what_makes_the_transaction) {
 // An operator's abort must say why.
 TEST(TransactionRequests, wants_a_reason_from_operators) {
     EXPECT_TRUE(decode_abort(""));
+    EXPECT_TRUE(decode_abort("null"));
     EXPECT_TRUE(decode_abort(R"({"reason":"r"})"));
     EXPECT_EQ(pointers(decode_abort(R"({"by_operator":true})")),
               std::vector<std::string>{"/reason"});
