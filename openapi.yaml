@@ -7288,9 +7288,9 @@ components:
           type: array
           items:
             type: string
-          maxItems: 15
+          maxItems: 64
           description: The names of earlier steps whose results this step receives, and for which it therefore waits. The
-            payload plus 16 KiB for each result must fit in 252 KiB.
+            payload plus 16 KiB for each result must fit in 1020 KiB.
         hold:
           type: boolean
           description: If true, the step is only prepared when its turn comes, and is committed or rolled back when the saga

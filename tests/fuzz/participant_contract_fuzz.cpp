@@ -54,7 +54,6 @@ std::vector<std::string> seeds() {
 bool run_one(std::string_view input) {
     const auto request = wire::decode_request("x-1", 1, input);
     if (request) {
-        require(request->payload.size() <= wire::max_payload_bytes, "a payload is bounded");
         require(request->participants.size() <= wire::max_peers, "peers are bounded");
         const std::string encoded = wire::encode(*request);
         const auto again = wire::decode_request("x-1", 1, encoded);

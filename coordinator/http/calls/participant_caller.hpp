@@ -48,7 +48,7 @@ struct CallerOptions {
     std::size_t max_answer_bytes = 64UL << 10; ///< batches get room for each answer on top
     std::size_t max_batch = 64;
     bool has_waiting_room = false; ///< transactions wait until their participants have room
-    /// Payload in one batch; participants refuse bodies above 256 KiB.
+    /// Payload in one batch; participants refuse bodies above 1 MiB.
     std::size_t max_batch_payload_bytes = 128UL << 10;
     std::chrono::milliseconds connect_timeout{1000};
     /// Breaker: after this many consecutive unknown results of one participant, calls to it fail at

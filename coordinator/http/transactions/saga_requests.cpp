@@ -8,15 +8,12 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 
 #include <algorithm>
-#include <bit>
 
 namespace concordat::http {
 namespace {
 
 using wire::JsonReader;
 
-/// Around payload and results, with the names of the steps.
-constexpr std::size_t envelope_bytes = 4096;
 constexpr std::size_t max_name_bytes = 32;
 constexpr std::size_t max_callers = 16;
 constexpr std::size_t max_endpoint_bytes = 200;
@@ -107,7 +104,8 @@ public:
         has_after_ = false;
         has_compensation_ = false;
         const bool is_object =
-            reader_.object({"payload", "compensation"}, [&](std::string_view key) { read_member(key, branch, step); });
+            reader_.object({"payload", "compensation"},
+                           [&](std::string_view key) { read_member(key, branch, step); });
         if (!is_object) {
             return;
         }
@@ -240,29 +238,6 @@ private:
             reader_.complain_about("compensation", "is missing: {} sends the step's own payload to "
                                                    "its participant; say null if there is nothing "
                                                    "to undo");
-        }
-        check_room("payload", branch.payload, static_cast<std::size_t>(std::popcount(step.uses)));
-        if (step.undo) {
-            const bool has_own = step.undo->payload != nullptr;
-            check_room(has_own ? "compensation" : "payload",
-                       has_own ? step.undo->payload : branch.payload, 1);
-        }
-    }
-
-    /// What a participant gets beside the payload must fit into one call.
-    void check_room(std::string_view member, const core::SharedBytes& payload,
-                    std::size_t results) {
-        constexpr std::size_t room = wire::max_payload_bytes - envelope_bytes;
-        static_assert(most_uses == room / max_result_bytes);
-        if (results > most_uses) {
-            reader_.complain_about("uses", "names " + std::to_string(results) +
-                                               " steps; the results of at most " +
-                                               std::to_string(most_uses) + " fit into a call");
-        } else if (results > 0 && payload && payload->size() > room - results * max_result_bytes) {
-            reader_.complain_about(member, "has at most " +
-                                               std::to_string(room - results * max_result_bytes) +
-                                               " bytes beside " + std::to_string(results) +
-                                               (results == 1 ? " result" : " results"));
         }
     }
 
@@ -414,7 +389,7 @@ Decoded<core::AnswerRequest> decode_answer(std::string_view body) {
         reader.complain_about("done", "is missing: say whether the call has happened");
     } else if (out.result && (!out.is_done || out.undo)) {
         reader.complain_about("result", "is only for a step that is done: leave it out");
-    } else if (out.result && out.result->size() > max_result_bytes) {
+    } else if (out.result && out.result->size() > wire::max_result_bytes) {
         reader.complain_about("result", "has at most 16 KiB");
     }
     if (is_object && out.why.empty()) {

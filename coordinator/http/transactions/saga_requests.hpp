@@ -13,11 +13,6 @@
 
 namespace concordat::http {
 
-/// A step may give a result of this size to later ones, and to its undo. Longer ones count as null.
-inline constexpr std::size_t max_result_bytes = 16UL << 10;
-/// Results of this size that fit into one call, beside a small payload.
-inline constexpr std::size_t most_uses = 15;
-
 /// [{name, participant, payload, timeout?, after?, uses?, pivot?, delay?, compensation?}]. Names
 /// stand for earlier steps only, so no circle can be written.
 void read_steps(wire::JsonReader& reader, std::vector<core::BranchSpec>& out);

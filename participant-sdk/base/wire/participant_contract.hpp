@@ -178,7 +178,6 @@ decode_ballot_request(std::string_view xid, std::uint16_t branch, std::string_vi
 }
 
 inline constexpr std::size_t max_batch = 256;
-inline constexpr std::size_t max_payload_bytes = 256UL << 10;
 /// Of a reason that is read; what is longer is cut.
 inline constexpr std::size_t max_reason_characters = 1024;
 /// Of a reason that is sent.

@@ -214,9 +214,6 @@ void read_request_member(JsonReader& reader, unsigned member, BranchRequest& req
         break;
     case m_payload:
         request.payload = reader.raw().value_or("");
-        if (request.payload.size() > max_payload_bytes) {
-            reader.complain("is too long");
-        }
         break;
     case m_participants:
         read_list(reader, request.participants, max_peers, read_peer);

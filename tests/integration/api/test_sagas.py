@@ -228,19 +228,6 @@ def test_steps_of_programs_say_less(api, make_participant, xid, wrong, place):
     assert told["errors"][0]["pointer"] == place
 
 
-def test_limits_of_results_are_those_that_are_told(api, make_participant, specification, xid):
-    """As many results as the specification allows fit into a call, and a refusal names what is too much."""
-    one = make_participant()
-    limit = specification.document["components"]["schemas"]["Step"]["properties"]["uses"]["maxItems"]
-    steps = [step(one, f"s{number}") for number in range(limit + 1)]
-    names = [each["name"] for each in steps]
-    last = {**step(one, "last"), "uses": names[:limit]}
-    assert api("PUT", f"/v1/transactions/{xid}", saga(*steps, last)).json["outcome"] == "committed"
-    for wrong, member in (({"uses": names}, "uses"), ({"payload": "x" * 200_000}, "payload")):
-        told = api.problem("PUT", f"/v1/transactions/{xid}-2", 400, "invalid-request", saga(*steps, {**last, **wrong}))
-        assert told["errors"][0]["pointer"] == f"/steps/{limit + 1}/{member}", told
-
-
 BAD = {  # what is wrong -> how steps a and b say it, and the place that is named
     "no-way-back": ({"compensation": ...}, {}, "/steps/0/compensation"),
     "names-twice": ({}, {"name": "a"}, "/steps/1/name"),

@@ -157,14 +157,12 @@ TEST(Contract, takes_null_for_a_member_that_is_left_out) {
     EXPECT_EQ(request->payload, "null");
 }
 
-// Purpose: the limits of payload and batch hold at the byte and at the element.
+// Purpose: only the size of the body limits a payload. A batch has a limit of its own.
 TEST(BranchRequest, enforces_its_limits) {
     BranchRequest request;
     request.xid = "x";
-    request.payload = '"' + std::string(max_payload_bytes - 2, 'p') + '"';
+    request.payload = '"' + std::string(1UL << 20, 'p') + '"';
     EXPECT_TRUE(decode_request("x", 0, encode(request)));
-    request.payload = '"' + std::string(max_payload_bytes - 1, 'p') + '"';
-    EXPECT_FALSE(decode_request("x", 0, encode(request)));
 
     request.payload.clear();
     EXPECT_TRUE(decode_request_batch(encode_batch(std::vector(max_batch, request))));
