@@ -7147,7 +7147,7 @@ components:
     WaitFor:
       type: string
       description: 'What the answer waits for: begun (the transaction is durable), decision, or completion (all
-        participants have acknowledged); decision when absent.'
+        participants have acknowledged).'
       enum:
       - begun
       - decision
@@ -7890,7 +7890,8 @@ components:
             search for them.
         wait_for:
           $ref: '#/components/schemas/WaitFor'
-          description: The state that the response waits for. The default is the decision.
+          description: The state that the response waits for. The default is the decision. Without Prefer, a commit then
+            waits up to 3 s for the participants' commits, but not for a saga's steps after its pivot.
         locks:
           type: array
           items:
@@ -7928,7 +7929,8 @@ components:
       properties:
         wait_for:
           $ref: '#/components/schemas/WaitFor'
-          description: The state that the response waits for. The default is the decision.
+          description: The state that the response waits for. The default is the decision. Without Prefer, a commit then
+            waits up to 3 s for the participants' commits, but not for a saga's steps after its pivot.
         steps:
           type: array
           items:

@@ -86,6 +86,16 @@ void name_transaction(Exchange& exchange, const transport::Response& begun) {
     exchange.parameter = std::move(match.parameter);
 }
 
+bool is_committing(const core::BranchView& branch) {
+    return branch.phase == core::BranchPhase::committing;
+}
+
+/// Such as a step after the pivot, which may take days.
+bool is_unfinished_step(const core::BranchView& branch) {
+    return !branch.step.empty() && !is_committing(branch) &&
+           branch.phase != core::BranchPhase::committed && branch.phase != core::BranchPhase::done;
+}
+
 /// Hides what belongs to other callers. Every reply of the core passes here, whatever its route.
 void withhold_from(const Identity& reader, core::Reply& reply) {
     if (have_common(reader.roles, observers)) {
@@ -289,7 +299,50 @@ void Api::drain_inbox(std::size_t index) {
     }
 }
 
+bool Api::waits_for_commits(Arrived& arrived) {
+    constexpr std::chrono::seconds longest_wait{3};
+    constexpr std::chrono::milliseconds poll_interval{10};
+    const Exchange& exchange = *arrived.exchange;
+    const auto* decided = std::get_if<core::TransactionReply>(&arrived.reply);
+    if (!exchange.awaits_commits || decided == nullptr ||
+        decided->view.state != core::TransactionState::committing) {
+        return false;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    if (!arrived.held_until) {
+        arrived.held_until = std::min(now + longest_wait, exchange.started + exchange.wait);
+    }
+    const core::Duration left = *arrived.held_until - now;
+    const bool steps_follow = std::ranges::any_of(decided->view.branches, is_unfinished_step);
+    if (left <= core::Duration::zero() ||
+        (steps_follow && std::ranges::none_of(decided->view.branches, is_committing))) {
+        return false;
+    }
+    core::DecideRequest again; // it changes nothing after the decision
+    again.xid = decided->view.xid;
+    again.wait_for = core::WaitFor::completion;
+    // The core announces only the end of the whole saga, and not the commit of a step on hold.
+    again.wait_limit = steps_follow ? std::min<core::Duration>(left, poll_interval) : left;
+    const auto held = std::make_shared<Arrived>(std::move(arrived));
+    const auto token =
+        gateway.submit(std::move(again), [self = shared_from_this(), held, now](core::Reply reply) {
+            if (auto* later = std::get_if<core::TransactionReply>(&reply)) {
+                std::get<core::TransactionReply>(held->reply).view = std::move(later->view);
+            } else { // a failure must not hide the decision
+                held->held_until = now;
+            }
+            self->hand_over(std::move(*held));
+        });
+    if (!token) {
+        arrived = std::move(*held);
+    }
+    return token.has_value();
+}
+
 void Api::respond(Arrived& arrived) {
+    if (waits_for_commits(arrived)) {
+        return;
+    }
     Exchange& exchange = *arrived.exchange;
     const auto* rejected = std::get_if<core::Rejected>(&arrived.reply);
     withhold_from(exchange.caller, arrived.reply);

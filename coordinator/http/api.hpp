@@ -72,11 +72,12 @@ struct Exchange {
     std::size_t relayed_to = 0; ///< that group's place in the list
     std::size_t participants_hash = 0; ///< of a submission, in any order
     // What the renderer has to know about the request.
-    bool opens = false;                     ///< interactive submission: 201 when not decided
-    bool to_completion = false;             ///< wait_for: completion
-    core::Duration wait{};                  ///< how long the core may hold the answer
-    bool awaits_outcome = false;            ///< submission: the answer is held for it
-    core::ParticipantDefinition definition; ///< PUT of a participant
+    bool opens = false;          ///< interactive submission: 201 when not decided
+    bool to_completion = false;  ///< wait_for: completion
+    bool awaits_commits = false; ///< neither wait_for nor Prefer: see Api::waits_for_commits()
+    core::Duration wait{};       ///< how long the core may hold the answer
+    bool awaits_outcome = false; ///< submission: the answer is held for it
+    core::ParticipantDefinition definition;                       ///< PUT of a participant
     std::shared_ptr<const std::vector<std::string>> coordinators; ///< a step that carries its vote
     /// An earlier try may have had an effect: what the client hears when no later one is answered.
     std::optional<transport::Response> unsettled;
@@ -164,6 +165,8 @@ private:
         ExchangePtr exchange;
         Renderer renderer = nullptr;
         core::Reply reply;
+        std::optional<std::chrono::steady_clock::time_point>
+            held_until{}; ///< by waits_for_commits()
     };
     /// Replies on their way from the core thread to one io thread; one wake-up serves all that
     /// arrive before it runs.
@@ -211,6 +214,9 @@ private:
     void hand_over(Arrived&& arrived);
     void drain_inbox(std::size_t index);
     void respond(Arrived& arrived);
+    /// Holds "committed" back for up to 3 s, until the participants have committed too, so that the
+    /// client can read its writes. True: it has taken `arrived`, and hands it over again later.
+    [[nodiscard]] bool waits_for_commits(Arrived& arrived);
     /// Answers, unless the answer is that of a leader that lost its office meanwhile.
     void settle(const ExchangePtr& exchange, transport::Response response);
     /// Takes the request from the beginning when another node leads. `refusal` is its answer when

@@ -1,7 +1,7 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--to-leader] [--by-hand | --reads | --before BUILD | --production] [--peer-url http://127.0.0.1:9000/orders]
+        [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --production] [--peer-url http://127.0.0.1:9000/orders]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
 `POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its transaction straight to the leader instead.
@@ -9,6 +9,7 @@ The ceiling sends the business statements of an order, PREPARE TRANSACTION and C
 in turns; the round with the median share counts. publish.py lists the programs to build.
 --by-hand compares with two services that use prepared transactions without a coordinator.
 --reads compares a read by Service::query() with one by libpq.
+--waits compares the default wait of a submission to the leader with "wait_for": "decision", in turns.
 --before compares with the node and the services of another build directory, in turns.
 --production uses the settings of `concordat init`: three nodes, TLS and tokens.
 --peer-url names another coordinator's service that runs already, with databases of its own. It gets each order as a POST, in turns.
@@ -25,6 +26,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from statistics import median
 
 from load_generator_runs import SOURCE, compared, machine, programs_of  # also finds the harness
 from postgres import PostgresCluster
@@ -120,6 +122,17 @@ class Bench:
         with self.services_by_hand() as url:
             return [(self.posts(clients, "2pc"), self.posts(clients, "2pc", url)) for _ in range(rounds)]
 
+    def beside_decision(self, clients: int, protocol: str, rounds: int) -> str:
+        """Compares orders that wait for both commits, as they do by default, with orders that return at the decision."""
+        branches = [{"participant": Shop.ORDER_PARTICIPANT, "payload": json.loads(ORDER)},
+                    {"participant": Shop.INVENTORY_PARTICIPANT, "payload": json.loads(GOODS)}]
+        early = json.dumps({"protocol": protocol, "branches": branches, "wait_for": "decision"})
+        pairs = [(self.orders(clients, protocol), self.load(clients, self.leader().url, "--transaction", early))
+                 for _ in range(rounds)]
+        rates = compared([(one["per_second"], other["per_second"]) for one, other in pairs], "decision")
+        usual, decision = (median(run["latency_ms"]["p50"] for run in runs) for runs in zip(*pairs, strict=True))
+        return f"{clients} clients, {protocol}: {rates}; p50 {usual:.1f} ms, decision {decision:.1f} ms"
+
     def reads(self, rounds: int) -> list[tuple[float, float]]:
         """Returns the rates of query() and of libpq, a pair for each round."""
         return list(map(tuple, figures_of("reads_bench", self.postgres.url(Shop.INVENTORY), ROWS, self.seconds, rounds)))
@@ -183,6 +196,7 @@ def main() -> None:
     set_up = parser.add_mutually_exclusive_group()
     set_up.add_argument("--by-hand", action="store_true", help="compare with two services without a coordinator")
     set_up.add_argument("--reads", action="store_true", help="compare query() with libpq")
+    set_up.add_argument("--waits", action="store_true", help="compare the default wait with that for the decision")
     set_up.add_argument("--production", action="store_true", help="three nodes, TLS and tokens")
     set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
     chosen = parser.parse_args()
@@ -193,6 +207,10 @@ def main() -> None:
     with start(chosen.seconds) as bench:
         if chosen.reads:
             print(f"query(): {compared(bench.reads(chosen.rounds), 'libpq')}")
+            return
+        if chosen.waits:
+            for load in loads:
+                print(bench.beside_decision(*load, chosen.rounds), flush=True)
             return
         if chosen.by_hand:
             for clients in chosen.clients:

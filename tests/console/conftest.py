@@ -47,7 +47,7 @@ class Shop:
         return self.cluster.wait_for_leader().url
 
     def order(self, xid: str, *names: str, **metadata: str):
-        return call("PUT", f"{self.url}/v1/transactions/{xid}", {"branches": [{"participant": name, "payload": {}} for name in names], "metadata": metadata})
+        return call("PUT", f"{self.url}/v1/transactions/{xid}", {"branches": [{"participant": name, "payload": {}} for name in names], "metadata": metadata, "wait_for": "decision"})
 
     def put(self, xid: str, body: dict, headers: dict | None = None) -> None:
         """Repeats the request, which has the same effect each time, until a leader takes it."""

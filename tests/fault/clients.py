@@ -27,7 +27,8 @@ ABORTING = transaction("yes", "no")
 
 
 def submit_once(url: str, xid: str, body: dict, timeout: float = 10) -> Answer:
-    return call("PUT", f"{url}/v1/transactions/{xid}", body, timeout=timeout)
+    """Asks for the earliest answer, which a fault has the best chance to contradict."""
+    return call("PUT", f"{url}/v1/transactions/{xid}", {"wait_for": "decision", **body}, timeout=timeout)
 
 
 def submit(cluster: Cluster, xid: str, body: dict, first: int = 0, stop: threading.Event | None = None) -> str | None:

@@ -165,7 +165,9 @@ class Shop:
             "customer": order.customer, "sku": order.sku, "quantity": order.quantity, "amount": order.amount})
 
     def submit_once(self, order: Order, url: str, timeout: float = 30, headers: dict | None = None) -> Answer:
-        return call("PUT", f"{url}/v1/transactions/{order.order_id}", self.transaction(order), timeout, headers)
+        """Returns at the decision, so that a fault can hit the commits."""
+        body = {"wait_for": "decision", **self.transaction(order)}
+        return call("PUT", f"{url}/v1/transactions/{order.order_id}", body, timeout, headers)
 
     def submit(self, order: Order, first: int = 0) -> str:
         """Insists, node after node and under the same xid, until one says the outcome."""

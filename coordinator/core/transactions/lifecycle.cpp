@@ -224,13 +224,19 @@ void Lifecycle::note_abort(const VolatileTransaction& transaction, const Decide&
 
 // ------------------------------------------------------------------------------------------ END
 
+namespace {
+
+bool is_end_awaited(const VolatileTransaction* transaction) {
+    return std::ranges::count(transaction->waiters, WaitFor::completion, &Waiter::until) > 0;
+}
+
+} // namespace
+
 void Lifecycle::propose_end(VolatileTransaction& transaction) {
     if (transaction.end_proposed) {
         return;
     }
-    if (std::ranges::find(transaction.waiters, WaitFor::completion, &Waiter::until) !=
-            transaction.waiters.end() ||
-        state_.locks().keeps_others_waiting(transaction.xid)) {
+    if (is_end_awaited(&transaction) || state_.locks().keeps_others_waiting(transaction.xid)) {
         propose_end_now(transaction);
         return;
     }
@@ -248,11 +254,15 @@ Ticket Lifecycle::propose_end_now(VolatileTransaction& transaction) {
 
 void Lifecycle::propose_late_ends() {
     if (late_ends_.empty() ||
-        (!turn_.has_entry() && turn_.now() < late_ends_since_ + options_.end_delay)) {
+        (!turn_.has_entry() && turn_.now() < late_ends_since_ + options_.end_delay &&
+         std::ranges::none_of(late_ends_, is_end_awaited))) {
         return;
     }
     for (VolatileTransaction* transaction : late_ends_) {
-        turn_.let_wait(propose_end_now(*transaction));
+        const Ticket ticket = propose_end_now(*transaction);
+        if (!is_end_awaited(transaction)) { // a client may have come after the last acknowledgement
+            turn_.let_wait(ticket);
+        }
     }
     late_ends_.clear();
 }

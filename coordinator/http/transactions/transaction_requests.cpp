@@ -24,7 +24,7 @@ using wire::JsonReader;
 constexpr std::uint64_t highest_round = UINT32_MAX;
 constexpr std::uint64_t highest_proposer = UINT16_MAX;
 
-void read_wait_for(JsonReader& reader, core::WaitFor& out) {
+void read_wait_for(JsonReader& reader, std::optional<core::WaitFor>& out) {
     const auto text = reader.string();
     if (!text) {
         return;
@@ -230,9 +230,10 @@ std::string get_parameter(core::GetRequest& request, std::string_view name,
 
 } // namespace
 
-Decoded<core::BeginRequest> decode_begin(std::string_view body) {
+Decoded<core::BeginRequest> decode_begin(std::string_view body, bool* has_wait_for) {
     JsonReader reader(body);
     core::BeginRequest out;
+    std::optional<core::WaitFor> wait_for;
     std::vector<core::BranchSpec> steps;
     const bool is_object = reader.object([&](std::string_view key) {
         if (key == "branches") {
@@ -250,13 +251,17 @@ Decoded<core::BeginRequest> decode_begin(std::string_view body) {
         } else if (key == "metadata") {
             read_metadata(reader, out.metadata);
         } else if (key == "wait_for") {
-            read_wait_for(reader, out.wait_for);
+            read_wait_for(reader, wait_for);
         } else if (key == "locks") {
             read_locks_of_transaction(reader, out.locks);
         } else {
             reader.unknown_member();
         }
     });
+    out.wait_for = wait_for.value_or(core::WaitFor::decision);
+    if (has_wait_for != nullptr) {
+        *has_wait_for = wait_for.has_value();
+    }
     // Generated clients send empty lists where nothing was said.
     const bool is_saga = out.protocol == core::Protocol::saga;
     const std::string_view own = is_saga ? "steps" : "branches";

@@ -19,9 +19,11 @@ namespace concordat::http {
 // Lengths in characters, as openapi.yaml has them.
 
 /// {protocol?, mode?, branches, timeout?, metadata?, wait_for?}. The number of branches is the
-/// core's to judge, but more than `max_branches_read` are not read.
+/// core's to judge, but more than `max_branches_read` are not read. `has_wait_for` receives
+/// whether the body has that member.
 inline constexpr std::size_t max_branches_read = 1024;
-[[nodiscard]] Decoded<core::BeginRequest> decode_begin(std::string_view body);
+[[nodiscard]] Decoded<core::BeginRequest> decode_begin(std::string_view body,
+                                                       bool* has_wait_for = nullptr);
 
 /// {participant, payload, timeout?}
 [[nodiscard]] Decoded<core::BranchSpec> decode_branch(std::string_view body);
@@ -29,7 +31,7 @@ inline constexpr std::size_t max_branches_read = 1024;
 /// {wait_for?, steps?} for commit; {wait_for?, reason?, by_operator?} for abort. An empty body is
 /// {}.
 struct DecideBody {
-    core::WaitFor wait_for = core::WaitFor::decision;
+    std::optional<core::WaitFor> wait_for;
     std::string reason;
     bool by_operator = false;
     std::optional<std::vector<std::string>> steps; ///< interactive sagas: those that are to stay

@@ -117,7 +117,8 @@ std::size_t hash_of_participants(const core::BeginRequest& request) {
 }
 
 void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) {
-    auto decoded = decode_begin(exchange->request.body);
+    bool has_wait_for = false;
+    auto decoded = decode_begin(exchange->request.body, &has_wait_for);
     std::vector<Complaint> complaints;
     if (!decoded) {
         complaints = std::move(decoded.error());
@@ -149,6 +150,7 @@ void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) 
     exchange->participants_hash = hash_of_participants(request);
     exchange->opens = request.mode == core::Mode::interactive;
     exchange->to_completion = request.wait_for == core::WaitFor::completion;
+    exchange->awaits_commits = !has_wait_for && !exchange->request.headers.contains("Prefer");
     if (preferences.respond_async || exchange->opens) {
         request.wait_for = core::WaitFor::begun;
     }
@@ -192,7 +194,10 @@ void decide(Api& api, const ExchangePtr& exchange, core::Outcome wanted) {
     request.why = std::move(decoded->reason);
     request.steps = std::move(decoded->steps);
     request.counts = std::move(decoded->counts);
-    request.wait_for = preferences.respond_async ? core::WaitFor::begun : decoded->wait_for;
+    request.wait_for = preferences.respond_async
+                           ? core::WaitFor::begun
+                           : decoded->wait_for.value_or(core::WaitFor::decision);
+    exchange->awaits_commits = !decoded->wait_for && !exchange->request.headers.contains("Prefer");
     exchange->to_completion = decoded->wait_for == core::WaitFor::completion;
     exchange->wait = wait_of(api, preferences);
     request.wait_limit = exchange->wait;

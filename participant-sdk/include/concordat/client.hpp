@@ -103,6 +103,9 @@ enum class WaitFor : std::uint8_t {
     begun,      ///< BEGIN is durable; the outcome is still open
     decision,   ///< committed or aborted is durable
     completion, ///< all participants have acknowledged
+    /// The decision, and after a commit up to 3 s until the participants have committed too, so
+    /// that you can read your writes. It does not wait for the steps after a pivot.
+    brief_completion,
 };
 
 /// A lock between services (docs/guides/locks.md).
@@ -122,7 +125,7 @@ struct Submission {
     std::vector<BranchOrder> branches{};
     std::optional<std::chrono::milliseconds> timeout{}; ///< until it must be decided
     std::map<std::string, std::string> metadata{};
-    WaitFor wait_for = WaitFor::decision;
+    WaitFor wait_for = WaitFor::brief_completion;
     std::string traceparent{}; ///< W3C trace context; empty = current_trace()
     std::string tracestate{};  ///< the same
     /// So many times it is run anew when it was aborted because of another transaction, see
@@ -223,8 +226,8 @@ public:
     [[nodiscard]] ClientResult<TransactionStatus> begin(const Submission& submission = {});
     /// After an unknown effect abort, and begin anew under another xid: the branch may still come.
     [[nodiscard]] ClientResult<TransactionStatus> enlist(const Xid& xid, const BranchOrder& branch);
-    [[nodiscard]] ClientResult<TransactionStatus> commit(const Xid& xid,
-                                                         WaitFor wait_for = WaitFor::decision);
+    [[nodiscard]] ClientResult<TransactionStatus>
+    commit(const Xid& xid, WaitFor wait_for = WaitFor::brief_completion);
     /// An interactive saga, begun with Protocol::saga: runs the step and tells its state: "done",
     /// "refused" or, on hold, "prepared". A program that died may begin anew under the same xid,
     /// and gets what became of the steps that it has run. Only the step's own participant can undo
@@ -232,9 +235,9 @@ public:
     [[nodiscard]] ClientResult<BranchStatus> run_step(const Xid& xid, const StepOrder& step);
     /// Ends it. `steps` are all that are done, as far as the program knows; if others are, too, the
     /// error is "steps-differ", and nothing is committed.
-    [[nodiscard]] ClientResult<TransactionStatus> commit(const Xid& xid,
-                                                         const std::vector<std::string>& steps,
-                                                         WaitFor wait_for = WaitFor::decision);
+    [[nodiscard]] ClientResult<TransactionStatus>
+    commit(const Xid& xid, const std::vector<std::string>& steps,
+           WaitFor wait_for = WaitFor::brief_completion);
     /// Also for a submitted transaction that is still undecided.
     [[nodiscard]] ClientResult<TransactionStatus> abort(const Xid& xid);
 

@@ -28,6 +28,8 @@ using Clock = std::chrono::steady_clock;
 
 // How long a coordinator holds one answer back. Short enough that a dead node is noticed.
 constexpr std::chrono::seconds hold_back{5};
+// Of WaitFor::brief_completion, after the decision.
+constexpr std::chrono::seconds brief_wait{3};
 // Of a transaction that names none, unless the coordinators are told otherwise.
 constexpr std::chrono::seconds usual_timeout{30};
 
@@ -57,12 +59,43 @@ Call call_about(const Xid& xid, const char* method, const std::string& path = {}
             .held = {}};
 }
 
+// The node holds the answer until the transaction has a new log index, or the time has passed.
+Call long_poll(const Xid& xid, const TransactionStatus& status, milliseconds held) {
+    Call call = call_about(xid, "GET",
+                           "?wait_index=" + std::to_string(status.changed_index) +
+                               "&wait=" + client::write_duration(held));
+    call.held = held;
+    return call;
+}
+
+bool is_committing(const BranchStatus& branch) {
+    return branch.state == "committing";
+}
+
+// Such as a step after the pivot, which may take days.
+bool has_other_work(const BranchStatus& branch) {
+    return !is_committing(branch) && branch.state != "committed" && branch.state != "done" &&
+           branch.state != "read_only";
+}
+
+// It changes nothing after the decision. Unlike a long poll, it makes the node log the end at once.
+Call repeated_commit(const Xid& xid, const Call& first, milliseconds left) {
+    Call call = call_about(xid, "POST", "/commit", client::write_wait_for(WaitFor::completion));
+    const auto held = std::chrono::ceil<std::chrono::seconds>(left);
+    call.headers = first.headers; // with the trace
+    std::erase_if(call.headers, [](const auto& header) { return header.first == "Prefer"; });
+    call.headers.emplace_back("Prefer", "wait=" + std::to_string(held.count()));
+    call.held = held;
+    return call;
+}
+
 // Is what was waited for reached?
 bool reached(const TransactionStatus& status, WaitFor wait_for) {
     switch (wait_for) {
     case WaitFor::begun:
         return true;
     case WaitFor::decision:
+    case WaitFor::brief_completion:
         return status.outcome.has_value();
     case WaitFor::completion:
         return status.state == "committed" || status.state == "aborted";
@@ -265,10 +298,38 @@ public:
     StatusTask finish(Waiter& waiter, const Call& call, const Xid& xid, WaitFor wait_for,
                       Clock::time_point until) {
         auto status = co_await run(waiter, call, until);
-        if (!status || reached(*status, wait_for)) {
-            co_return status;
+        if (status && !reached(*status, wait_for)) {
+            status = co_await poll(waiter, xid, std::move(*status), wait_for, until);
         }
-        co_return co_await poll(waiter, xid, std::move(*status), wait_for, until);
+        if (status && wait_for == WaitFor::brief_completion) {
+            status = co_await wait_for_commits(waiter, call, xid, std::move(*status), until);
+        }
+        co_return status;
+    }
+
+    // Never fails, because the caller must hear of the commit.
+    StatusTask wait_for_commits(Waiter& waiter, const Call& first, const Xid& xid,
+                                TransactionStatus status, Clock::time_point until) {
+        constexpr milliseconds poll_interval{10};
+        const Clock::time_point end = std::min(until, Clock::now() + brief_wait);
+        const Clock::time_point last_answer = std::min(until, end + std::chrono::seconds{1});
+        bool is_own = true; // a client may only read another caller's transaction
+        while (std::ranges::any_of(status.branches, is_committing) && Clock::now() < end) {
+            // No log entry tells when a step on hold has committed, and the saga may go on.
+            const bool polls = !is_own || std::ranges::any_of(status.branches, has_other_work);
+            const auto left = std::chrono::ceil<milliseconds>(end - Clock::now());
+            const Call call =
+                polls ? long_poll(xid, status, poll_interval) : repeated_commit(xid, first, left);
+            auto later = co_await run(waiter, call, last_answer);
+            if (later && later->outcome == Outcome::committed) {
+                status = std::move(*later);
+            } else if (!later && later.error().code == "forbidden" && !polls) {
+                is_own = false;
+            } else {
+                break;
+            }
+        }
+        co_return status;
     }
 
     StatusTask poll(Waiter& waiter, const Xid& xid, TransactionStatus status, WaitFor wait_for,
@@ -278,11 +339,7 @@ public:
             if (left.count() <= 0) {
                 co_return std::unexpected(with_outcome(too_late(xid, status), status));
             }
-            const milliseconds held = std::min<milliseconds>(hold_back, left);
-            Call call = call_about(xid, "GET",
-                                   "?wait_index=" + std::to_string(status.changed_index) +
-                                       "&wait=" + client::write_duration(held));
-            call.held = held;
+            const Call call = long_poll(xid, status, std::min<milliseconds>(hold_back, left));
             auto next = co_await run(waiter, call, until);
             if (!next) {
                 ClientError& error = next.error();
@@ -324,7 +381,7 @@ public:
     }
 
     ClientResult<TransactionStatus> abort(const Xid& xid, Clock::time_point until) {
-        Call call = call_about(xid, "POST", "/abort", "{}");
+        Call call = call_about(xid, "POST", "/abort", client::write_wait_for(WaitFor::decision));
         prefer(call, WaitFor::decision);
         return finish(blocking(), call, xid, WaitFor::decision, until).take();
     }

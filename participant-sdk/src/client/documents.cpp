@@ -112,6 +112,11 @@ void append_lock(std::string& out, const TransactionLock& lock) {
     object.end();
 }
 
+// `begun` is asked for by the header Prefer, and `brief_completion` by a second request.
+const char* first_wait(WaitFor wait_for) {
+    return wait_for == WaitFor::completion ? "completion" : "decision";
+}
+
 std::string read_text(JsonReader& reader) {
     if (reader.next() == 'n') { // null
         reader.raw();
@@ -224,9 +229,7 @@ std::string write_submission(const Submission& submission, Mode mode, bool joine
         }
         out += '}';
     }
-    if (submission.wait_for == WaitFor::completion) {
-        object.text("wait_for", "completion");
-    }
+    object.text("wait_for", first_wait(submission.wait_for));
     if (!submission.locks.empty()) {
         append_list(out, object, "locks", submission.locks, append_lock);
     }
@@ -251,15 +254,13 @@ std::string write_commit(const std::vector<std::string>& steps, WaitFor wait_for
     ObjectWriter object(out);
     object.key("steps");
     append_names(out, steps);
-    if (wait_for == WaitFor::completion) {
-        object.text("wait_for", "completion");
-    }
+    object.text("wait_for", first_wait(wait_for));
     object.end();
     return out;
 }
 
 std::string write_wait_for(WaitFor wait_for) {
-    return wait_for == WaitFor::completion ? R"({"wait_for":"completion"})" : "{}";
+    return std::string(R"({"wait_for":")") + first_wait(wait_for) + "\"}";
 }
 
 std::string write_registration(const ParticipantRegistration& where, bool wants_secret) {

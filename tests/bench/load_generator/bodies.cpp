@@ -46,8 +46,9 @@ std::string body_of(const Options& options) {
                 branch.substr(equals + 1) + "}";
         ++number;
     }
-    return body +
-           (options.lock.empty() ? "]}" : R"(],"locks":[{"name":")" + options.lock + R"("}]})");
+    body += options.lock.empty() ? "]" : R"(],"locks":[{"name":")" + options.lock + R"("}])";
+    // Nobody reads from this program's participants, and the ceiling has no completion either.
+    return body + (options.hosts_participants() ? R"(,"wait_for":"decision"})" : "}");
 }
 
 } // namespace

@@ -117,7 +117,8 @@ TEST(Bodies, name_the_programs_own_participants) {
     const std::string payload = R"("payload":{"filler":"x"}})";
     EXPECT_EQ(Bodies(options).next(), R"({"protocol":"2pc","branches":[{"participant":"bench-0",)" +
                                           payload + R"(,{"participant":"bench-1",)" + payload +
-                                          R"(,{"participant":"bench-0",)" + payload + "]}");
+                                          R"(,{"participant":"bench-0",)" + payload +
+                                          R"(],"wait_for":"decision"})");
 }
 
 // Steps one after the other, each undone by its own participant.

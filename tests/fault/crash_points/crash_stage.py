@@ -64,6 +64,9 @@ class Line:
     evidence: str = "evidence"
 
 
+EARLIEST = {"wait_for": "decision"}  # the answer that a crash has the best chance to contradict
+
+
 class Client(threading.Thread):
     """Insists under one xid, node after node, until a node says the outcome."""
 
@@ -80,7 +83,7 @@ class Client(threading.Thread):
         answer = None
         while time.monotonic() < end:
             node = self.stage.cluster.nodes[self.position % len(self.stage.cluster.nodes)]
-            answer = call("PUT", f"{node.url}/v1/transactions/{self.xid}", self.body, self.patience)
+            answer = call("PUT", f"{node.url}/v1/transactions/{self.xid}", self.body | EARLIEST, self.patience)
             if answer.status == 200:
                 self.outcome = answer.json["outcome"]
                 return
@@ -105,7 +108,7 @@ class InteractiveClient(Client):
         path = f"/v1/transactions/{self.xid}"
         if self._insist("PUT", path, self.body, (201,)):
             enlisted = all(self._once("POST", f"{path}/branches", branch).status == 201 for branch in branches)
-            decided = self._insist("POST", f"{path}/{'commit' if enlisted else 'abort'}", {}, (200, 409))
+            decided = self._insist("POST", f"{path}/{'commit' if enlisted else 'abort'}", EARLIEST, (200, 409))
             answer = decided if decided is None or decided.status == 200 else self._insist("GET", path, None, (200,))
             self.outcome = answer and answer.member("outcome")
 

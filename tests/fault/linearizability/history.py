@@ -45,7 +45,7 @@ def opening(rng: random.Random) -> Question:
     """What begins a transaction: all at once, or open for branches."""
     branches = [branch(rng, number) for number in range(2)]
     if rng.random() < 0.6:
-        return Question("submit", "PUT", body={"branches": branches, "timeout": "3s"}, branches=2)
+        return Question("submit", "PUT", body={"branches": branches, "timeout": "3s", "wait_for": "decision"}, branches=2)
     return Question("begin", "PUT", body={"mode": "interactive", "timeout": "3s"})
 
 
@@ -53,7 +53,7 @@ def later(rng: random.Random, is_interactive: bool) -> Question:
     choices = [Question("get", "GET")] * 5 + [Question("abort", "POST", "/abort", {})]
     if is_interactive:
         choices += [Question("enlist", "POST", "/branches", branch(rng, rng.randrange(2)))] * 3
-        choices += [Question("commit", "POST", "/commit", {})] * 2
+        choices += [Question("commit", "POST", "/commit", {"wait_for": "decision"})] * 2
     return rng.choice(choices)
 
 

@@ -290,7 +290,7 @@ def test_retry_makes_waiting_calls_due(concordat, api, make_participant, xid):
     """txn retry: a call that would wait for a minute is made now."""
     busy, other = make_participant(), make_participant()
     busy.script("commit", answer(503, retry_after_ms=60000, reason="busy"), answer(200, outcome="committed"))
-    api("PUT", f"/v1/transactions/{xid}", transaction(busy, other))
+    api("PUT", f"/v1/transactions/{xid}", transaction(busy, other, wait_for="decision"))
     wait_until(lambda: "busy" in api("GET", f"/v1/transactions/{xid}").json["branches"][0].get("last_error", ""),
                "the node has the answer to the first commit call")
     assert concordat("txn", "retry", xid, "--reason", "it is back").returncode == OK

@@ -46,7 +46,7 @@ def test_abort_by_filter_reads_all_pages_and_spares_the_rest(concordat, api, xid
 def test_retry_by_filter_and_of_a_finished_transaction(concordat, api, make_participant, xid):
     busy = make_participant()
     busy.script("commit", answer(503, retry_after_ms=60000, reason="busy"))
-    api("PUT", f"/v1/transactions/{xid}", transaction(busy, make_participant()))
+    api("PUT", f"/v1/transactions/{xid}", transaction(busy, make_participant(), wait_for="decision"))
     wait_until(lambda: "busy" in api("GET", f"/v1/transactions/{xid}").text, "the first commit has failed")
     assert xid not in concordat("txn", "abort", "--participant", busy.name, "--dry-run").stdout
     retry = ("txn", "retry", "--participant", busy.name, "--decision-reason", "all_voted_yes")

@@ -159,7 +159,7 @@ def test_decision_that_is_put_off_is_told(api, make_participant, xid, cluster):
     broken, sane = make_participant(), make_participant()
     reason = "committed, but confirm fails: no provider"
     broken.script("commit", answer(503, retry_after_ms=1000, reason=reason))
-    assert api("PUT", f"/v1/transactions/{xid}", transaction(broken, sane)).json["outcome"] == "committed"
+    assert api("PUT", f"/v1/transactions/{xid}", transaction(broken, sane, wait_for="decision")).json["outcome"] == "committed"
     wait_until(lambda: reason in api("GET", f"/v1/transactions/{xid}").json["branches"][0].get("last_error", ""), "the reason")
     broken.script("commit", answer(200, outcome="committed"))
     told = wait_until(lambda: [line for line in cluster.nodes[0].log_text().splitlines() if "postponed_decision" in line and xid in line], "a line")

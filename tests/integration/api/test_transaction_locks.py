@@ -26,7 +26,7 @@ def test_one_after_the_other(api, make_participant, xid, lock, protocol):
     """The second begins when the first one's participants have done what was decided."""
     busy, other = make_participant(), make_participant()
     busy.script("commit", LATER)
-    first = api("PUT", f"/v1/transactions/{xid}", order(busy, other, locks=[{"name": lock}], protocol=protocol))
+    first = api("PUT", f"/v1/transactions/{xid}", order(busy, other, locks=[{"name": lock}], protocol=protocol, wait_for="decision"))
     assert first.json["outcome"] == "committed"
     assert first.json["locks"][0]["name"] == lock
     assert api("GET", f"/v1/locks/{lock}").json["holders"][0]["transaction"] == xid
@@ -58,7 +58,7 @@ def test_a_transaction_joins_the_hold_of_its_client(api, make_participant, xid, 
 def test_an_interactive_one_opens_when_it_is_its_turn(api, make_participant, xid, lock):
     slow, other = make_participant(), make_participant()
     slow.script("commit", LATER)
-    api("PUT", f"/v1/transactions/{xid}", order(slow, other, locks=[{"name": lock}]))
+    api("PUT", f"/v1/transactions/{xid}", order(slow, other, locks=[{"name": lock}], wait_for="decision"))
     opens = {"mode": "interactive", "locks": [{"name": lock}]}
     waits = api("PUT", f"/v1/transactions/{xid}-2", opens, READ)
     assert (waits.status, waits.json["waits_for_locks"]) == (202, True)

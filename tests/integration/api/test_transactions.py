@@ -187,7 +187,7 @@ def test_entity_tag_hides_no_trouble(api, make_participant, xid):
     """While a participant does not acknowledge, whoever polls with the ETag sees attempts and errors."""
     deaf, sane = make_participant(), make_participant()
     deaf.script("commit", answer(500))
-    tag = api("PUT", f"/v1/transactions/{xid}", transaction(deaf, sane)).headers["etag"]
+    tag = api("PUT", f"/v1/transactions/{xid}", transaction(deaf, sane, wait_for="decision")).headers["etag"]
 
     def attempts():
         got = api("GET", f"/v1/transactions/{xid}", headers={"If-None-Match": tag})

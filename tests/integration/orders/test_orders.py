@@ -17,6 +17,14 @@ def test_an_order_commits_in_both_services(shop, new_order):
     assert shop.orders_placed()[order.order_id] == ("ada", "lamp", 3, order.amount)
 
 
+def test_an_order_can_be_read_as_soon_as_it_is_committed(shop, new_order):
+    for _ in range(20):
+        stock = shop.stock()["lamp"]
+        placed = shop.place(new_order("ada", "lamp", 1))
+        assert call("GET", f"{shop.orders_url}/orders/{placed.json['order']}").status == 200
+        assert shop.stock()["lamp"] == stock - 1
+
+
 def test_an_order_aborts_everywhere_when_the_stock_is_too_low(shop, new_order):
     """The inventory votes no: the order service must give the money back and keep no order."""
     order = new_order("ada", "desk", 6)

@@ -8,7 +8,8 @@ from stack import call, wait_until
 EXPECTED = {
     "order": {"POST", "submit transaction", "prepare order", "commit order"},
     "inventory": {"prepare inventory", "commit inventory"},
-    "concordatd": {"PUT /v1/transactions/{xid}", "prepare order", "prepare inventory", "commit order", "commit inventory"},
+    "concordatd": {"PUT /v1/transactions/{xid}", "POST /v1/transactions/{xid}/commit",
+                   "prepare order", "prepare inventory", "commit order", "commit inventory"},
     "concordat-relay": {"publish outbox.event.order"},
     "shipping": {"process outbox.event.order"},
 }

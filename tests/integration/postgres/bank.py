@@ -82,7 +82,7 @@ class Bank:
         """The credit is booked. The debit stays prepared, and its service is down."""
         self.serve("debit", loses="commit")
         self.serve("credit")
-        assert self.ask("PUT", body).member("outcome") == "committed"
+        assert self.ask("PUT", body | {"wait_for": "decision"}).member("outcome") == "committed"
         self.wait(lambda: self.books() == {"debit": 0, "credit": 10}, "the credit is booked")
         self.services["debit"].kill()
 

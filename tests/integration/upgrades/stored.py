@@ -207,7 +207,7 @@ def add_level_5(cluster, orders, plain, suffix: str) -> None:
     ask("PUT", path, {"protocol": "saga", "mode": "interactive", "joined": True, "timeout": "10m"})
     ask("POST", f"{path}/steps", {"name": "debit", "participant": f"account{suffix}", "joined": JOINED})
     orders.script("commit", answer(503))
-    ask("POST", f"{path}/commit", {"steps": ["debit"]})
+    ask("POST", f"{path}/commit", {"steps": ["debit"], "wait_for": "decision"})
 
 
 def add_level_4(url: str, cards, suffix: str) -> dict:
@@ -288,7 +288,7 @@ def make(program: Path, version: str) -> None:
             add_level_6(cluster, "-log")
             add_version_7(cluster, "-log")
             orders.script("commit", answer(503))
-            submit(UNHEARD, branches)
+            submit(UNHEARD, branches | {"wait_for": "decision"})
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")
             # Other tests get these ports of 127.0.0.1 later, and must not get the calls.
             gone = [one.url.replace("127.0.0.1", "127.0.4.1") for one in (orders, cards)]

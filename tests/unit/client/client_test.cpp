@@ -29,6 +29,60 @@ TEST(Client, tells_the_outcome_if_only_the_completion_is_late) {
     EXPECT_TRUE(done.error().detail.starts_with("the transaction is committed"));
 }
 
+std::string with_phases(const std::string& first, const std::string& second) {
+    return R"({"xid":"x","state":"committing","outcome":"committed","log_index":5,"branches":[{"phase":")" +
+           first + R"("},{"phase":")" + second + R"("}]})";
+}
+
+/// Those of a submission with the default wait, which must end with the commit.
+std::vector<std::string> requests_after(std::deque<Node::Scripted> answers) {
+    Node node(std::move(answers));
+    const auto done = Client(options_for({node.url()}, 1h)).submit(submission());
+    EXPECT_TRUE(done && done->outcome == Outcome::committed);
+    const auto requests = node.requests();
+    return {requests.begin() + 1, requests.end()};
+}
+
+const std::string repeated_commit = "POST /v1/transactions/x/commit";
+const std::string short_poll = "GET /v1/transactions/x?wait_index=5&wait=10ms";
+
+// Purpose: the caller reads its writes right after "committed".
+TEST(Client, waits_for_the_commits_of_participants) {
+    const std::string half = with_phases("committing", "read_only");
+    const std::string whole = with_phases("committed", "read_only");
+    EXPECT_EQ(requests_after({{200, half}, {200, whole}}), std::vector{repeated_commit});
+    EXPECT_EQ(requests_after({{202, active}, {200, half}, {200, whole}}).back(), repeated_commit);
+    const char* const forbidden = R"({"code":"forbidden","effect":"none","retryable":false})";
+    EXPECT_EQ(requests_after({{200, half}, {403, forbidden}, {200, whole}}),
+              (std::vector{repeated_commit, short_poll}));
+
+    Node node({{200, half}, {200, whole}, {200, half}, {200, whole}});
+    Client client(options_for({node.url()}));
+    EXPECT_EQ(client.commit(Xid::of("x")).value().branches.at(0).state, "committed");
+    EXPECT_EQ(client.commit(Xid::of("x"), {"a"}).value().branches.at(0).state, "committed");
+}
+
+// Purpose: a participant that is away delays the result by seconds, and causes no error.
+TEST(Client, returns_the_decision_if_the_commits_are_late) {
+    EXPECT_EQ(requests_after({{200, with_phases("committing", "committed")}, {silence, ""}}),
+              std::vector{repeated_commit});
+}
+
+// Purpose: steps after the pivot may take days, and an abort leaves nothing to read.
+TEST(Client, waits_for_nothing_but_commits) {
+    EXPECT_EQ(requests_after({{200, with_phases("committing", "running")},
+                              {200, with_phases("committed", "running")}}),
+              std::vector{short_poll});
+    Node node(
+        {{200,
+          R"({"xid":"x","state":"aborting","outcome":"aborted","branches":[{"phase":"aborting"}]})"},
+         {200, with_phases("committing", "committing")}});
+    Client client(options_for({node.url()}));
+    EXPECT_EQ(client.submit(submission()).value().outcome, Outcome::aborted);
+    EXPECT_TRUE(client.submit({.wait_for = WaitFor::decision}));
+    EXPECT_EQ(node.requests().size(), 2U);
+}
+
 // Purpose: a node without a leader, and one that is not there, must only cost an attempt.
 TEST(Client, fails_over_to_a_node_that_answers) {
     Node leaderless({{503, no_leader}});

@@ -31,8 +31,10 @@ TEST(Documents, write_submissions) {
          {{{"name", "customer:7"}}, {{"name", "prices"}, {"mode", "shared"}, {"token", 17}}}}};
     EXPECT_EQ(json::parse(write_submission(submission, Mode::submit)), expected);
     const json plain = json::parse(write_submission({}, Mode::interactive));
-    EXPECT_EQ(plain,
-              (json{{"protocol", "2pc"}, {"mode", "interactive"}, {"branches", json::array()}}));
+    EXPECT_EQ(plain, (json{{"protocol", "2pc"},
+                           {"mode", "interactive"},
+                           {"branches", json::array()},
+                           {"wait_for", "decision"}}));
 }
 
 // Purpose: a step says how it is undone, or that there is nothing to undo; who says neither is told
@@ -52,15 +54,16 @@ TEST(Documents, write_sagas) {
          .uses = {"hotel"},
          .pivot = true}};
     EXPECT_EQ(json::parse(write_submission(submission, Mode::submit)),
-              json::parse(R"({"protocol":"saga","mode":"submit","steps":[
+              json::parse(R"({"protocol":"saga","mode":"submit","wait_for":"decision","steps":[
                   {"name":"hotel","participant":"hotels","payload":{},"compensation":{}},
                   {"name":"map","participant":"maps","payload":null,"after":[],"compensation":null},
                   {"name":"credit","participant":"customers","payload":2,"hold":true},
                   {"name":"pay","participant":"payments","payload":1,"uses":["hotel"],"pivot":true}
               ]})"));
     EXPECT_EQ(json::parse(write_submission({.protocol = Protocol::saga}, Mode::interactive)),
-              (json{{"protocol", "saga"}, {"mode", "interactive"}}));
-    EXPECT_EQ(write_commit({"hotel", "pay"}, WaitFor::decision), R"({"steps":["hotel","pay"]})");
+              (json{{"protocol", "saga"}, {"mode", "interactive"}, {"wait_for", "decision"}}));
+    EXPECT_EQ(write_commit({"hotel", "pay"}, WaitFor::decision),
+              R"({"steps":["hotel","pay"],"wait_for":"decision"})");
     EXPECT_EQ(read_step(R"({"branch":0,"step":"a","phase":"done","result":[1]})").value().result,
               "[1]");
     EXPECT_FALSE(read_step("{}"));

@@ -64,7 +64,7 @@ TEST_F(ApiTest, refuses_a_waiting_read_of_a_revoked_caller) {
     make_node(options).reply = [&](const core::ClientRequest&) -> core::Reply {
         node_->api->replace_access(AccessTable::parse(""));
         core::TransactionReply reply;
-        reply.view.state = core::TransactionState::committing;
+        reply.view.state = core::TransactionState::committed;
         return reply;
     };
     transport::Headers ann;
@@ -118,7 +118,7 @@ TEST_F(ApiTest, forwards_to_the_leader) {
         key = std::get<core::BeginRequest>(request).idempotency_key;
         core::TransactionReply reply;
         reply.view.xid = core::Xid{"x-1"};
-        reply.view.state = core::TransactionState::committing;
+        reply.view.state = core::TransactionState::committed;
         reply.created = true;
         return reply;
     };
@@ -144,7 +144,7 @@ TEST_F(ApiTest, forwards_changes_past_waiting_reads) {
             return std::nullopt;
         }
         core::TransactionReply reply;
-        reply.view.state = core::TransactionState::committing;
+        reply.view.state = core::TransactionState::committed;
         return reply;
     };
     ApiOptions options;
@@ -220,7 +220,7 @@ TEST_F(ApiTest, stays_with_a_member_once_the_group_has_let_the_node_go) {
     leader_ = std::make_unique<Node>(threads_, ApiOptions{});
     leader_->gateway.reply = [](const core::ClientRequest&) -> core::Reply {
         core::TransactionReply reply;
-        reply.view.state = core::TransactionState::committing;
+        reply.view.state = core::TransactionState::committed;
         return reply;
     };
     Node gone(threads_, ApiOptions{});
@@ -343,7 +343,7 @@ TEST_F(ApiTest, keeps_requests_until_somebody_leads) {
                 return rejected;
             }
             core::TransactionReply reply;
-            reply.view.state = core::TransactionState::committing;
+            reply.view.state = core::TransactionState::committed;
             return reply;
         };
     };

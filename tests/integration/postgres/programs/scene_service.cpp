@@ -144,6 +144,8 @@ Submission submission_of(const Json& call) {
     }
     if (call.value("wait_for", "") == "completion") {
         submission.wait_for = WaitFor::completion;
+    } else if (call.value("wait_for", "") == "decision") {
+        submission.wait_for = WaitFor::decision;
     }
     return submission;
 }
