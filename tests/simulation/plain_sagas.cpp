@@ -56,12 +56,19 @@ void World::look_into_books() {
     unfinished.unfinished = true;
     unfinished.limit = core::max_page;
     inquire(leader(), unfinished, [this, asked = leader()](const core::Reply& reply) {
-        if (const auto* page = std::get_if<core::TransactionPage>(&reply);
-            page != nullptr && asked == leader()) {
-            for (const core::TransactionView& saga : page->items) {
-                look_after(saga);
-            }
+        const auto* page = std::get_if<core::TransactionPage>(&reply);
+        if (page == nullptr) {
+            return;
         }
+        // The operator may be slow to read the list, and the sagas go on meanwhile.
+        const Milliseconds pause = has_had_faults_ && timeline_.chance(500) ? 0 : 1'000;
+        timeline_.after(pause, [this, asked, sagas = page->items] {
+            if (asked == leader()) {
+                for (const core::TransactionView& saga : sagas) {
+                    look_after(saga);
+                }
+            }
+        });
     });
 }
 
@@ -88,7 +95,8 @@ void World::look_after(const core::TransactionView& saga) {
             is_in_doubt ? saga.branches[i].is_undo : step.undo_call == core::CallStage::accepted;
         const PlainServices::Work work{saga.xid.value(), i, undo};
         const bool is_accepted = (undo ? step.undo_call : step.call) == core::CallStage::accepted;
-        if (is_in_doubt && !is_accepted && !has_had_faults_) { // a job may outlast the deadline
+        // A job may outlast the deadline, and may have ended since the list was made.
+        if (is_in_doubt && !plain_->was_accepted(work) && !has_had_faults_) {
             throw Violation("E5: nothing has gone wrong, and a person is asked about " +
                             saga.xid.value());
         }

@@ -317,8 +317,9 @@ void PlainServices::check(const core::ParticipantCall& call,
 
 void PlainServices::applied(const core::Command& command) {
     if (const auto* begun = std::get_if<core::StepBegun>(&command)) {
-        books_[{begun->xid.value(), begun->step, begun->undo}].announcements +=
-            begun->stage == core::CallStage::announced ? 1 : 0;
+        Book& book = books_[{begun->xid.value(), begun->step, begun->undo}];
+        book.announcements += begun->stage == core::CallStage::announced ? 1 : 0;
+        book.was_accepted |= begun->stage == core::CallStage::accepted;
         means_.sagas.announced(*begun);
     }
 }
@@ -326,6 +327,11 @@ void PlainServices::applied(const core::Command& command) {
 std::optional<std::string> PlainServices::look_up(const Work& work) const {
     const auto book = books_.find(work);
     return book == books_.end() ? std::nullopt : book->second.result;
+}
+
+bool PlainServices::was_accepted(const Work& work) const {
+    const auto book = books_.find(work);
+    return book != books_.end() && book->second.was_accepted;
 }
 
 bool PlainServices::is_running(const Work& work) const {

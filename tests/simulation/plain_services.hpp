@@ -61,6 +61,8 @@ public:
     [[nodiscard]] std::optional<std::string> look_up(const Work& work) const;
     /// A request for it is on its way, or its job runs.
     [[nodiscard]] bool is_running(const Work& work) const;
+    /// The log has said at some time that the service has accepted it.
+    [[nodiscard]] bool was_accepted(const Work& work) const;
     /// No request is on its way, and no job runs.
     [[nodiscard]] bool is_quiet() const noexcept { return under_way_ == 0; }
     [[nodiscard]] bool was_restored() const noexcept { return was_restored_; }
@@ -70,6 +72,7 @@ private:
     struct Book {
         std::optional<std::string> result; ///< it is done
         bool is_running = false;
+        bool was_accepted = false;
         bool is_sealed = false;     ///< its undo has come, and it takes no effect any more
         unsigned announcements = 0; ///< that no call has used
         unsigned copies_under_way = 0;
