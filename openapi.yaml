@@ -3018,6 +3018,12 @@ paths:
           an id that is not pinned.
         schema:
           type: string
+      - name: Concordat-Copy
+        in: header
+        description: With true, `plain` is stored as it is, without default answers. `concordat group add` sends it, so that
+          an external HTTP API has the same meaning in every shard.
+        schema:
+          type: boolean
       requestBody:
         required: true
         content:
@@ -8367,6 +8373,10 @@ components:
         remembers:
           $ref: '#/components/schemas/Duration'
           description: How long the service remembers idempotency keys. The default is 24h.
+        stores_refusals:
+          type: boolean
+          description: The service stores a refusal under the idempotency key, and repeats it to every later call with that key.
+            A listed refusal then counts at once, also while an earlier call may still arrive. It needs repeats.
         lingers:
           $ref: '#/components/schemas/Duration'
           description: The longest time for which a request can still take effect after the coordinator has given up on it.
@@ -8396,7 +8406,8 @@ components:
         answers:
           type: object
           description: What answers mean, by their status or by 2xx or 4xx. Each value is done, refused, later, unknown or wait, or a
-            PlainVerdict.
+            PlainVerdict. The key html can only be unknown, and stands for an unlisted 2xx with a page of HTML. A new registration
+            is stored with it, and with 202 as unknown unless a rule covers that status.
         hook:
           $ref: '#/components/schemas/PlainVerdict'
           description: 'How the body that the service posts after wait is read. It needs done. If omitted, the body has

@@ -189,6 +189,12 @@ struct PlainReading {
     CallResult::Answer (*hook)(const PlainFunction& function, const std::string& body);
     /// Why no request of this undo can be made of the step's result; or empty.
     std::string (*result_validation_error)(const PlainFunction& undo, const std::string& result);
+    /// A call may begin a job, which takes effect at any later time.
+    bool (*starts_jobs)(const PlainFunction& function);
+    /// After a refusal, no other call with the same key takes effect.
+    bool (*stores_refusals)(const PlainFunction& function);
+    /// The registration to store. `stored` is the one that it replaces, or null.
+    PlainService (*with_defaults)(PlainService wanted, const PlainService* stored);
 };
 
 } // namespace concordat::core

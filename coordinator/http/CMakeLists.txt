@@ -75,6 +75,7 @@ concordat_add_library(
             plain/answer_body.cpp
             plain/answers.cpp
             plain/bodies.cpp
+            plain/defaults.cpp
             plain/function.cpp
             plain/paths.cpp
             plain/requests.cpp

@@ -99,7 +99,7 @@ def test_editing_a_participant_keeps_its_limits(shop: Shop, look: Look) -> None:
 
 def test_editing_an_external_api_keeps_its_operations(shop: Shop, look: Look) -> None:
     target, url = f"{shop.url}/v1/participants/cards", shop.participants["payments"].url
-    plain = {"do": {"path": "/do", "body": {"account": 1541815603606036481}}}
+    plain = {"do": {"path": "/do", "body": {"account": 1541815603606036481}, "answers": {"202": "done", "html": "unknown"}}}
     assert call("PUT", target, {"base_url": f"{url}/v1", "plain": plain}).status == 200
     page = look(f"{shop.url}/console/#/participants")
     page.get_by_role("row", name="cards").get_by_role("button", name="Edit…").click()

@@ -4,6 +4,7 @@ The step and its undo are functions of a service that honours a key, can be aske
 replaced, the deadline may pass, a request may be lost, carried out, or carried out with its answer lost, and one that was given up may
 still arrive. Once, the group may be restored from its first state. A pivot may follow, at a plain service or at a participant.
 A gateway may say no in the service's place, and a service may act and then say "later". The undo may be one that seals.
+A service with keys forgets its refusals, or stores them and declares that.
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 KINDS = ("key", "ask", "neither")
+DECLARES = ("stores", "pretends")  # that it stores refusals; the second kind does not
+KEYED = ("key", *DECLARES)
 RULES = frozenset({
     "announced",  # the log says that a call may be made before it is made
     "unsent",  # a refused connection says nothing about the calls before it
@@ -33,7 +36,7 @@ class Function(NamedTuple):
     known: str = ""
     # Of this leader:
     hand: int = 0  # it may be sent
-    mine: int = 0  # it is sent; 2: when nothing else was under way
+    mine: int = 0  # it is sent; 2: a refusal of it counts
     heard: str = ""
     # Under way, and nobody listens:
     old: int = 0
@@ -60,24 +63,24 @@ class Model(NamedTuple):
 
 
 def carried_out(f: Function, kind: str, may_refuse: bool) -> Iterator[tuple[Function, str]]:
-    if kind == "key" and f.key:
-        yield f, "done"
+    if kind in KEYED and f.key:
+        yield f, f.key
         return
     yield f._replace(times=f.times + 1, key="done"), "done"
     if may_refuse:
-        yield f, "no"  # and the service does not remember that it refused
+        yield f._replace(key="no") if kind == "stores" else f, "no"
 
 
 def leader_acts(f: Function, kind: str, rules: frozenset[str], may_begin: bool, waits: bool) -> Iterator[Function]:
     """`waits`: nobody is called before a person has decided."""
     alone = f.old == 0 or "patience" not in rules
-    send = 2 if alone else 1
+    send = 2 if alone or kind in DECLARES else 1
     idle = not (waits or f.hand or f.mine or f.heard or f.known)
     if idle and not f.begun and may_begin:
         yield f._replace(begun=1, hand=1) if "announced" in rules else f._replace(mine=send)
     if f.hand:
         yield f._replace(hand=0, mine=send)
-    if idle and f.begun and kind == "key":
+    if idle and f.begun and kind in KEYED:
         yield f._replace(mine=send)  # the same request again
     if idle and f.begun and ((kind == "ask" and alone) or (kind == "neither" and f.old == 0)):  # a question, or a person
         yield f._replace(known="done" if f.times else "", begun=0)
@@ -96,7 +99,7 @@ def requests_travel(f: Function, kind: str, may_refuse: bool, rules: frozenset[s
             if answer == "done" or f.mine == 2:
                 yield after._replace(mine=0, heard=answer)
             yield after._replace(mine=0, begun=2)  # the answer is lost, or does not count
-            if "later" not in rules and kind == "key":
+            if "later" not in rules and kind in KEYED:
                 yield after._replace(mine=0, heard="unsent")
         if "gateway" not in rules and may_refuse and f.mine == 2:
             yield f._replace(mine=0, heard="no")  # the service has not seen this request

@@ -6,6 +6,7 @@ import pytest
 from plain_steps import KINDS, RULES, Model, explore
 
 MODELS = [Model(*two) for two in itertools.product(KINDS, repeat=2)] + [Model(kind, kind, pivot) for kind in KINDS for pivot in (*KINDS, "contract")]
+MODELS += [Model("stores", "key"), Model("key", "key", "stores")]
 
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda model: "-".join(model[:3]))
@@ -21,6 +22,11 @@ def test_the_books_agree(model):
     ("gateway", "key", "over, and the books differ"), ("later", "key", "over, and the books differ")])
 def test_each_rule_is_needed(rule, kind, harm):
     assert explore(Model(kind, kind, "contract" if rule == "pivot" else "", RULES - {rule}))[1].startswith(harm)
+
+
+def test_a_refusal_counts_at_once_only_if_the_service_stores_it():
+    assert explore(Model("pretends", "key"))[1].startswith("over, and the books differ")
+    assert explore(Model("key", "key", "pretends"))[1].startswith("the decision is not that of the pivot")
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -48,6 +48,7 @@ core::ParticipantDefinition plain_definition(const std::string& name) {
         {"polls",
          repeats +
              R"("poll":{"path":"/jobs/{/body/job}","at":"/state","done":["done"],"refused":["failed"],"wait":["running"]},)"},
+        {"stores", repeats + R"("stores_refusals":true,)"},
         {sealing_service, repeats}};
     // "both" does not list its refusal, so after a lost answer only a question ends the step.
     const std::string listed = name == "both" ? R"("400":"refused")" : R"("402":"refused")";
@@ -172,7 +173,8 @@ transport::Response PlainServices::serve(const core::ParticipantCall& call,
         return in_other_words(call, *key->answer);
     }
     const transport::Response response = work_on(call, key);
-    if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_answers_))) {
+    const bool stores_refusals = keeps_answers_ || call.participant.value() == "stores";
+    if (key != nullptr && (response.status < 300 || (response.status == 402 && stores_refusals))) {
         key->answer = response;
         key->since = means_.timeline.now();
     }

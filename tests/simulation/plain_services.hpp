@@ -22,8 +22,8 @@
 
 namespace concordat::simulation {
 
-inline constexpr const char* plain_names[] = {"keys", "asks",  "mute",         "both",
-                                              "jobs", "polls", sealing_service};
+inline constexpr const char* plain_names[] = {"keys", "asks",  "mute",   "both",
+                                              "jobs", "polls", "stores", sealing_service};
 /// No request takes longer to arrive.
 inline constexpr Milliseconds plain_lingers = 2'000;
 

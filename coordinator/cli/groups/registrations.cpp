@@ -69,6 +69,7 @@ std::expected<void, ExitCode> copy_registration(Session& group, const Json& part
         }
     }
     put.body += '}';
+    put.headers.emplace_back("Concordat-Copy", "true");
     if (!is_pinned && participant.contains("database")) {
         put.headers.emplace_back(wire::database_header, text_in(participant, "database"));
     }

@@ -9,12 +9,6 @@ namespace {
 /// A participant that puts a decision off for so long is not merely busy.
 constexpr std::chrono::seconds long_delay{1};
 
-bool expects_202(const plain::Function& function) {
-    const plain::Answers& answers = function.answers;
-    return answers.statuses.contains(202) || answers.classes.contains(2) ||
-           answers.verdict_of_success() != nullptr;
-}
-
 } // namespace
 
 std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
@@ -42,7 +36,7 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
         return trouble;
     }
     if (function != nullptr && answer->status == 202 &&
-        one.key.operation == core::Operation::commit_one_phase && !expects_202(*function)) {
+        one.key.operation == core::Operation::commit_one_phase && !function->answers.covers_202()) {
         trouble.kind = "unlisted_202";
         trouble.detail = R"(202 counts as done, although the service may still refuse the work. )"
                          R"(Add {"202": "wait"} or {"202": "done"} to "answers")";

@@ -3,6 +3,7 @@
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/bodies.hpp"
+#include "coordinator/http/plain/defaults.hpp"
 #include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/requests.hpp"
 #include "coordinator/http/plain/templates.hpp"
@@ -155,7 +156,9 @@ public:
         case Meaning::unknown:
             break;
         }
-        return unknown("");
+        return unknown(status_ == 202 ? R"(the service may still refuse the work. Add )"
+                                        R"({"202": "wait"} or {"202": "done"} to "answers")"
+                                      : "");
     }
 
     [[nodiscard]] CallResult::Answer answer_to_question() const {
@@ -320,11 +323,12 @@ private:
         return refused();
     }
 
-    /// Old systems answer with pages, so a page is suspect only where JSON is expected.
+    /// Registrations that 0.9.0 has stored doubt a page only where they expect JSON.
     [[nodiscard]] bool is_unexpected_page() const {
         return !json_ && is_html_page(response_) &&
-               (expects_json(function_) || (input_.is_undo && input_.service &&
-                                            expects_json(function_of(input_.service->action))));
+               (function_.answers.doubts_html || expects_json(function_) ||
+                (input_.is_undo && input_.service &&
+                 expects_json(function_of(input_.service->action))));
     }
 
     [[nodiscard]] CallResult::Answer listed_as_done() const {
@@ -511,6 +515,12 @@ bool shows_service_is_up(const transport::Response& response) {
     return response.status < 500 || transport::retry_after(response.headers).has_value();
 }
 
-const core::PlainReading reading{objection_to_payload, answer_of_hook, result_validation_error};
+const core::PlainReading reading{
+    objection_to_payload,
+    answer_of_hook,
+    result_validation_error,
+    [](const core::PlainFunction& function) { return function_of(function).waits(); },
+    [](const core::PlainFunction& function) { return function_of(function).stores_refusals; },
+    with_defaults};
 
 } // namespace concordat::http::plain

@@ -40,7 +40,8 @@ struct Function {
     std::string content_type;                   ///< empty: that of JSON, or of a form
     std::map<std::string, std::string> headers; ///< templates
     bool repeats = false;
-    std::string key_header; ///< empty: it needs none
+    std::string key_header;       ///< empty: it needs none
+    bool stores_refusals = false; ///< see core::PlainReading
     core::Duration remembers = std::chrono::hours{24};
     core::Duration lingers = std::chrono::minutes{1};
     std::optional<Question> ask;

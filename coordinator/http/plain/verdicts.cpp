@@ -75,6 +75,10 @@ bool Answers::has_verdict() const {
     return has_rule(*this, [](const Rule& rule) { return std::holds_alternative<Verdict>(rule); });
 }
 
+bool Answers::covers_202() const {
+    return statuses.contains(202) || classes.contains(2) || verdict_of_success() != nullptr;
+}
+
 const Verdict* Answers::verdict_of_success() const {
     for (const auto& [status, rule] : statuses) {
         if (status / 100 == 2 && std::holds_alternative<Verdict>(rule)) {
@@ -127,6 +131,13 @@ void check_lists_differ(wire::JsonReader& reader, const Verdict& verdict) {
 Answers read_answers(wire::JsonReader& reader) {
     Answers answers;
     reader.object([&](std::string_view key) {
+        if (key == "html") {
+            answers.doubts_html = true;
+            if (reader.string().value_or("unknown") != "unknown") {
+                reader.complain(R"(must be unknown. To accept a page, list its status as "done")");
+            }
+            return;
+        }
         const bool is_class = key == "2xx" || key == "4xx";
         const int number = parse_number<int>(is_class ? key.substr(0, 1) : key).value_or(0);
         if (!is_class && (number < 200 || number > 599)) {

@@ -35,10 +35,13 @@ struct Answers {
     using Rule = std::variant<Meaning, Verdict>;
     std::map<int, Rule> statuses;
     std::map<int, Rule> classes; ///< by their first digit
+    bool doubts_html = false;    ///< an unlisted 2xx with a page of HTML is unknown
 
     /// Some answer says that the service has accepted the call and tells the outcome later.
     [[nodiscard]] bool waits() const;
     [[nodiscard]] bool has_verdict() const;
+    /// A rule or a verdict says what 202 means.
+    [[nodiscard]] bool covers_202() const;
     /// That of the lowest 2xx status, or of the class; null if no 2xx has one.
     [[nodiscard]] const Verdict* verdict_of_success() const;
 };

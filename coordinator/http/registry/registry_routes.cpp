@@ -173,7 +173,8 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
                                     is_renewal,
                                     std::move(databases),
                                     sets_pin,
-                                    exchange->request.headers.contains(groups::pause_header)});
+                                    exchange->request.headers.contains(groups::pause_header),
+                                    exchange->request.headers.find("Concordat-Copy") == "true"});
 }
 
 void handle_delete_participant(Api& api, const ExchangePtr& exchange) {

@@ -74,6 +74,11 @@ def test_a_new_group_gets_all_registrations(groups):
     register_participant(groups["a"], "cards", "http://127.0.0.1:1", plain=PLAIN, metadata={"tenant": "X-Tenant"})
     register_participant(groups["a"], "stock", "http://127.0.0.1:2", database="4f2a0d91347dbb98", call_timeout="3s")
     register_participant(groups["c"], "mail", "http://127.0.0.1:3")
+    old = {"base_url": "http://127.0.0.1:4", "plain": PLAIN}  # without default answers, as 0.9.0 has stored it
+    assert (
+        call("PUT", f"{groups.url('a')}/v1/participants/old", old, headers={"Concordat-Copy": "true"}).json["plain"]
+        == PLAIN
+    )
     groups.command("participant", "pause", "stock")
     groups.add("b", "c", "b")
     [everywhere] = set(registrations(groups))

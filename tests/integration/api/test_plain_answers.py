@@ -6,7 +6,6 @@ import json
 import pytest
 from api_client import Api
 from plain_stage import KEY, NEITHER, begin, ended, events, functions, phases, read, services, step, until
-from stack import wait_until
 
 PAGE = (404, b"<html><body>404 Not Found</body></html>", {"Content-Type": "text/html"})
 
@@ -75,14 +74,22 @@ def test_a_follower_takes_hooks_as_services_send_them_and_a_strange_state_is_sho
         assert ended(api, xid)["branches"][0]["result"] == {"state": "ready", "by": "Zo\u00eb"}
 
 
-def test_a_202_that_counts_as_done_by_default_is_reported(api, cluster, make, xid):
-    listed, unlisted = make(functions(KEY, answers={"202": "done"})), make(functions(KEY))
+@pytest.mark.parametrize(
+    "answer", [(202, {}, {}), (200, b"<html>Please sign in</html>", {"Content-Type": "text/html"})]
+)
+def test_a_202_and_a_page_prove_nothing_unless_they_are_listed(api, make, xid, answer):
+    listed, unlisted = make(functions(NEITHER, answers={str(answer[0]): "done"})), make(functions(NEITHER))
     for service in (listed, unlisted):
-        service.script((202, {}, {}))
+        service.script(answer)
     begin(api, xid, step(listed, "room"), step(unlisted))
-    assert ended(api, xid)["outcome"] == "committed"
-    [line] = wait_until(
-        lambda: [line for line in cluster.nodes[0].log_text().splitlines() if "unlisted_202" in line and xid in line],
-        "the node warns",
-    )
-    assert json.loads(line)["participant"] == unlisted.name
+    room, pay = until(api, xid, lambda saga: phases(saga)[1] == "in_doubt")["branches"]
+    assert (room["phase"], f'{{"{answer[0]}": "done"}}' in pay["last_error"]) == ("done", True)
+    api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "reason": "books"})
+
+
+def test_a_stored_refusal_counts_at_once(api, make, xid):
+    cards = make(functions(KEY, lingers="1h", stores_refusals=True, answers={"402": "refused"}))
+    cards.script("lost", 400, 402)  # only a listed status is a refusal
+    begin(api, xid, step(cards, pivot=True))
+    saga = ended(api, xid)
+    assert (saga["reason"], saga["detail"], len(cards.calls)) == ("participant_refused", f"{cards.name}: status 402", 3)

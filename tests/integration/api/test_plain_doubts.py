@@ -61,3 +61,13 @@ def test_an_approval_without_an_undo_is_not_awaited_and_may_come_late(api, clust
     hook = waiting_for_hook(api, cluster, make_service, xid, compensation=None)
     assert ended(api, xid)["outcome"] == "aborted"
     assert api("POST", hook, {"done": True}).status == 200
+
+
+def test_a_step_that_may_have_begun_a_job_is_settled_only_by_force(api, cluster, make_service, xid):
+    films = make_service({"hooks_url": cluster.urls[0], **functions(NEITHER, answers={"202": "wait"})})
+    films.script("silent")
+    begin(api, xid, step(films))
+    in_doubt(api, xid)
+    path, settlement = f"/v1/transactions/{xid}/settle", {"step": "pay", "reason": "by hand"}
+    assert "may still run" in api.problem("POST", path, 409, "nothing-to-settle", settlement)["detail"]
+    assert api("POST", path, {**settlement, "force": True}).status == 200

@@ -35,6 +35,8 @@ def make(cluster):
     ({"do": {"path": "/a", "headers": {"X-A": [1]}}}, "/plain/do/headers/X-A", "must be a text"),
     ({"do": {"path": "/a", "repeats": "Content-Length"}}, "/plain/do/repeats", "set themselves"),
     ({"do": {"path": "/a", "remembers": "1h"}}, "/plain/do/remembers", 'add "repeats"'),
+    ({"do": {"path": "/a", "stores_refusals": True}}, "/plain/do/stores_refusals", 'add "repeats"'),
+    ({"do": {"path": "/a", "answers": {"html": "done"}}}, "/plain/do/answers/html", "list its status"),
     ({"do": {"path": "/a", "ask": {"path": "/all"}}}, "/plain/do/ask/path", "must name the call"),
     ({"do": {"path": "/a", "answers": {"5xx": "later"}}}, "/plain/do/answers/5xx", "is no status"),
     ({"do": {"path": "/a", "answers": {"202": "wait"}}}, "/plain/hooks_url", "reaches the coordinators"),
@@ -52,7 +54,23 @@ def test_the_registrations_of_the_manual_are_taken(api):
     assert len(examples) >= 5
     for plain in examples:
         got = api("PUT", "/v1/participants/example", {"base_url": "http://127.0.0.1:1", "plain": plain})
-        assert (got.status, got.member("plain")) == (200, plain), got.text
+        assert (got.status, got.member("plain")["do"]["path"]) == (200, plain["do"]["path"]), got.text
+
+
+@pytest.mark.parametrize(("answers", "added"), [
+    ({}, ["202", "html"]),
+    ({"402": "refused"}, ["202", "html"]),
+    ({"html": "unknown"}, ["202"]),
+    ({"202": "done"}, ["html"]),
+    ({"2xx": "done"}, ["html"]),
+    ({"200": {"at": "/state", "done": ["paid"]}}, ["html"]),
+])
+def test_a_new_registration_is_stored_with_its_default_answers(api, answers, added):
+    plain = {"do": {"answers": answers, "path": "/do"}, "undo": {"path": "/undo"}}
+    stored = {"do": {"answers": answers | dict.fromkeys(added, "unknown"), "path": "/do"},
+              "undo": {"path": "/undo", "answers": {"202": "unknown", "html": "unknown"}}}
+    for sent in (plain, stored, plain):
+        assert api("PUT", "/v1/participants/defaults", {"base_url": "http://127.0.0.1:1", "plain": sent}).json["plain"] == stored
 
 
 def test_what_a_plain_service_cannot_do_is_refused_before_anybody_is_called(api, make):
@@ -86,7 +104,7 @@ def test_functions_stay_while_a_saga_uses_them(api, make, xid):
     api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "reason": "books"})
     ended(api, xid)
     api("PUT", place, other)
-    assert api("GET", place).json["plain"] == other["plain"]
+    assert api("GET", place).json["plain"]["do"]["repeats"] == KEY["repeats"]
 
 
 def test_the_command_line_takes_a_file_as_windows_saves_it(api, tmp_path, xid):

@@ -6,6 +6,7 @@ import subprocess
 import released
 import secret_files
 from fake_participant import FakeParticipant
+from plain_service import PlainService
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
 from stack import Cluster, call, program, register_participant, wait_until
@@ -70,6 +71,43 @@ def test_the_shop_is_upgraded_and_the_nodes_go_back_without_a_failed_order(tmp_p
         shop.wait_until_settled()
         assert set(customers.outcomes.values()) == {"committed"}
         assert shop.imbalances(customers.committed()) == []
+
+
+def test_external_apis_keep_the_meaning_with_which_they_were_registered(tmp_path):
+    earlier = released.build(released.LAST, *released.PROGRAMS) / "concordatd"
+    plain = {"do": {"path": "/do"}}
+    answers = [(202, {}, {}), (200, b"<html>Thank you</html>", {"Content-Type": "text/html"})]
+    with PlainService() as cards, Cluster(1, tmp_path) as cluster:
+        (node,) = cluster.nodes
+        xids = (f"order-{number}" for number in range(100))
+
+        def phase_after(name, answer):
+            cards.script(answer)
+            url = f"{node.url}/v1/transactions/{next(xids)}"
+            steps = [{"name": "pay", "participant": name, "payload": {}, "pivot": True}]
+            call("PUT", url, {"protocol": "saga", "steps": steps}, headers={"Prefer": "respond-async"})
+            return wait_until(
+                lambda: {call("GET", url).json["branches"][0]["phase"]} & {"done", "in_doubt"}, "it is answered"
+            ).pop()
+
+        node.command[0] = str(earlier)
+        cluster.start()
+        register_participant(cluster, "old", cards.url, plain=plain)
+        change(cluster, node, program("concordatd"))
+        register_participant(cluster, "old", cards.url, plain={"do": {"path": "/v2/do"}})
+        subprocess.run(
+            [program("concordat"), "-s", node.url, "participant", "set", "old", "--call-timeout", "7s"],
+            check=True,
+            timeout=60,
+        )
+        assert [phase_after("old", answer) for answer in answers] == ["done", "done"]
+        wait_until(lambda: "unlisted_202" in node.log_text(), "the node warns")
+        register_participant(cluster, "new", cards.url, plain=plain)
+        change(cluster, node, earlier)
+        assert phase_after("new", answers[0]) == "in_doubt"
+        change(cluster, node, program("concordatd"))
+        register_participant(cluster, "old", cards.url, plain={"do": {"path": "/do", "answers": {"html": "unknown"}}})
+        assert [phase_after(name, answer) for name in ("old", "new") for answer in answers] == ["in_doubt"] * 4
 
 
 def test_the_first_new_leader_raises_a_cluster_that_was_never_finalized(tmp_path):

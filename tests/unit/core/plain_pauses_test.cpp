@@ -21,7 +21,11 @@ protected:
     static CoordinatorOptions options() {
         static constexpr PlainReading reading{
             [](const PlainFunction&, const std::string&, const Metadata&) { return std::string(); },
-            nullptr, nullptr};
+            nullptr,
+            nullptr,
+            nullptr,
+            nullptr,
+            [](PlainService wanted, const PlainService*) { return wanted; }};
         CoordinatorOptions options = defaults();
         options.plain_reading = &reading;
         return options;

@@ -44,6 +44,13 @@ StepSet silent_steps(const VolatileTransaction& transaction) {
     return silent;
 }
 
+/// The external API has refused the step, but the deadline passed before that refusal counted.
+bool is_refused_late(const VolatileBranch& branch) {
+    // 0.9.0 takes the first step without effect for the refused one, and would skip its undo.
+    return branch.plain && !branch.plain->late_refusal.empty() && branch.step != StepState::done &&
+           (branch.step == StepState::refused || branch.transaction->saga->sealed_by_undo == 0);
+}
+
 Stage first_stage(const VolatileTransaction& transaction) {
     return transaction.begin.mode == Mode::interactive ? Stage::open : Stage::stepping;
 }
@@ -521,6 +528,13 @@ void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {
     }
     if (outcome == Outcome::aborted) {
         note_refusals(transaction, decision.reason);
+        // A client would retry after `deadline_passed`, and be refused again.
+        const auto late = std::ranges::find_if(transaction.branches, is_refused_late);
+        if (decision.reason == DecisionReason::deadline_passed &&
+            late != transaction.branches.end()) {
+            decision.reason = DecisionReason::participant_refused;
+            decision.detail = late->spec.participant.value() + ": " + late->plain->late_refusal;
+        }
     } else {
         warn_of_undos_elsewhere(transaction);
     }
@@ -555,11 +569,12 @@ void SagaDriver::decided(VolatileTransaction& transaction, const TransactionReco
     const Decide& decision = decision_of(record);
     if (decision.outcome == Outcome::aborted) {
         std::vector<ParticipantName> because_of;
-        if (const auto& why = transaction.saga->turned_back) {
+        if (const auto& why = transaction.saga->turned_back;
+            why && why->reason == decision.reason) {
             because_of = why->because_of;
         } else {
             for (const VolatileBranch& branch : transaction.branches) {
-                if (branch.step == StepState::refused) {
+                if (branch.step == StepState::refused || is_refused_late(branch)) {
                     because_of.push_back(branch.spec.participant);
                 }
             }

@@ -52,6 +52,7 @@ void SagaDriver::refused_by_plain_service(VolatileBranch& branch, std::string re
                     std::make_shared<const std::string>(reason), turn_.wall(), true});
         move_to(branch, StepState::refused);
         leave_to_undo(transaction, step_of(branch));
+        branch.plain->late_refusal = transaction.saga->turned_back ? reason : std::string();
         branch.last_error = std::move(reason);
         advance(transaction);
     }

@@ -297,6 +297,7 @@ void PlainSteps::accepted(VolatileBranch& branch, CallResult::Done&& running) {
     if (plain.stage != CallStage::accepted) {
         set_doubt(branch, false, false);
         plain.is_unanswered = false;
+        plain.late_refusal.clear();
         plain.poll_target = std::move(running.poll_target);
         log(branch, CallStage::accepted);
         live_.note(*branch.transaction, EventKind::step_accepted, &branch);
@@ -330,7 +331,7 @@ StepResult PlainSteps::call_answered(VolatileBranch& branch, CallResult& result)
 
 /// Not `was_sent`: no request can be made of what the saga has.
 StepResult PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason, bool was_sent) {
-    const PlainCalls& plain = *branch.plain;
+    PlainCalls& plain = *branch.plain;
     if (plain.is_unanswered && !was_sent) {
         doubt(branch, std::move(reason));
         return {};
@@ -338,7 +339,9 @@ StepResult PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason,
     // A submitted saga aborts now, and its undo shuts out a call that comes late.
     const bool will_be_sealed = !undoes(branch) && branch.transaction->begin.mode == Mode::submit &&
                                 has_sealing_undo(*branch.transaction, step_of(branch));
-    if (plain.is_unanswered && plain.announced_at < plain.no_late_call_after && !will_be_sealed) {
+    if (plain.is_unanswered && plain.announced_at < plain.no_late_call_after && !will_be_sealed &&
+        !options_.plain_reading->stores_refusals(*plain.function)) {
+        plain.late_refusal = reason;
         calls_.again_after(branch, reason + ", but an earlier call may still arrive",
                            std::max(plain.no_late_call_after - turn_.now(), Duration::zero()));
         return {};
@@ -456,6 +459,16 @@ std::string PlainSteps::wait_for_quiet(VolatileBranch& branch) {
         doubt(branch, "an operator looks into the service's books");
     }
     return not_quiet_for(no_late_call_after - turn_.now());
+}
+
+bool PlainSteps::may_have_unknown_job(const VolatileBranch& branch) const {
+    VolatileTransaction& transaction = *branch.transaction;
+    const auto starts_jobs = options_.plain_reading->starts_jobs;
+    const bool replaces_answer =
+        (transaction.saga->sealed_by_undo & step_bit(step_of(branch))) != 0;
+    return (branch.plain->is_unanswered && starts_jobs(*branch.plain->function)) ||
+           (replaces_answer &&
+            starts_jobs(*action_of(transaction, step_of(branch)).plain->function));
 }
 
 /// A step on which the decision depends has until the deadline. Any other call has the saga's

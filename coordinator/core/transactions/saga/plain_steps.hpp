@@ -13,7 +13,8 @@
 //   1. Each call is announced. What is not announced was never called.
 //   2. An answer is committed before anything rests on it.
 //   3. A call that did nothing says nothing about the calls before it.
-//   4. A no counts only when no call that was given up can arrive any more.
+//   4. A no counts only when no call that was given up can arrive any more, or if the service
+//      stores it under the key.
 //   5. A saga is not aborted while its pivot may have happened.
 //   6. In a restored group any call may have been made.
 //   7. An answer counts only as far as it proves something (coordinator/http/plain/answers.hpp).
@@ -76,6 +77,8 @@ public:
     /// Why nobody can know yet that a call will not take effect; empty: one can. No further call is
     /// made.
     [[nodiscard]] std::string wait_for_quiet(VolatileBranch& branch);
+    /// A call whose answer is missing may have begun a job. No waiting time rules that out.
+    [[nodiscard]] bool may_have_unknown_job(const VolatileBranch& branch) const;
 
     /// The step is closed without an answer, and its undo is to shut out what is on its way.
     void expect_late_call(VolatileBranch& action) const;

@@ -132,8 +132,14 @@ std::optional<RefusedStep> refused_step(const TransactionRecord& record) {
     }
     const std::size_t step = record.decision->without_effect.front().value();
     // "hotels: no room"
-    const std::size_t before = record.begin.branches[step].participant.value().size() + 2;
+    const BranchSpec& spec = record.begin.branches[step];
+    const std::size_t before = spec.participant.value().size() + 2;
     const std::string& detail = record.decision->detail;
+    // If the refusal of an external API did not count yet, this step is only closed.
+    if (detail.substr(0, detail.find(':')) != spec.participant.value() ||
+        (spec.step->is_plain() && !record.steps[step].how)) {
+        return std::nullopt;
+    }
     return RefusedStep{step, detail.size() > before ? detail.substr(before) : std::string()};
 }
 

@@ -35,6 +35,7 @@ struct PlainCalls {
     std::shared_ptr<const PlainService> service;
     const PlainFunction* function = nullptr; ///< of `service`
     SharedBytes poll_target;                 ///< `accepted`: see CallResult::Done
+    std::string late_refusal;                ///< it did not count before the deadline
     CallStage stage = CallStage::none;       ///< as the log has it, or soon will
     bool is_unanswered = false;              ///< a call of this run may have had an effect
     bool is_announcing = false;              ///< the next call waits for the log
