@@ -349,7 +349,7 @@ export const chinese = {
   lostCount: "{name} 丢失了 {n} 个提交",
   briefLost: "{names} 丢失了 {n} 个提交",
   briefLostCluster: "缺少先前集群的数据",
-  pausedForCommits: "其数据库丢失了提交，或是一个副本。请用“concordat participant recheck {name}”列出这些提交，修复数据，然后恢复它。",
+  pausedForCommits: "其数据库丢失了提交。如果使用数据库副本的服务占用了它的地址，请先停止该服务。请用“concordat participant recheck {name}”列出这些提交，修复数据，然后恢复它。",
   pausedForCluster: "它曾与另一个集群协作，而本集群没有那个集群的事务和锁。请找回节点的磁盘，或用 --restore 恢复备份。仅在决定放弃这些数据时才恢复它。",
   lostAdvice: "请先修复其数据，再记录修复。",
   lostList: "丢失的提交",

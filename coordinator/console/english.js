@@ -348,7 +348,7 @@ export const english = {
   lostCount: ["{name} has lost {n} commit", "{name} has lost {n} commits"],
   briefLost: ["{n} commit is lost at {names}", "{n} commits are lost at {names}"],
   briefLostCluster: "The data of an earlier cluster is missing",
-  pausedForCommits: "Its database has lost commits, or is a copy. List them with “concordat participant recheck {name}”, repair the data, and resume it.",
+  pausedForCommits: "Its database has lost commits. If a service on a copy has taken its address, stop that service first. List the losses with “concordat participant recheck {name}”, repair the data, and resume it.",
   pausedForCluster: "It has worked with another cluster, whose transactions and locks this one lacks. Bring back the nodes' disks, or a backup with --restore. Resume it only to go on without them.",
   lostAdvice: "Repair its data, then record the repair.",
   lostList: "Lost commits",

@@ -103,13 +103,15 @@ void World::expect_no_pause(const std::string& event) {
         [](const core::ParticipantDefinition& known) { return !known.moved && !known.paused; });
 }
 
-/// The copy has no commit. It answers only the questions for one, and only once it has started.
+/// The copy has no commit, so it would even seal what the original has done. It answers only the
+/// questions for one, and only once it has started.
 std::optional<core::CallResult> World::answer_of_copy(const core::ParticipantCall& call) const {
     if (call.target->base_url != copy_url) {
         return std::nullopt;
     }
     const core::Operation operation = call.key.operation;
-    if (operation == core::Operation::prepare || operation == core::Operation::commit_one_phase) {
+    if (operation == core::Operation::prepare || operation == core::Operation::commit_one_phase ||
+        operation == core::Operation::seal) {
         throw Violation("a copy of a database gets work: " + call.key.xid.value());
     }
     if (call.key.attempt != core::recheck_attempt || copy_answers_from_ > timeline_.now()) {

@@ -34,8 +34,9 @@ std::string why_paused(const ParticipantName& name, PauseCause cause) {
                resume;
     }
     return who +
-           " is paused, because its database has lost commits, or is a copy. List them with "
-           "`concordat participant recheck " +
+           " is paused, because its database has lost commits. If a service on a copy has taken "
+           "its address, stop that service first. List the losses with `concordat participant "
+           "recheck " +
            name.value() + "`, repair the data, and " + resume;
 }
 

@@ -218,6 +218,38 @@ TEST_F(Rechecking, asks_a_new_address_for_a_commit_whose_record_is_forgotten) {
     EXPECT_EQ(cause(), PauseCause::lost_commits);
 }
 
+TEST_F(Rechecking, makes_its_spot_checks_beside_a_recheck_that_does_not_end) {
+    commit("kept");
+    recheck(RecheckRequest::Action::start);
+    core.call_result({std::exchange(calls, {}).front().key, CallResult::Unknown{"timeout"}});
+    move_to("http://replica");
+    commit("lost");
+    EXPECT_TRUE(was_run("lost"));
+    outcomes.erase({"lost", 0});
+    now += 1s;
+    core.advance(now, {});
+    commit("new");
+    EXPECT_EQ(cause(), PauseCause::lost_commits);
+}
+
+TEST_F(Rechecking, asks_a_new_address_for_the_steps_of_running_sagas) {
+    BeginRequest request;
+    request.protocol = Protocol::saga;
+    for (const Step& step : {Step{.name = "pay", .undo = Undo{}},
+                             Step{.name = "ship", .after = 1, .undo = Undo{}, .delay = 5s}}) {
+        request.branches.push_back({ParticipantName{step.name == "pay" ? "a" : "b"}, nullptr,
+                                    std::nullopt, std::make_shared<const Step>(step)});
+    }
+    ask(std::move(request));
+    serve();
+    pass(1s); // the log notes the first step
+    elect();
+    outcomes.clear();
+    move_to("http://copy");
+    serve();
+    EXPECT_EQ(cause(), PauseCause::lost_commits);
+}
+
 TEST_F(Rechecking, checks_a_planned_move_too_unless_an_operator_insists) {
     commit("kept");
     set_pause(true);

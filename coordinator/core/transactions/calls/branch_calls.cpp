@@ -276,7 +276,9 @@ std::vector<ParticipantCall> BranchCalls::take() {
             if (branch.lane->is_paused) { // earlier undos wait for this one only for a while
                 branch.transaction->driver->woken(*branch.transaction);
             }
-        } else if (!branch.lane->why_held.empty() && begins_work(branch.operation)) {
+        } else if (!branch.lane->why_held.empty() &&
+                   (begins_work(branch.operation) || branch.operation == Operation::seal)) {
+            // A copy would seal work that the original has committed.
             branch.last_error = branch.lane->why_held;
             put_off(branch, {});
         } else if (const VolatileBranch* paused = paused_step_beside(branch)) {
