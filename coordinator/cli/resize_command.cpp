@@ -100,6 +100,11 @@ change_until_wanted(Session& session, std::uint64_t wait_seconds,
 }
 
 ExitCode resize(Session& session, const WantedGroup& wanted) {
+    if (session.settings().curl) {
+        fmt::print(stderr, "concordat: --curl cannot show a resize, which takes several requests. "
+                           "Use it with `member add` and `member remove`\n");
+        return ExitCode::usage;
+    }
     if (auto missing = missing_consent(wanted.consent, "changes the cluster")) {
         return *missing;
     }

@@ -182,6 +182,7 @@ def test_undecided_is_exit_code_6_and_can_be_watched(concordat, make_participant
     (("outbox", "drop"), USAGE),
     (("inbox", "status"), USAGE),
     (("--curl", "inbox", "status", "--database", "dbname=none"), USAGE),
+    (("--curl", "cluster", "resize", "1", "--yes", "--reason", "test"), USAGE),
     (("txn", "get", "never-seen"), NOT_FOUND),
     (("txn", "retry", "never-seen"), NOT_FOUND),
     (("txn", "submit", "--branch", "nobody=1"), REFUSED),
