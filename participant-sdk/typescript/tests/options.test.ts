@@ -59,6 +59,7 @@ test("a misspelled option is refused if its value asks for a protection", async 
   for (const [meant, slip] of slips) await assert.rejects(async () => slip(), RegExp(`rename it to \`${meant}\``));
   for (const own of [{ requires: ["admin"] }, { isolationMode: "tenant" }, { require: true, required: false }])
     joining.endpoint(work, own as any);
+  checkSpelling("saga", { isolationLevel: "serializable" }); // A saga has no isolation that a new name could give.
 });
 
 test("the switches are accepted as true, and refused as false", async (t) => {

@@ -74,7 +74,7 @@ class Client {
   async saga(xid, work, options = {}) {
     checkXid(xid);
     this.#checkNew(xid);
-    checkSpelling("transaction", options);
+    checkSpelling("saga", options);
     const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
     return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
   }

@@ -17,6 +17,7 @@ const NAMES = {
   reservation: ["payload", "releaseWhenBegun"],
   endpoint: ["isolation", "independent", "required", "route"],
   transaction: ["isolation", "timeout", "metadata", "name"],
+  saga: ["timeout", "metadata", "signal"],
   event: ["id", "key", "type", "headers", "strict", "maxPayloadBytes", "json", "log"],
   once: ONCE,
   consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently", "idOf"],
