@@ -33,10 +33,15 @@ bool is_secret(std::string_view key) {
            !key.ends_with("_file") && !key.ends_with(".location");
 }
 
+/// The form and the query of a request for a token may hold a key under any name.
 std::string shown(std::string_view key, const std::string& value) {
-    return is_secret(key) && !value.empty()
-               ? std::string(hidden)
-               : wire::without_passwords(value, wire::TextWithPasswords::value);
+    const bool asks_for_token = key.find("token") != key.npos;
+    if (!value.empty() && (is_secret(key) || (asks_for_token && key.ends_with("form")))) {
+        return std::string(hidden);
+    }
+    const std::string text = wire::without_passwords(value, wire::TextWithPasswords::value);
+    const auto query = asks_for_token && key.ends_with("url") ? text.find('?') : text.npos;
+    return fmt::format("{}{}", text.substr(0, query), query == text.npos ? "" : "?***");
 }
 
 std::string_view section_of(std::string_view key) {

@@ -94,6 +94,12 @@ def test_a_connection_string_that_cannot_be_read(conninfo):
     assert "***" in printed.stdout and "secret" not in printed.stdout
 
 
+def test_the_fields_of_a_token_request_are_not_printed():
+    printed = run("--kafka.bootstrap_servers=b:9092", "--kafka.sasl_token_url=https://login/token?key=hush",
+                  "--kafka.sasl_token_form=key=hush", "--print-config").stdout
+    assert "https://login/token?***" in printed and "hush" not in printed
+
+
 def test_an_argument_that_holds_a_password():
     """What a service prints goes to its log."""
     for name, argument in (("concordat-relay", "postgresql://relay:topsecret@db"), ("concordat", "http://ann:topsecret@node"),
