@@ -2,6 +2,7 @@
 database:
   conninfo: host=localhost dbname=orders user=relay
   # conninfo: mysql://relay@localhost/orders                 # MySQL and MariaDB
+  # require_replica: true                                    # with their semi-synchronous replication
   # password_file: /etc/concordat/relay-database-password    # readable by the user concordat-relay
 kafka:
   bootstrap_servers: localhost:9092

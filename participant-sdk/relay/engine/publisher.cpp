@@ -146,7 +146,7 @@ std::optional<bool> Publisher::stop_at_topic(Batch& batch, Row& row, Topic& topi
 void Publisher::make_ready(Topic& topic, const TopicState& state) {
     topic.ready = true;
     topic.partitions.set_count(state.partitions);
-    topic.time_limit = state.time_limit;
+    topic.time_limit = std::min(topic.time_limit, state.time_limit);
 }
 
 // Rows wait for the first answer about their topic, and others wait behind them: so the next topics
@@ -208,7 +208,6 @@ bool Publisher::send_row(Batch& batch, Row& row, Topic& topic) {
     const RowView& view = batch.view(row);
     const auto now_ms = static_cast<std::int64_t>(wall_clock_seconds_ * 1000);
     const std::int64_t timestamp_ms = envelope_.describe(view, now_ms, headers_, topic.time_limit);
-    has_sent_future_time_ = has_sent_future_time_ || reader_.clock_ahead().count() < 0;
     spans_.begin(row.id, topic.kafka_topic, headers_);
     const rd_kafka_resp_err_t code = producer_->produce({.topic = &topic.kafka_topic,
                                                          .key = view.key,
@@ -306,12 +305,13 @@ void Publisher::on_report(void* tag, rd_kafka_resp_err_t code, std::int32_t part
         return;
     }
     const Fault fault = classify(code);
-    if (code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP && has_sent_future_time_) {
-        // The row is not to blame. This machine's time is no substitute: if it were behind instead,
-        // Kafka would delete the record as expired.
-        topics_->distrust(
-            topic.kafka_topic,
-            "Kafka rejects time stamps from the future: correct the database's clock");
+    if (code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
+        // The topic's records get the time of sending from now on, so only a wrong clock can cause
+        // another rejection. This machine's time is no substitute for the database's: if it were
+        // behind, Kafka would delete the record as expired.
+        topic.time_limit = {};
+        topics_->distrust(topic.kafka_topic, "Kafka rejects the time stamps. If this lasts, "
+                                             "correct the database's clock or Kafka's");
         topic.ready = false;
     } else if (fault == Fault::record) {
         suspects_.push_back(refusal_of(batch, row, code));

@@ -154,7 +154,6 @@ private:
     Clock::time_point reset_started_{};
     Clock::time_point resume_at_{};
     unsigned fruitless_resets_ = 0;
-    bool has_sent_future_time_ = false;  // this producer, while the database's clock was ahead
     std::optional<std::string> failure_; // a report that calls for a reset
     std::vector<Refusal> suspects_;
     std::deque<Refusal> condemned_;

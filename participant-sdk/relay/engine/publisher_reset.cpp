@@ -30,7 +30,6 @@ void Publisher::make_producer() {
         return;
     }
     producer_ = std::move(*made);
-    has_sent_future_time_ = false;
     for (auto& [name, topic] : known_topics_) {
         topic.partitions.forget_producer();
     }

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 #include <span>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -21,6 +20,10 @@ constexpr int answer_timeout_ms = 1000;
 // takes so many times as long to get it.
 constexpr int list_timeout_ms = 5000;
 constexpr int share_of_time = 10;
+// Ready topics are asked about too, because no write fails when a topic loses its replicas. That
+// takes a hundredth of the time, with pauses between `longest_look_pause` and this one.
+constexpr std::chrono::steady_clock::duration longest_review_pause = std::chrono::minutes(1);
+constexpr int review_share_of_time = 100;
 // More than these are looked for in that list.
 constexpr std::size_t asked_one_by_one = 8;
 constexpr std::chrono::seconds longest_handle_lifetime{24};
@@ -124,11 +127,6 @@ TopicState TopicProber::judge(const rd_kafka_metadata_topic& topic) const {
     return state;
 }
 
-bool TopicProber::needs_single_broker(const TopicState& state) const noexcept {
-    return state.kind == TopicState::Kind::ready && state.replicas == 1 &&
-           !options_.accept_unreplicated;
-}
-
 TopicProber::Answers TopicProber::ask_one_by_one(const std::vector<std::string>& topics) {
     Answers out;
     for (const std::string& topic : topics) {
@@ -145,18 +143,18 @@ TopicProber::Answers TopicProber::ask_one_by_one(const std::vector<std::string>&
         telemetry_.topic_questions.fetch_add(1, std::memory_order_relaxed);
         const rd_kafka_resp_err_t error =
             rd_kafka_metadata(handle_.get(), 0, handle, &metadata, answer_timeout_ms);
+        rd_kafka_topic_destroy(handle);
         if (error != RD_KAFKA_RESP_ERR_NO_ERROR) {
             out[topic] = {.kind = TopicState::Kind::unknown, .detail = rd_kafka_err2str(error)};
-        } else {
-            brokers_ = metadata->broker_cnt;
-            replication_.note(*metadata);
-            for (const rd_kafka_metadata_topic& answer :
-                 std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
-                out[topic] = judge(answer);
-            }
-            rd_kafka_metadata_destroy(metadata);
+            break; // each further question would wait as long
         }
-        rd_kafka_topic_destroy(handle);
+        brokers_ = metadata->broker_cnt;
+        replication_.note(*metadata);
+        for (const rd_kafka_metadata_topic& answer :
+             std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
+            out[topic] = judge(answer);
+        }
+        rd_kafka_metadata_destroy(metadata);
     }
     return out;
 }
@@ -192,10 +190,17 @@ TopicProber::Answers TopicProber::ask_about_all(const std::vector<std::string>& 
     return out;
 }
 
-void TopicProber::read_settings(Answers& answers) {
+// A topic that was ready with as many replicas keeps its settings, so its warning does not repeat.
+void TopicProber::read_settings(Answers& answers, const Answers& earlier) {
     std::vector<std::string> ready;
-    for (const auto& [topic, state] : answers) {
-        if (state.kind == TopicState::Kind::ready) {
+    for (auto& [topic, state] : answers) {
+        if (state.kind != TopicState::Kind::ready) {
+            continue;
+        }
+        if (const TopicState& before = earlier.at(topic);
+            before.kind == state.kind && before.replicas == state.replicas) {
+            state.time_limit = before.time_limit;
+        } else {
             ready.push_back(topic);
         }
     }
@@ -256,25 +261,25 @@ bool TopicProber::ask_cluster() {
 }
 
 // True: some state has changed. Unlocked while the cluster is asked.
-bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
+bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock, bool also_ready) {
     std::vector<std::string> open;
+    Answers earlier;
     const auto now = std::chrono::steady_clock::now();
     for (const auto& [topic, state] : topics_) {
-        const bool is_outdated = to_count_.contains(topic) ||
-                                 (needs_single_broker(state) && replication_.has_several_brokers());
-        if ((state.kind != TopicState::Kind::ready || is_outdated) &&
+        if ((state.kind != TopicState::Kind::ready || also_ready || to_count_.contains(topic)) &&
             !refused_writes_.pauses(topic, now)) {
             open.push_back(topic);
+            earlier.emplace(topic, state);
         }
     }
-    to_count_.clear();
+    const auto counted = std::exchange(to_count_, {});
     if (open.empty()) {
         return false;
     }
     lock.unlock();
     const bool together = open.size() > asked_one_by_one && !lets_brokers_make_topics(options_);
     Answers answers = together ? ask_about_all(open) : ask_one_by_one(open);
-    read_settings(answers);
+    read_settings(answers, earlier);
     lock.lock();
     bool any_change = false;
     for (auto& [topic, state] : answers) {
@@ -283,6 +288,10 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
         }
         to_check_ = to_check_ || state.kind == TopicState::Kind::unknown; // the cluster may be away
         TopicState& known = topics_[topic];
+        if (known.kind == TopicState::Kind::ready && state.kind == known.kind &&
+            !counted.contains(topic)) {
+            state.partitions = known.partitions; // the producer may not know of new ones yet
+        }
         // An answer that is no answer does not undo an earlier one.
         if (state.kind != TopicState::Kind::unknown || known.kind == TopicState::Kind::unknown) {
             any_change = any_change || known.kind != state.kind ||
@@ -295,6 +304,7 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
 
 void TopicProber::run() {
     make_handle();
+    std::chrono::steady_clock::time_point next_review;
     std::unique_lock lock(mutex_);
     while (!stopping_) {
         asked_for_ = false;
@@ -311,8 +321,14 @@ void TopicProber::run() {
             cluster_is_silent_ = !answers;
         }
         const auto began = std::chrono::steady_clock::now();
-        changed = (cluster_answers_ && ask_topics(lock)) || changed;
+        const bool is_review = cluster_answers_ && began >= next_review;
+        changed = (cluster_answers_ && ask_topics(lock, is_review)) || changed;
         const std::chrono::steady_clock::duration took = std::chrono::steady_clock::now() - began;
+        if (is_review) {
+            next_review =
+                began + took +
+                std::clamp(took * review_share_of_time, longest_look_pause, longest_review_pause);
+        }
         if (changed) {
             changed_();
         }
@@ -320,20 +336,12 @@ void TopicProber::run() {
         const bool open = std::ranges::any_of(topics_, [](const auto& entry) {
             return entry.second.kind != TopicState::Kind::ready;
         });
-        const auto single = std::ranges::find_if(
-            topics_, [this](const auto& entry) { return needs_single_broker(entry.second); });
         if (open || !cluster_answers_) {
             wake_.wait_for(lock,
                            std::clamp(took * share_of_time, ask_again_after, longest_look_pause),
                            stop_waiting);
-        } else if (single == topics_.end()) {
-            wake_.wait(lock, stop_waiting);
-        } else if (const std::string topic = single->first;
-                   !wake_.wait_for(lock, longest_look_pause, stop_waiting)) {
-            // Other brokers may have been down so far. Only the answer's brokers matter here.
-            lock.unlock();
-            std::ignore = ask_one_by_one({topic});
-            lock.lock();
+        } else {
+            wake_.wait_until(lock, next_review, stop_waiting);
         }
     }
 }

@@ -1,8 +1,8 @@
 // Knows which Kafka topics can be written to.
 //
 // What: asks the cluster about a topic before the first record is sent to it, and again and again
-// about those that are missing or unreplicated; about a few of them one by one, about many by one
-// question.
+// afterwards, most often while it is missing or unreplicated; about a few topics one by one, about
+// many by one question.
 // Why: librdkafka would hold records of a missing topic back, fail them, and let later ones pass
 // when the topic appears in between.
 //
@@ -85,15 +85,13 @@ private:
     };
     void run();
     void make_handle();
-    [[nodiscard]] bool ask_topics(std::unique_lock<std::mutex>& lock);
+    [[nodiscard]] bool ask_topics(std::unique_lock<std::mutex>& lock, bool also_ready);
     [[nodiscard]] bool ask_cluster();
     using Answers = std::unordered_map<std::string, TopicState>;
     [[nodiscard]] Answers ask_one_by_one(const std::vector<std::string>& topics);
     [[nodiscard]] Answers ask_about_all(const std::vector<std::string>& topics);
     [[nodiscard]] TopicState judge(const rd_kafka_metadata_topic& topic) const;
-    // It is ready only because Kafka has shown no second broker.
-    [[nodiscard]] bool needs_single_broker(const TopicState& state) const noexcept;
-    void read_settings(Answers& answers);
+    void read_settings(Answers& answers, const Answers& earlier);
 
     const Options::Kafka& options_;
     Telemetry& telemetry_;

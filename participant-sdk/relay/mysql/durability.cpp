@@ -32,13 +32,25 @@ std::string value_of(const MysqlResult& shown, std::string_view name) {
     return row == shown.rows.end() ? "" : (*row)[1].value_or("");
 }
 
-DatabaseError not_acknowledged() {
-    return {.detail = "events wait, because no semi-synchronous replica acknowledges them, so a "
-                      "failover could undo their transactions. Connect a replica. To run without "
-                      "one, SET GLOBAL rpl_semi_sync_source_enabled = OFF; MariaDB says master"};
+} // namespace
+
+// What lets events pass once semi-synchronous replication is disabled. Empty if they pass anyway.
+std::string_view Durability::further_step() const noexcept {
+    if (requires_replica_) {
+        return "switch database.require_replica off";
+    }
+    return has_seen_replica_ ? "restart the relays" : "";
 }
 
-} // namespace
+DatabaseError Durability::not_acknowledged() const {
+    return {
+        .detail = fmt::format(
+            "events wait, because no semi-synchronous replica acknowledges them, so a failover "
+            "could undo their transactions. Connect a replica. To run without one, SET GLOBAL "
+            "rpl_semi_sync_source_enabled = OFF, also in the server's configuration{}{}. MariaDB "
+            "and MySQL's older plug-in say master",
+            further_step().empty() ? "" : ", and ", further_step())};
+}
 
 OrError<> Durability::check_replication(MysqlConnection& connection) {
     const auto shown = connection.run({show_semi_sync("VARIABLES", {"enabled", "wait_no_slave"}),
@@ -54,6 +66,8 @@ OrError<> Durability::check_replication(MysqlConnection& connection) {
     const bool skips_waiting =
         value_of(settings, "wait_no_slave") == "OFF" && value_of(status, "clients") == "0";
     const bool waits = is_semi_synchronous_ && value_of(status, "status") == "ON" && !skips_waiting;
+    // A server's restart or an incomplete promotion may disable it, although it is still wanted.
+    has_seen_replica_ = has_seen_replica_ || (waits && value_of(status, "clients") != "0");
     const bool is_lost = is_semi_synchronous_ && !waits;
     if (!std::exchange(has_lost_replica_, is_lost) && is_lost) {
         daemon::log_event(daemon::Severity::warning, "replica_lost",
@@ -62,10 +76,11 @@ OrError<> Durability::check_replication(MysqlConnection& connection) {
     if (is_lost) {
         return std::unexpected(not_acknowledged());
     }
-    if (requires_replica_ && !is_semi_synchronous_) {
+    if ((requires_replica_ || has_seen_replica_) && !is_semi_synchronous_) {
         return std::unexpected(DatabaseError{
-            .detail = "events wait, because semi-synchronous replication is disabled: enable it "
-                      "and connect a replica, or switch database.require_replica off"});
+            .detail = fmt::format("events wait, because semi-synchronous replication is disabled. "
+                                  "Enable it and connect a replica. To run without one, {}",
+                                  further_step())});
     }
     next_check_ = std::chrono::steady_clock::now() + replication_check_interval;
     return {};

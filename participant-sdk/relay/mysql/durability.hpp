@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string_view>
 
 namespace concordat::relay {
 
@@ -28,9 +29,12 @@ public:
 private:
     [[nodiscard]] OrError<> check_replication(MysqlConnection& connection);
     [[nodiscard]] OrError<> write(MysqlConnection& connection, std::int16_t own_bucket) const;
+    [[nodiscard]] std::string_view further_step() const noexcept;
+    [[nodiscard]] DatabaseError not_acknowledged() const;
 
     bool requires_replica_;
     bool is_semi_synchronous_ = false;
+    bool has_seen_replica_ = false;           // on any server, since the relay started
     bool has_lost_replica_ = false;           // so that the log says it once
     std::int64_t unacknowledged_commits_ = 0; // of the whole server, at the last check
     std::chrono::steady_clock::time_point next_check_{};

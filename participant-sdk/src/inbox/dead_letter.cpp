@@ -67,29 +67,41 @@ std::unexpected<std::string> DeadLetter::failure(rd_kafka_resp_err_t code) const
                                : fmt::format("{} ({})", rd_kafka_err2str(code), trouble_));
 }
 
-// A topic that the brokers are just creating is an error too, because its replicas are unknown.
-std::expected<void, std::string> DeadLetter::check_topic() {
+std::expected<DeadLetter::Metadata, std::string> DeadLetter::ask_about(const char* name) {
     const std::unique_ptr<rd_kafka_topic_t, void (*)(rd_kafka_topic_t*)> topic(
-        rd_kafka_topic_new(handle_.get(), options_.dead_letter_topic.c_str(), nullptr),
-        rd_kafka_topic_destroy);
+        rd_kafka_topic_new(handle_.get(), name, nullptr), rd_kafka_topic_destroy);
     if (topic == nullptr) {
         return failure(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION);
     }
     const rd_kafka_metadata_t* metadata = nullptr;
-    auto code = rd_kafka_metadata(handle_.get(), 0, topic.get(), &metadata, send_timeout_ms);
+    const auto code = rd_kafka_metadata(handle_.get(), 0, topic.get(), &metadata, send_timeout_ms);
     rd_kafka_poll(handle_.get(), 0); // for note_trouble()
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return failure(code);
     }
     replication_.note(*metadata);
-    code = metadata->topic_cnt == 1 ? metadata->topics->err : RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC;
-    const bool is_unreplicated =
-        code == RD_KAFKA_RESP_ERR_NO_ERROR && replication_.is_unreplicated(*metadata->topics);
-    rd_kafka_metadata_destroy(metadata);
+    return Metadata(metadata, rd_kafka_metadata_destroy);
+}
+
+// A topic that the brokers are just creating is an error too, because its replicas are unknown.
+std::expected<void, std::string> DeadLetter::check_topic() {
+    if (!replication_.has_several_brokers()) {
+        // This topic usually names all brokers, also absent ones.
+        if (const auto offsets = ask_about("__consumer_offsets"); !offsets) {
+            return std::unexpected(offsets.error());
+        }
+    }
+    const auto answer = ask_about(options_.dead_letter_topic.c_str());
+    if (!answer) {
+        return std::unexpected(answer.error());
+    }
+    const rd_kafka_metadata_t& metadata = **answer;
+    const auto code =
+        metadata.topic_cnt == 1 ? metadata.topics->err : RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC;
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return failure(code);
     }
-    if (is_unreplicated) {
+    if (replication_.is_unreplicated(*metadata.topics)) {
         return std::unexpected(
             fmt::format("{}inbox::Options::accept_unreplicated", kafka::Replication::refusal));
     }

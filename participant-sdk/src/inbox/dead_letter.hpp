@@ -34,8 +34,11 @@ private:
     struct Destroy {
         void operator()(rd_kafka_t* handle) const noexcept { rd_kafka_destroy(handle); }
     };
+    using Metadata =
+        std::unique_ptr<const rd_kafka_metadata_t, void (*)(const rd_kafka_metadata_t*)>;
     static void note_trouble(rd_kafka_t* handle, int code, const char* reason, void* self);
     [[nodiscard]] std::expected<void, std::string> open();
+    [[nodiscard]] std::expected<Metadata, std::string> ask_about(const char* name);
     [[nodiscard]] std::expected<void, std::string> check_topic();
     [[nodiscard]] std::unexpected<std::string> failure(rd_kafka_resp_err_t code) const;
 

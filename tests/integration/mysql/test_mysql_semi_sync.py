@@ -103,6 +103,25 @@ def test_a_server_that_gives_its_replica_up(pair, kafka, tmp_path):
         strict.wait_deleted(1)
 
 
+def test_events_wait_if_semi_synchronous_replication_is_disabled_under_the_relay(pairs, kafka, tmp_path, request):
+    """A server's restart has this effect, unless its configuration enables the replication."""
+    pair = pairs("mariadb")
+    outbox = Outbox(pair.primary, kafka, tmp_path)
+    topic = outbox.topic()
+    request.addfinalizer(lambda: pair.set(enabled=1))
+    outbox.publish((topic, "a", "0"))
+    with outbox.relay() as relay:
+        outbox.wait_until_left(0, relay)
+        pair.set(enabled=0)
+        outbox.publish((topic, "a", "1"))
+        wait_until(lambda: "database" in relay.reasons() or not outbox.count(), relay.log)
+        assert len(outbox.records(topic)) == 1
+        assert "restart the relays" in relay.reasons()["database"]
+        assert relay.terminate() == 0
+    with outbox.relay() as relay:
+        outbox.wait_until_left(0, relay)
+
+
 def test_a_killed_wait_is_no_acknowledgement(pairs, kafka, tmp_path, pool):
     """MariaDB reports such a commit as a success."""
     pair = pairs("mariadb")

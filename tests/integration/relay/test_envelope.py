@@ -7,6 +7,7 @@ import uuid
 
 from conftest import murmur2
 from relay_process import header, probe, records
+from stack import wait_until
 
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
@@ -264,3 +265,22 @@ def test_events_arrive_once_a_database_clock_that_was_ahead_is_corrected(outbox)
     [record] = outbox.records(topic)
     assert abs(record["timestamp"] / 1000 - time.time()) < 600
     assert header(record, "outbox-created-at") == str(written)
+
+
+def test_a_rejected_time_stamp_parks_no_key_although_the_relay_sees_no_wrong_clock(outbox):
+    """The row is seconds ahead of Kafka, which is too little for the relay to notice."""
+    topic = outbox.topic(partitions=1, message_timestamp_after_max_ms=100)
+    with outbox.relay() as relay:
+        outbox.publish(topic, "k", "first")
+        outbox.wait_empty(relay.log)
+        outbox.execute("INSERT INTO concordat_outbox (topic, key, payload, created_at) "
+                       "VALUES (%s, 'k', 'second', now() + interval '3 seconds')", (topic,))
+        wait_until(lambda: relay.event("key_parked") or not outbox.outstanding(), relay.log)
+        assert not relay.event("key_parked")
+        outbox.execute("INSERT INTO concordat_outbox (topic, key, payload, created_at) "
+                       "VALUES (%s, 'k', 'third', now() - interval '1 hour')", (topic,))
+        outbox.wait_empty(relay.log)
+    found = outbox.records(topic)
+    assert [record["value"] for record in found] == ["first", "second", "third"]
+    if relay.event("topic_refused"):  # On a slow machine the second row may be sent too late for a rejection.
+        assert abs(found[2]["timestamp"] / 1000 - time.time()) < 600

@@ -253,6 +253,21 @@ def test_events_wait_until_their_topic_is_replicated(outbox):
     assert_in_order(outbox.records(lonely), 100)
 
 
+def test_events_wait_once_their_topic_has_lost_its_replicas(outbox):
+    """No write fails, so only the relay's own questions can show it."""
+    topic = outbox.topic(partitions="1@1")
+    outbox.kafka.reassign(f"outbox.event.{topic}", [1, 2])
+    with outbox.relay() as relay:
+        outbox.publish(topic, "key", "before")
+        outbox.wait_empty(relay.log)
+        outbox.kafka.reassign(f"outbox.event.{topic}", [1])
+        wait_until(lambda: outbox.publish(topic, "key", "more") and "only one replica" in trouble_of(relay, topic), relay.log)
+        assert outbox.outstanding() > 0
+        assert relay.log().count("topic_can_lose_events") <= 1
+        outbox.kafka.reassign(f"outbox.event.{topic}", [1, 2])
+        outbox.wait_empty(relay.log)
+
+
 def test_a_broker_that_is_down_changes_no_verdict(outbox, two_brokers):
     first, second = two_brokers
     here, there, safe = (outbox.topic(*one) for one in (("here", "1@1"), ("there", "1@2"), ("safe", "1@1")))
@@ -289,3 +304,19 @@ def test_a_dead_letter_waits_until_its_topic_is_replicated(outbox, remedy):
             outbox.kafka.reassign(dead, [1, 2])
         wait_until(lambda: "dead_lettered" in worker.log(), worker.log)
     assert [record["value"] for record in records(outbox.kafka.bootstrap, dead)] == ["bad"]
+
+
+def test_a_dead_letter_waits_while_the_other_broker_is_down(outbox, two_brokers, request):
+    """Only the replicas of Kafka's own topic name that broker."""
+    first, second = two_brokers
+    outbox.make_effect_table()
+    topic, dead = outbox.topic(partitions="1@1"), f"t{outbox.number}.dead"
+    probe("create", first.bootstrap, f"{dead}:1@1")
+    probe("send", first.bootstrap, f"outbox.event.{topic}", '{"value": "bad"}')
+    first.reassign("__consumer_offsets", [1, 2])
+    request.addfinalizer(lambda: first.reassign("__consumer_offsets", [1]))
+    second.kill()
+    wait_until(lambda: first.listed_brokers() == 1, "the metadata omits the second broker")
+    with outbox.worker(topic, "--fail-value", "bad", "--fail-times", "-1", "--no-retry", "--dead-letter", dead) as worker:
+        wait_until(lambda: "only one replica" in worker.log() or "dead_lettered" in worker.log(), worker.log)
+        assert records(first.bootstrap, dead) == []
