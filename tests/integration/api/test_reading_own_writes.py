@@ -70,7 +70,9 @@ def test_a_follower_and_another_shard_wait_for_the_commits(tmp_path, three_nodes
 
 def test_the_command_line_waits_for_the_commits(api, slow, make_participant):
     branches = ("--branch", f"{slow.name}=1", "--branch", f"{make_participant().name}=1")
-    assert json.loads(concordat([api.url], "--output", "json", "txn", "submit", *branches).stdout)["state"] == "committed"
+    assert (
+        json.loads(concordat([api.url], "--output", "json", "txn", "submit", *branches).stdout)["state"] == "committed"
+    )
 
 
 def test_the_decision_is_the_answer_if_a_participant_is_away(api, make_participant, xid):
