@@ -18,7 +18,7 @@ void list_as_unknown(core::PlainFunction& function, const std::string& key) {
     std::string& text = function.text;
     if (const auto answers = find_value(text, "/answers")) {
         text.replace(static_cast<std::size_t>(answers->data() - text.data()), answers->size(),
-                     with_member(*answers == "null" ? "{}" : *answers, member));
+                     with_member(*answers, member));
     } else {
         text = with_member(text, R"("answers":{)" + member + '}');
     }

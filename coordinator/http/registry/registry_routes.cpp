@@ -152,7 +152,7 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
         return;
     }
     const auto lacks = [&](const char* field) {
-        return !plain::find_value(exchange->request.body, field);
+        return plain::find_value(exchange->request.body, field).value_or("null") == "null";
     };
     const bool sets_pin = !lacks("/database");
     if (sets_pin && (is_renewal || !holds(exchange->caller.roles, Role::operations))) {

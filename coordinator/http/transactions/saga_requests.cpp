@@ -55,8 +55,12 @@ std::optional<core::Undo> read_undo(JsonReader& reader) {
         return std::nullopt;
     }
     core::Undo undo;
-    reader.object({"payload"}, [&](std::string_view key) {
-        if (key == "participant") {
+    bool writes_unset_fields = false;
+    reader.object({"payload", "participant", "timeout"}, [&](std::string_view key) {
+        if (key != "payload" && reader.next() == 'n') {
+            reader.raw();
+            writes_unset_fields = true;
+        } else if (key == "participant") {
             read_participant(reader, undo.participant);
         } else if (key == "payload") {
             read_payload(reader, undo.payload);
@@ -66,6 +70,10 @@ std::optional<core::Undo> read_undo(JsonReader& reader) {
             reader.unknown_member();
         }
     });
+    if (writes_unset_fields && undo.payload && *undo.payload == "null") {
+        reader.complain_about("payload", "is null among other nulls: leave it out to send the "
+                                         "step's payload, or leave the others out to send null");
+    }
     return undo;
 }
 

@@ -60,7 +60,34 @@ def test_nulls_in_the_registration_of_an_external_api(api, make_participant):
     path, url = "/v1/participants/with-nulls", make_participant().url
     function = {"path": "/do", "ask": None, "hook": None, "poll": None, "headers": {"Tenant": None}, "result": None}
     registered = api("PUT", path, {"base_url": url, "plain": {"do": function, "undo": function, "hooks_url": None}})
-    assert registered.json["plain"]["do"] == {"path": "/do", "headers": {}, "result": None}
+    defaults = {"202": "unknown", "html": "unknown"}
+    assert registered.json["plain"]["do"] == {"path": "/do", "headers": {}, "result": None, "answers": defaults}
     refused = api.problem("PUT", path, 400, "invalid-request", {"base_url": url, "plain": {"do": None}})
     assert refused["detail"] == "/plain/do is missing"
     api("DELETE", path)
+
+
+def test_nulls_keep_the_pin_and_the_limits_of_a_participant(api, make_participant):
+    path, url = "/v1/participants/pinned-with-nulls", make_participant().url
+    kept = {"database": "4f2a" * 4, "max_concurrent_calls": 3, "call_timeout": "7s", "metadata": {"tenant": "a"}}
+    api("PUT", path, {"base_url": url, **kept})
+    nulls = {"base_url": url, **dict.fromkeys(kept)}
+    assert api("PUT", f"{path}?renew=true", nulls).status == 204
+    assert api("GET", path).json.items() >= {**kept, "pinned": True}.items()
+    assert api("PUT", path, nulls).status == 200  # an operator's request resets the limits, as it does without them
+    after = api("GET", path).json
+    assert (after["pinned"], after["database"], after["metadata"]) == (True, kept["database"], kept["metadata"])
+    api("DELETE", path)
+
+
+def test_a_null_that_may_be_a_value_or_an_unset_field_is_refused(api, make_participant, xid):
+    one = make_participant()
+    step = {"name": "a", "participant": one.name, "payload": 1, "compensation": {"payload": None, "timeout": None}}
+    saga = {"protocol": "saga", "steps": [step]}
+    refused = api.problem("PUT", f"/v1/transactions/{xid}", 400, "invalid-request", saga)
+    assert "/steps/0/compensation/payload is null among" in refused["detail"]
+    step["compensation"] = {"payload": 2, "timeout": None, "participant": None}
+    assert api("PUT", f"/v1/transactions/{xid}", saga).json["outcome"] == "committed"
+    registration = {"base_url": one.url, "plain": {"do": {"path": "/do", "body": None, "ask": None}}}
+    refused = api.problem("PUT", "/v1/participants/null-body", 400, "invalid-request", registration)
+    assert "/plain/do/body is null among" in refused["detail"]
