@@ -156,9 +156,7 @@ public:
         case Meaning::unknown:
             break;
         }
-        return unknown(status_ == 202 ? R"(the service may still refuse the work. Add )"
-                                        R"({"202": "wait"} or {"202": "done"} to "answers")"
-                                      : "");
+        return status_ == 202 ? unknown_acceptance(base) : unknown("");
     }
 
     [[nodiscard]] CallResult::Answer answer_to_question() const {
@@ -294,6 +292,17 @@ private:
         return is_unexpected_page() ? CallResult::Answer{unknown(
                                           "an HTML page may come from a gateway" + advice("done"))}
                                     : done_with(function_, values_with(json_));
+    }
+
+    /// A question would take pending work for done, or queued work for a call that did not happen.
+    /// So the 202 is logged as an acceptance, unless only retries with a key can follow.
+    /// Registrations that 0.9.0 has stored list it as unknown to get that question.
+    [[nodiscard]] CallResult::Answer unknown_acceptance(const transport::BaseUrl& base) const {
+        if (function_.answers.doubts_html && (function_.ask || !function_.repeats)) {
+            return function_.waits() ? accepted(base) : CallResult::Done{};
+        }
+        return unknown(R"(the service may still refuse the work. Add )"
+                       R"({"202": "wait"} or {"202": "done"} to "answers")");
     }
 
     [[nodiscard]] CallResult::Answer unlisted_failure() const {

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from plain_stage import NEITHER, answer_when_quiet, begin, ended, functions, in_doubt, services, step, until
+from plain_stage import ASK, KEY, NEITHER, answer_when_quiet, begin, ended, functions, in_doubt, services, step, until
 from stack import wait_until
 
 
@@ -69,5 +69,32 @@ def test_a_step_that_may_have_begun_a_job_is_settled_only_by_force(api, cluster,
     begin(api, xid, step(films))
     in_doubt(api, xid)
     path, settlement = f"/v1/transactions/{xid}/settle", {"step": "pay", "reason": "by hand"}
-    assert "may still run" in api.problem("POST", path, 409, "nothing-to-settle", settlement)["detail"]
+    wait_until(
+        lambda: "may still run" in api.problem("POST", path, 409, "nothing-to-settle", settlement)["detail"],
+        "no call can arrive any more",
+    )
     assert api("POST", path, {**settlement, "force": True}).status == 200
+
+
+def test_force_is_not_advised_while_a_call_may_still_arrive(api, cluster, make_service, xid):
+    films = make_service({"hooks_url": cluster.urls[0], **functions(NEITHER, lingers="1h", answers={"202": "wait"})})
+    films.script("silent")
+    begin(api, xid, step(films))
+    in_doubt(api, xid)
+    path, settlement = f"/v1/transactions/{xid}/settle", {"step": "pay", "reason": "by hand"}
+    assert "may still arrive" in api.problem("POST", path, 409, "nothing-to-settle", settlement)["detail"]
+    assert api("POST", path, {**settlement, "force": True}).status == 200
+
+
+@pytest.mark.parametrize("promise", [ASK, ASK | KEY, NEITHER], ids=["ask", "both", "neither"])
+def test_an_unlisted_202_leads_to_no_question_and_no_second_call(api, make_service, xid, promise):
+    bookings = make_service(functions(promise))
+    bookings.script((202, {}, {}))
+    begin(api, xid, step(bookings))
+    saga = until(api, xid, lambda saga: "outcome" in saga or saga["branches"][0]["phase"] == "in_doubt")
+    assert (saga.get("outcome"), len(bookings.calls)) == (None, 1)
+    assert '{"202": "wait"}' in saga["branches"][0]["last_error"]
+    path, reason = f"/v1/transactions/{xid}", {"step": "pay", "reason": "books"}
+    assert "works on" in api.problem("POST", f"{path}/settle", 409, "nothing-to-settle", reason)["detail"]
+    assert api("POST", f"{path}/answer", {**reason, "done": True}).status == 200
+    assert ended(api, xid)["outcome"] == "committed"

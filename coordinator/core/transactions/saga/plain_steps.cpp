@@ -161,6 +161,12 @@ SendDecision PlainSteps::gate_call(VolatileBranch& branch, bool is_logged) {
         return SendDecision::never;
     }
     if (plain.stage == CallStage::accepted) {
+        if (!plain.function->can_be_polled &&
+            !options_.plain_reading->starts_jobs(*plain.function)) {
+            doubt(branch, R"(status 202: the service may still refuse the work. Add )"
+                          R"({"202": "wait"} or {"202": "done"} to "answers")");
+            return SendDecision::never;
+        }
         if (is_polled(*plain.function)) {
             branch.operation = Operation::learn;
             return SendDecision::now;

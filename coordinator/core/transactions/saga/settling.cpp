@@ -51,13 +51,13 @@ std::optional<std::string> SagaDriver::settle(VolatileTransaction& transaction, 
             return "the service works on the step \"" + request.step +
                    "\"; wait for its outcome, or answer for it";
         }
+        if (std::string why = plain_.wait_for_quiet(*branch); !why.empty()) {
+            return why;
+        }
         if (plain_.may_have_unknown_job(*branch)) {
             return "a job for the step \"" + request.step +
                    "\" may still run at the service; wait for its outcome, or use force if the "
                    "service's records show none";
-        }
-        if (std::string why = plain_.wait_for_quiet(*branch); !why.empty()) {
-            return why;
         }
     }
     transaction.saga->settling[branch->branch] = {std::move(request.who), std::move(request.why)};
