@@ -7,11 +7,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace concordat::http::plain {
 
 namespace {
 
 using Warnings = std::vector<std::string>;
+using Mistakes = std::vector<wire::Complaint>;
 
 void check_texts(std::string_view name, const core::PlainFunction& function, Warnings& warnings) {
     for (const std::string_view member : {"/body", "/headers", "/result"}) {
@@ -27,10 +30,9 @@ void check_texts(std::string_view name, const core::PlainFunction& function, War
 }
 
 void check_promises(std::string_view name, const Function& function, Warnings& warnings) {
-    if (function.key_header == "true" || function.key_header == "false") {
+    if (function.key_header == "true") {
         warnings.push_back(fmt::format(
-            R"(/plain/{0}/repeats names a header "{1}", so calls are repeated. Write {1} without quotes)",
-            name, function.key_header));
+            R"(/plain/{}/repeats names a header "true". Write true without quotes)", name));
     }
     for (const auto& [status, rule] : function.answers.statuses) {
         const auto* meaning = std::get_if<Meaning>(&rule);
@@ -68,34 +70,67 @@ bool may_have(std::string_view result, std::string_view pointer) {
     return true;
 }
 
-void check_undo(const Function& action, const Function& undo, Warnings& warnings) {
-    if (action.answers.verdict_of_success() != nullptr &&
-        undo.answers.verdict_of_success() == nullptr) {
-        warnings.emplace_back(
-            R"(/plain/undo has no verdict, although "do" has one: every 2xx counts as undone)");
+void check_repeats(std::string_view name, const Function& function, Mistakes& mistakes) {
+    if (in_lower_case(function.key_header) == "false") {
+        mistakes.push_back(
+            {wire::Complaint::Place::body, fmt::format("/plain/{}/repeats", name),
+             "names a header, so calls are repeated and can take effect twice. Write false "
+             "without quotes"});
+    }
+}
+
+bool says_what_success_is(const Answers& answers) {
+    const auto lists_done = [](const auto& entry) {
+        const auto* meaning = std::get_if<Meaning>(&entry.second);
+        return entry.first / 100 == 2 && meaning != nullptr && *meaning == Meaning::done;
+    };
+    return answers.verdict_of_success() != nullptr || answers.waits() ||
+           answers.classes.contains(2) || std::ranges::any_of(answers.statuses, lists_done);
+}
+
+void check_undo(const Function& action, const Function& undo, Mistakes& mistakes) {
+    if (action.answers.verdict_of_success() != nullptr && !says_what_success_is(undo.answers)) {
+        mistakes.push_back(
+            {wire::Complaint::Place::body, "/plain/undo",
+             R"(has no verdict, although "do" has one, so a refusal with 200 counts as undone. )"
+             R"(Give it a verdict, or add {"200": "done"} to its "answers" if its status tells the outcome)"});
     }
     constexpr std::string_view root = "/result";
     for (const std::string& pointer : pointers_of_requests(undo)) {
         if (action.result && root_of(pointer) == root_of(root) &&
             !may_have(*action.result, std::string_view(pointer).substr(root.size()))) {
-            warnings.push_back(fmt::format(
-                R"(/plain/undo uses {}, which the "result" of "do" does not have)", pointer));
+            mistakes.push_back(
+                {wire::Complaint::Place::body, "/plain/undo",
+                 fmt::format(R"(uses {}, which the "result" of "do" does not have. Add it there)",
+                             pointer)});
         }
     }
 }
 
 } // namespace
 
-std::vector<std::string> warnings_about(const core::PlainService& service) {
-    Warnings warnings;
+std::vector<wire::Complaint> mistakes_in(const core::PlainService& service) {
+    Mistakes mistakes;
     const Function action = function_of(service.action);
-    check_texts("do", service.action, warnings);
-    check_promises("do", action, warnings);
+    check_repeats("do", action, mistakes);
     if (service.undo) {
         const Function undo = function_of(*service.undo);
+        check_repeats("undo", undo, mistakes);
+        check_undo(action, undo, mistakes);
+    }
+    return mistakes;
+}
+
+std::vector<std::string> warnings_about(const core::PlainService& service) {
+    Warnings warnings;
+    for (const wire::Complaint& mistake : mistakes_in(service)) {
+        warnings.push_back(mistake.where + ' ' + mistake.detail);
+    }
+    check_texts("do", service.action, warnings);
+    check_promises("do", function_of(service.action), warnings);
+    if (service.undo) {
         check_texts("undo", *service.undo, warnings);
-        check_promises("undo", undo, warnings);
-        check_undo(action, undo, warnings);
+        check_promises("undo", function_of(*service.undo), warnings);
     }
     return warnings;
 }

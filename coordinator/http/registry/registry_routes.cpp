@@ -2,7 +2,9 @@
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/groups/all_groups.hpp"
+#include "coordinator/http/plain/defaults.hpp"
 #include "coordinator/http/plain/templates.hpp"
+#include "coordinator/http/plain/warnings.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/registry/registry_replies.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
@@ -119,6 +121,49 @@ void handle_get_participant(Api& api, const ExchangePtr& exchange) {
     }
 }
 
+bool keeps_description(const core::ParticipantsReply& stored,
+                       const core::PutParticipantRequest& request) {
+    return std::ranges::any_of(stored.items, [&request](const auto& item) {
+        const core::PlainService* before = item.second.plain.get();
+        if (item.first != request.name || before == nullptr) {
+            return false;
+        }
+        const core::PlainService wanted = plain::with_defaults(*request.definition.plain, before);
+        return core::make_same_requests(before, &wanted);
+    });
+}
+
+/// A description with mistakes passes only if it is stored already: running sagas forbid its
+/// correction, and must not keep an operator from changing the address.
+void put_unless_mistaken(Api& api, const ExchangePtr& exchange,
+                         core::PutParticipantRequest request) {
+    std::vector<Complaint> mistakes;
+    if (request.definition.plain && !request.is_copy) {
+        mistakes = plain::mistakes_in(*request.definition.plain);
+    }
+    if (mistakes.empty()) {
+        api.ask<render_stored_participant>(exchange, std::move(request));
+        return;
+    }
+    const auto go_on = [self = api.shared_from_this(), exchange, request,
+                        mistakes](const core::Reply& reply) {
+        self->threads().post(exchange->io_thread, [self, exchange, request, mistakes, reply] {
+            const auto* stored = std::get_if<core::ParticipantsReply>(&reply);
+            if (stored == nullptr) { // only the leader answers with health
+                self->forward(exchange);
+            } else if (keeps_description(*stored, request)) {
+                self->ask<render_stored_participant>(exchange, request);
+            } else {
+                self->refuse(*exchange, mistakes);
+            }
+        });
+    };
+    if (!api.gateway.submit(core::ListParticipantsRequest{.with_health = true}, go_on)) {
+        api.refuse(*exchange, {.code = ProblemCode::overloaded,
+                               .detail = "too many requests are waiting for the core"});
+    }
+}
+
 void handle_put_participant(Api& api, const ExchangePtr& exchange) {
     auto name = path_name(api, *exchange);
     if (!name) {
@@ -161,8 +206,8 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
         return;
     }
     exchange->definition = *definition;
-    api.ask<render_stored_participant>(
-        exchange,
+    put_unless_mistaken(
+        api, exchange,
         core::PutParticipantRequest{std::move(*name),
                                     std::move(*definition),
                                     exchange->caller.name,

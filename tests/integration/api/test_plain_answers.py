@@ -25,7 +25,9 @@ def test_a_gateway_does_not_refuse_a_charge_whose_answer_was_lost(api, make, xid
 
 def test_a_refusal_inside_a_200_aborts_the_saga(api, make, xid):
     verdict = {"at": "/resultCode", "done": ["Authorised"], "refused": ["Refused"]}
-    rooms, cards = make(functions(KEY)), make(functions(KEY, answers={"200": verdict}))
+    plain = functions(KEY, answers={"200": verdict})
+    plain["undo"]["answers"] = {"200": "done"}
+    rooms, cards = make(functions(KEY)), make(plain)
     cards.script((200, {"resultCode": "Refused"}, {}))
     begin(api, xid, step(rooms, "room"), step(cards))
     saga = ended(api, xid)

@@ -9,7 +9,9 @@ import pytest
 from api_client import Api, transaction
 from plain_service import PlainService
 from plain_stage import KEY, NEITHER, begin, command, ended, functions, in_doubt, services, step, until
-from stack import SOURCE, Cluster, register_participant, wait_until
+from stack import SOURCE, Cluster, call, register_participant, wait_until
+
+UNDO_WITHOUT_VERDICT = {"do": {"path": "/a", "answers": {"200": {"at": "/ok", "done": [True]}}}, "undo": {"path": "/u"}}
 
 
 @pytest.fixture
@@ -41,11 +43,30 @@ def make(cluster):
     ({"do": {"path": "/a", "answers": {"5xx": "later"}}}, "/plain/do/answers/5xx", "is no status"),
     ({"do": {"path": "/a", "answers": {"202": "wait"}}}, "/plain/hooks_url", "reaches the coordinators"),
     ({"do": {"path": "/a", "body": {"$": "/hook"}}}, "/plain/do/answers", '{"202": "wait"}'),
+    ({"do": {"path": "/a", "repeats": "false"}}, "/plain/do/repeats", "without quotes"),
+    ({"do": {"path": "/a"}, "undo": {"path": "/u", "repeats": "False"}}, "/plain/undo/repeats", "without quotes"),
+    (UNDO_WITHOUT_VERDICT, "/plain/undo", '{"200": "done"}'),
+    ({"do": {"path": "/a", "result": {"id": {"$": "/body/id"}}}, "undo": {"path": "/{/result/ID}"}}, "/plain/undo", "/result/ID"),
     ({"do": {"path": "/a", "body": "x" * 9000}}, "/plain/do", "8 KiB"),
 ])
 def test_a_wrong_function_is_refused_with_its_place_and_what_to_write(api, plain, pointer, advice):
     errors = api.problem("PUT", "/v1/participants/wrong", 400, "invalid-request", {"base_url": "http://127.0.0.1:1", "plain": plain})["errors"]
     assert [(error["pointer"], advice in error["detail"]) for error in errors] == [(pointer, True)], errors
+
+
+def test_a_stored_mistake_passes_until_its_description_changes(tmp_path):
+    with Cluster(3, tmp_path) as group:
+        group.start()
+        register_participant(group, "other", "http://127.0.0.1:1")
+        old = {"base_url": "http://127.0.0.1:1", "plain": UNDO_WITHOUT_VERDICT}
+        changed = {**old, "plain": {**UNDO_WITHOUT_VERDICT, "undo": {"path": "/v2"}}}
+        copied = call("PUT", f"{group.urls[0]}/v1/participants/old", old, headers={"Concordat-Copy": "true"})  # as by `group add`
+        assert "has no verdict" in copied.json["warnings"][0]
+        for url in group.urls:
+            assert command(url, "participant", "set", "old", "--url", "http://127.0.0.1:2").returncode == 0
+            assert call("PUT", f"{url}/v1/participants/old", old).json["plain"] == UNDO_WITHOUT_VERDICT
+            assert call("PUT", f"{url}/v1/participants/old", changed).status == 400
+            assert call("PUT", f"{url}/v1/participants/other", old).status == 400
 
 
 def test_the_registrations_of_the_manual_are_taken(api):
@@ -69,6 +90,9 @@ def test_a_new_registration_is_stored_with_its_default_answers(api, answers, add
     plain = {"do": {"answers": answers, "path": "/do"}, "undo": {"path": "/undo"}}
     stored = {"do": {"answers": answers | dict.fromkeys(added, "unknown"), "path": "/do"},
               "undo": {"path": "/undo", "answers": {"202": "unknown", "html": "unknown"}}}
+    if "200" in answers:  # the undo must say what success is
+        plain["undo"]["answers"] = {"200": "done"}
+        stored["undo"]["answers"]["200"] = "done"
     for sent in (plain, stored, plain):
         assert api("PUT", "/v1/participants/defaults", {"base_url": "http://127.0.0.1:1", "plain": sent}).json["plain"] == stored
 
