@@ -8503,8 +8503,8 @@ components:
           type: array
           items:
             type: string
-          description: Human-readable warnings about settings in `plain` that are valid but probably unintended. It is
-            absent if there are none.
+          description: Human-readable warnings about settings in `plain` that are valid but probably unintended. A stored
+            description may also have mistakes for which a new or changed one gets 400. It is absent if there are none.
         database:
           type: string
           description: The id of the database that gets its new branches. Absent if the service has sent none.
@@ -8513,8 +8513,8 @@ components:
           description: An operator has chosen the database.
         awaited:
           type: boolean
-          description: A restored cluster neither calls nor answers it until it registers, renews or is resumed. Absent
-            otherwise.
+          description: A restored cluster neither calls nor answers it until it registers, renews or is resumed. An
+            external HTTP API must be resumed. Absent otherwise.
         paused:
           type: boolean
           description: It gets no new work. Absent otherwise.

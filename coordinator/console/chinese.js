@@ -139,7 +139,7 @@ export const chinese = {
   wait_unproven_abort: "该事务可能已在丢失或遗忘的历史中提交。其参与者应答后，等待即结束。",
   wait_unproven_undo: "该 Saga 可能已在丢失或遗忘的历史中提交。其参与者应答后，等待即结束。如需人工了结，请先手动撤销此步骤，其余步骤随后都会被撤销。",
   wait_other_database: "参与者地址上应答的是另一个数据库。请恢复该分支的数据库。仅当另一个数据库已接管其数据时才执行此命令。",
-  wait_awaited_service: "该服务在恢复之后尚未注册，可能仍属于原集群。仅当原集群已不存在时才执行此命令。",
+  wait_awaited_service: "该服务在恢复之后尚未注册，或者是外部 HTTP API。它可能仍属于原集群。仅当原集群已不存在时才执行此命令。",
   waitingTitle: "等待中",
   nothingWaits: "没有卡住的事务。",
   waitCount: "{n} 个事务等待过久。",

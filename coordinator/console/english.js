@@ -138,7 +138,7 @@ export const english = {
   wait_unproven_abort: "The transaction may have committed in a lost or expired history. The wait ends when its participants answer.",
   wait_unproven_undo: "The saga may have committed in a lost or expired history. The wait ends when its participants answer. To settle, take this step back by hand: all others are then undone.",
   wait_other_database: "Another database answers at the participant's address. Bring the branch's own back. Resolve only if the other has taken over its data.",
-  wait_awaited_service: "The service has not registered since the restore, and may still belong to the original cluster. Resume it only if that cluster is gone.",
+  wait_awaited_service: "The service has not registered since the restore, or is an external HTTP API. It may still belong to the original cluster. Resume it only if that cluster is gone.",
   waitingTitle: "Waiting",
   nothingWaits: "No transaction is stuck.",
   waitCount: ["{n} transaction is stuck.", "{n} transactions are stuck."],

@@ -40,6 +40,7 @@ void Registry::set_pause(PutParticipantRequest& request, const ParticipantDefini
         wanted.paused = before->paused;
         wanted.pause_cause = before->pause_cause;
         wanted.moved = has_moved(*before, wanted);
+        wanted.awaited = before->awaited && wanted.plain; // a rehearsal may run the deploy scripts
     } else if (proves_lost_cluster(request)) {
         wanted.paused = true;
         wanted.pause_cause = PauseCause::lost_cluster;

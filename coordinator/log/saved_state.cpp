@@ -149,6 +149,20 @@ std::vector<std::string> urls_in(const SnapshotMetadata& metadata) {
     return urls;
 }
 
+std::string resumes_of_external_apis(const core::SnapshotContent& content) {
+    std::string commands;
+    for (const auto& [name, definition] : content.participants) {
+        if (definition.plain) {
+            commands += "\n  concordat participant resume " + name.value();
+        }
+    }
+    return commands.empty()
+               ? ""
+               : "\nit calls no external HTTP API until you resume it. Unless this is a rehearsal, "
+                 "run these commands after the start:" +
+                     commands;
+}
+
 std::string whom_it_calls(const core::SnapshotContent& content, const std::string& original,
                           bool has_urls) {
     if (content.stamp.empty()) {
@@ -158,14 +172,15 @@ std::string whom_it_calls(const core::SnapshotContent& content, const std::strin
     if (!original.empty()) {
         return fmt::format(
             "warning: the original cluster seems to answer still, at {}. The new cluster calls no "
-            "participant until it registers there, or until: concordat participant resume NAME",
-            original);
+            "participant until it registers there, or until: concordat participant resume NAME{}",
+            original, resumes_of_external_apis(content));
     }
     return fmt::format(
         "{}. The new cluster waits for services that renew their registration, and calls the other "
-        "participants at once",
+        "services at once{}",
         has_urls ? "the original cluster was not found at its members' URLs"
-                 : "warning: the backup names no URL at which to look for the original cluster");
+                 : "warning: the backup names no URL at which to look for the original cluster",
+        resumes_of_external_apis(content));
 }
 
 /// The addresses of a configuration must differ, whatever the settings say.

@@ -178,3 +178,6 @@ backup)
 set-aside) set_aside "$first" "$@" ;;
 esac
 start_nodes
+if [[ $action != set-aside ]]; then
+    echo "The cluster calls no external HTTP API until you run: concordat participant resume NAME. For their names, see: concordat txn waits"
+fi

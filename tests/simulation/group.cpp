@@ -211,6 +211,23 @@ void World::restore_group(const log::SnapshotMetadata& saved, core::SnapshotCont
     if (plain_) {
         plain_->restored();
         ledger_.sagas().leave_lost_ones_to_people();
+        const auto resume_external_apis = [this](const auto& again) -> void {
+            bool is_done = true;
+            for (const char* text : plain_names) {
+                const core::ParticipantName name{text};
+                const auto* known =
+                    leader() == 0 ? nullptr : node(leader()).state().find_participant(name);
+                if (leader() == 0 || (known != nullptr && known->awaited)) {
+                    is_done = false;
+                    tell_leader(core::PauseRequest{name, false, "operator", "restored"});
+                }
+            }
+            if (!is_done) {
+                timeline_.after(500, [again] { again(again); });
+            }
+        };
+        timeline_.after(timeline_.between(0, 8'000),
+                        [resume_external_apis] { resume_external_apis(resume_external_apis); });
     }
     start_node(first.id());
     voters_ = first.members();

@@ -54,8 +54,8 @@ WaitTexts texts_of(const core::ListedWait& wait) {
                     (wait.step.empty() ? "NAME" : wait.step) + " --force --reason TEXT"};
     case Cause::awaited_service:
         return {"awaited_service",
-                "The service has not registered since the restore, and may still belong to the "
-                "original cluster. Resume it only if that cluster is gone.",
+                "The service has not registered since the restore, or is an external HTTP API. It "
+                "may still belong to the original cluster. Resume it only if that cluster is gone.",
                 "concordat participant resume " + wait.service.value()};
     case Cause::other_database:
         return {"other_database",

@@ -25,6 +25,8 @@ def new_group(folder, cards, specification, saved=None):
         group.start()
         api = Api(group.urls[0], specification)
         assert api("PUT", "/v1/participants/cards", {"base_url": cards.url, "plain": PLAIN}).status == 200
+        if saved:
+            concordat(api, "participant", "resume", "cards")
         yield api
 
 

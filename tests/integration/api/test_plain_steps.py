@@ -261,7 +261,7 @@ def test_who_dies_in_a_call_leaves_its_announcement(own, xid):
 
 
 @contextmanager
-def restored_from(saved):
+def restored_from(saved, *resumed):
     (saved.parent / "again").mkdir()
     with Cluster(1, saved.parent / "again") as restored:
         node = restored.nodes[0]
@@ -270,7 +270,33 @@ def restored_from(saved):
         assert node.wait_for_exit() == 0, node.log_tail()
         del node.command[-2:]
         restored.start()
+        for service in resumed:
+            assert command(node.url, "participant", "resume", service.name).returncode == 0
         yield restored
+
+
+def test_a_restored_group_calls_no_external_api_until_it_is_resumed(own, tmp_path, specification, xid):
+    group, api, make = own
+    cards = make(functions(KEY))
+    cards.script("held")
+    begin(api, xid, step(cards), timeout="5m")
+    wait_until(lambda: cards.calls, "it is called")
+    assert command(api.url, "cluster", "save", str(tmp_path / "saved")).returncode == 0
+    cards.release()
+    assert ended(api, xid)["outcome"] == "committed"
+    group.close()  # a rehearsal does not reach the original
+    with restored_from(tmp_path / "saved") as restored:
+        api = Api(restored.nodes[0].url, specification)
+        resume = f"concordat participant resume {cards.name}"
+        assert resume in restored.nodes[0].log_text()
+        assert command(api.url, "participant", "set", cards.name, "--url", cards.url).returncode == 0
+        assert resume in command(api.url, "txn", "waits").stdout
+        api("POST", f"/v1/transactions/{xid}/abort", {"by_operator": True, "reason": "rehearsal"}, {"Prefer": "wait=0"})
+        begin(api, "new", step(cards, "new"), timeout="5m")
+        until(api, "new", lambda saga: "participant resume" in saga["branches"][0].get("last_error", ""))
+        assert (len(cards.calls), cards.books) == (1, {"pay": 1})
+        assert command(api.url, *resume.split()[1:]).returncode == 0
+        assert [phases(ended(api, one)) for one in (xid, "new")] == [["undone"], ["done"]]
 
 
 def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_participant, tmp_path, specification):
@@ -288,7 +314,7 @@ def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_part
     cards.release()
     assert [ended(api, xid)["outcome"] for xid in ("kept", "undone")] == ["committed"] * 2
     group.close()
-    with restored_from(tmp_path / "saved") as restored:
+    with restored_from(tmp_path / "saved", cards, rooms) as restored:
         api = Api(restored.nodes[0].url, specification)
         assert [phases(read(api, xid))[:2] for xid in ("kept", "undone")] == [["in_doubt"] * 2] * 2
         assert api("POST", "/v1/transactions/kept/abort", {}, {"Prefer": "wait=0"}).status == 202, "a client cannot know"
@@ -310,7 +336,7 @@ def test_a_restored_group_repeats_no_call_without_the_result_that_it_uses(own, m
     wait_until(lambda: seats.calls, "the saga has begun")
     assert command(api.url, "cluster", "save", str(tmp_path / "saved")).returncode == 0
     group.close()
-    with restored_from(tmp_path / "saved") as restored:
+    with restored_from(tmp_path / "saved", cards) as restored:
         api = Api(restored.nodes[0].url, specification)
         api("POST", f"/v1/transactions/{xid}/abort", {"by_operator": True, "reason": "books"})
         saga = until(api, xid, lambda saga: "finished_at" in saga or phases(saga) == ["undone", "in_doubt"])

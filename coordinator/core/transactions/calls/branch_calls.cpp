@@ -81,6 +81,10 @@ bool may_leave_prepared(const CallResult& result) {
 }
 
 constexpr std::string_view paused_error = "an operator has paused the participant";
+constexpr std::string_view awaited_service_error =
+    "the cluster was restored, and the service has not registered here yet";
+constexpr std::string_view awaited_api_error =
+    "the cluster was restored, and calls no external HTTP API until `concordat participant resume`";
 
 std::string why_held(const ParticipantName& name, const ParticipantDefinition& definition) {
     if (definition.pause_cause != PauseCause::none) {
@@ -265,8 +269,7 @@ std::vector<ParticipantCall> BranchCalls::take() {
         const bool brings_result =
             branch.step == StepState::running || branch.step == StepState::reserving;
         if (branch.lane->is_awaited) {
-            put_off(branch,
-                    "the cluster was restored, and the service has not registered here yet");
+            put_off(branch, branch.plain ? awaited_api_error : awaited_service_error);
         } else if (must_park(branch)) {
             scheduler_.park(branch);
             if (branch.lane->is_paused && branch.last_error.empty()) {
