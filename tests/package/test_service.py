@@ -100,8 +100,8 @@ def test_settings_that_come_later_do_not_make_the_node_leave_its_log(machine: Ma
     assert "before you upgrade the next node" in machine.run(f"! {INSTALL}")
     said = machine.run("systemctl status --full concordatd", check=False)
     assert "this node's log is in /var/lib/concordat" in said
-    machine.run(f"mv /var/lib/concordat/* /srv/concordat && systemctl start concordatd && {REMEMBERED}")
-    machine.run("dpkg --configure concordatd")
+    assert "before you upgrade the next node" in machine.run("! dpkg --configure concordatd")
+    machine.run(f"mv /var/lib/concordat/* /srv/concordat && dpkg --configure concordatd && {REMEMBERED}")
 
 
 def test_an_upgrade_keeps_data_that_are_not_where_the_settings_say(machine):
