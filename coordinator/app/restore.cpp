@@ -199,7 +199,7 @@ std::expected<FoundState, std::string> verify_source(const Configuration& config
 }
 
 log::SavedOrNot make_next_log(const Configuration& configuration, const FoundState& source,
-                              const std::filesystem::path& directory, bool forces) {
+                              const std::filesystem::path& directory, bool accepts_age) {
     const auto find_original = [&configuration](core::GroupId group,
                                                 const std::vector<std::string>& urls) {
         return find_running_node(configuration, urls, "/readyz", [group](const RunningNode& node) {
@@ -208,7 +208,7 @@ log::SavedOrNot make_next_log(const Configuration& configuration, const FoundSta
     };
     log::Options options = configuration.log;
     options.data_directory = directory;
-    auto made = log::restore_state(options, source.file, find_original, forces);
+    auto made = log::restore_state(options, source.file, find_original, accepts_age);
     if (made) {
         if (const auto noted = note_source(directory, source.place); !noted) {
             return std::unexpected(noted.error());
@@ -233,7 +233,8 @@ log::SavedOrNot restore_node(const Configuration& configuration, const RestoreOr
     if (const auto locked = swap.lock(); !locked) {
         return std::unexpected(locked.error());
     }
-    auto made = make_next_log(configuration, *source, swap.next(), order.forces);
+    auto made =
+        make_next_log(configuration, *source, swap.next(), order.accepts_age || order.forces);
     if (!made) {
         return made;
     }

@@ -23,6 +23,7 @@ struct RestoreOrder {
     std::filesystem::path source;       ///< a backup, a folder of backups, or a data directory
     bool replaces = false;              ///< the node's log may be set aside
     bool forces = false;                ///< also if it may hold more, or the source is old
+    bool accepts_age = false;           ///< the source may be old, or ahead of the clock
     std::optional<std::string> point{}; ///< the source must be this restore point's state
 };
 

@@ -40,8 +40,10 @@ std::string objection_to_age(const core::SnapshotContent& backup, core::WallTime
     if (now - newest > usual_outcome_retention) {
         return fmt::format(
             "the backup's last entry is {} days old, and participants keep outcomes "
-            "for {} by default. If the cluster has worked since, they may have forgotten commits: "
-            "use a newer backup or disk, or reconcile your data",
+            "for {} by default. Unless the cluster has been idle since, or the databases went back "
+            "to "
+            "this state too, they may have forgotten commits: use a newer backup or disk, or "
+            "reconcile your data",
             std::chrono::floor<std::chrono::days>(now - newest).count(),
             usual_outcome_retention.count());
     }

@@ -359,7 +359,8 @@ std::expected<std::unique_ptr<NodeLog>, OpenError> open_node_log(Options options
         return std::unexpected(OpenError{
             "this node has bootstrapped a cluster without node.members, and would go on to lead it "
             "alone. To keep its data, set node.grow to true, and add the others with `concordat "
-            "member add ID --yes --reason TEXT`. To bootstrap a new cluster with them, run "
+            "member add ID --yes --reason TEXT`. That also holds after a --restore without "
+            "--config. To give up its data and bootstrap a new cluster with them, run "
             "concordatd --data " +
                 options.data_directory.string() + " --set-aside any",
             OpenError::Cause::settings});

@@ -287,7 +287,7 @@ RestoredGroup restored_group(const SnapshotMetadata& saved, core::SnapshotConten
 }
 
 SavedOrNot restore_state(const Options& options, const std::filesystem::path& file,
-                         const FindOriginal& find_original, bool forces) {
+                         const FindOriginal& find_original, bool accepts_age) {
     if (std::error_code error; !std::filesystem::is_regular_file(file, error)) {
         return failure(file.string() + ": there is no such file");
     }
@@ -313,9 +313,8 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     const auto now =
         std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
     const std::string objection = objection_to_age(content, now);
-    if (!objection.empty() && !forces) {
-        return failure(objection + ". To go on with this state, use --force, which also gives up "
-                                   "any newer log of the nodes");
+    if (!objection.empty() && !accepts_age) {
+        return failure(objection + ". To go on with this state, use --accept-age");
     }
     const std::string warning = objection.empty() ? "" : "warning: " + objection + '\n';
     const RestoredGroup group = restored_group(

@@ -56,8 +56,8 @@ using FindOriginal =
     std::function<std::string(core::GroupId group, const std::vector<std::string>& urls)>;
 
 /// Makes the directory of this node as the only member of a new group. The others are taken in with
-/// empty directories. Without `forces`, it refuses a state of the wrong age (backup_age.hpp).
+/// empty directories. Without `accepts_age`, it refuses a state of the wrong age (backup_age.hpp).
 [[nodiscard]] SavedOrNot restore_state(const Options& options, const std::filesystem::path& file,
-                                       const FindOriginal& find_original, bool forces);
+                                       const FindOriginal& find_original, bool accepts_age);
 
 } // namespace concordat::log

@@ -32,9 +32,9 @@ def notes_of(items: list[dict]) -> str:
     return next(item["data"]["notes"] for item in items if item["metadata"]["name"] == "notes")
 
 
-def test_a_restore_that_needs_force_has_a_way_out(chart):
+def test_the_restore_of_an_old_backup_has_a_way_out(chart):
     notes = notes_of(render({**TLS, "restore": {"file": "old.state"}}, chart=chart))
-    assert "recover.sh --namespace shop --replicas 3 shop backup 1 old.state --force" in notes
+    assert "recover.sh --namespace shop --replicas 3 shop backup 1 old.state --accept-age" in notes
 
 
 def test_without_callers_the_command_runs_in_a_pod(chart):

@@ -123,6 +123,7 @@ def test_a_newer_disk_gives_way_only_by_force(stopped):
     for flags in ((), ("--replace",)):
         assert "may hold decisions" in refusal(node, "--restore", backups, *flags)
     before = log_in(node.data)
+    assert "use --force" in refusal(node, "--restore", backups, "--replace", "--accept-age")
     assert offline(node, "--restore", backups, "--force").endswith("--set-aside any\n")
     assert log_in(node.data / "former-1") == before
     node.start()
@@ -137,7 +138,7 @@ def test_a_newer_disk_gives_way_only_by_force(stopped):
 
 
 @pytest.mark.parametrize(("days", "cause"), [(-31, "31 days old"), (1, "minutes behind")])
-def test_a_backup_of_the_wrong_age_is_restored_only_by_force(tmp_path, days, cause):
+def test_a_backup_of_the_wrong_age_needs_consent(tmp_path, days, cause):
     def varint(number: int) -> bytes:
         return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
 
@@ -154,9 +155,21 @@ def test_a_backup_of_the_wrong_age_is_restored_only_by_force(tmp_path, days, cau
     shutil.rmtree(node.data)
     node.data.mkdir()
     said = refusal(node, "--restore", file, "--replace")
-    assert cause in said and "use --force" in said
+    assert cause in said and "use --accept-age" in said
     assert "excludes" in offline(node, "--restore", file, "--save", tmp_path / "other", code=2)
+    said = offline(node, "--restore", file, "--accept-age")
+    assert cause in said and "--set-aside any" not in said, "the other nodes still guard their newer logs"
     assert cause in offline(node, "--restore", file, "--force")
+
+
+def test_a_unit_with_two_logs_advises_no_move(tmp_path):
+    for folder in "stale", "real":
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "identity").touch()
+    (tmp_path / "concordatd.yaml").write_text(f"node:\n  data_directory: {tmp_path / 'real'}\n")
+    unit = {"CONFIGURATION_DIRECTORY": str(tmp_path), "STATE_DIRECTORY": str(tmp_path / "stale")}
+    done = subprocess.run([program("concordatd")], env=unit, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 2 and "--inspect" in done.stderr and "Move" not in done.stderr
 
 
 def test_a_command_that_stays_in_a_start_script_replaces_no_log(stopped):
