@@ -105,12 +105,15 @@ std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std:
     if (!found) {
         return std::nullopt;
     }
+    if (added.empty() && found->dated.size() <= keep && found->abandoned.empty()) {
+        return found->dated;
+    }
     BackupPaths surplus = found->abandoned;
     BackupPaths kept;
     std::vector<log::BackupFacts> sound; // of those that stay
     for (const std::filesystem::path& backup : found->dated) {
         const auto facts = log::check_backup_file(backup);
-        if (facts && facts->point) {
+        if (facts ? facts->point.has_value() : log::may_be_intact(facts.error())) {
             continue;
         }
         const bool is_last_copy =

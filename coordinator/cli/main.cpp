@@ -7,11 +7,11 @@
 #include "participant-sdk/base/command_line/command_line.hpp"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
-#include <cstring>
 #include <exception>
 #include <string>
 #include <vector>
@@ -69,6 +69,14 @@ void add_global_options(CommandLine& line) {
     parser.add_flag("--curl", line.settings.curl, "Print the request as a curl command instead");
 }
 
+/// Also if an earlier flush has failed. A reader that has gone, such as `head`, has what it wanted.
+bool is_output_lost() {
+    struct stat output{};
+    const bool has_reader = ::fstat(STDOUT_FILENO, &output) == 0 &&
+                            (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode));
+    return (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) && !has_reader;
+}
+
 int run(int argc, char** argv) {
     CLI::App parser("Operates a Concordat cluster.", "concordat");
     parser.set_version_flag("--version", CONCORDAT_VERSION);
@@ -105,9 +113,8 @@ int run(int argc, char** argv) {
     }
     concordat::cli::Session session(line.settings);
     const ExitCode code = line.action(session);
-    // A reader that has gone, such as `head`, has what it wanted.
-    if (std::fflush(stdout) != 0 && errno != EPIPE && code == ExitCode::ok) {
-        fmt::print(stderr, "concordat: the output cannot be written: {}\n", std::strerror(errno));
+    if (code == ExitCode::ok && is_output_lost()) {
+        fmt::print(stderr, "concordat: the output cannot be written. Check its file and disk\n");
         return static_cast<int>(ExitCode::unhealthy);
     }
     return static_cast<int>(code);

@@ -62,6 +62,10 @@ std::string next_step_with(const Settings& settings, const ApiAnswer& answer) {
     return step;
 }
 
+bool is_success_of_api(const ApiAnswer& answer) {
+    return answer.status < 300 && (answer.body.empty() || Json::accept(answer.body));
+}
+
 } // namespace
 
 ExitCode exit_code_for(int status) noexcept {
@@ -224,7 +228,7 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
             }
             continue;
         }
-        if (answer->status < 300 && (answer->body.empty() || Json::accept(answer->body))) {
+        if (is_success_of_api(*answer)) {
             return *answer;
         }
         if (answer->status < 400) { // such as a gateway's redirect or login page
@@ -282,7 +286,7 @@ std::expected<ApiAnswer, std::string> ask_any(Session& session, const ApiRequest
     std::string trouble = "no server";
     for (const std::string& server : session.settings().servers) {
         auto answer = session.ask(server, request);
-        if (answer && answer->status < 400) {
+        if (answer && is_success_of_api(*answer)) {
             return answer;
         }
         trouble = transport::without_user(server) + ": " +

@@ -15,6 +15,7 @@
 #include <random>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <vector>
 
 namespace concordat::cli {
@@ -63,6 +64,21 @@ std::optional<std::string> body_of(const Submit& arguments) {
     return submission_body(submission);
 }
 
+/// Lost output must not change the exit code: a script would submit the transaction again.
+void print_submitted(const std::string& body, bool json) {
+    bool is_printed = true;
+    try {
+        print_transaction(body, json);
+    } catch (const std::system_error&) {
+        is_printed = false;
+    }
+    if (std::fflush(stdout) != 0 || !is_printed) {
+        std::clearerr(stdout);
+        fmt::print(stderr, "concordat: the output cannot be written. The transaction is {}\n",
+                   transaction_facts(body).value_or(TransactionFacts{}).xid);
+    }
+}
+
 ExitCode submit(Session& session, const Submit& arguments) {
     if (arguments.file.empty() && arguments.branches.empty()) {
         fmt::print(stderr, "concordat: a FILE or at least one --branch is needed\n");
@@ -100,7 +116,7 @@ ExitCode submit(Session& session, const Submit& arguments) {
         }
         return answer.error();
     }
-    print_transaction(answer->body, session.settings().json);
+    print_submitted(answer->body, session.settings().json);
     return report_outcome(answer->body, !arguments.async && answer->status != 201);
 }
 

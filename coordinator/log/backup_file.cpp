@@ -40,6 +40,7 @@ constexpr std::uint64_t mark_wal_file = 5;
 
 constexpr std::string_view backup_magic = "CCDTSNP\n";
 constexpr const char* unreadable_backup = "it cannot be read";
+constexpr const char* unknown_backup_format = "this version does not know its format";
 constexpr std::size_t backup_header_bytes = 48;
 constexpr std::size_t backup_frame_bytes = 8;
 
@@ -246,7 +247,7 @@ std::expected<BackupFacts, std::string> check_backup(std::string_view bytes) {
         !count_content(
             content.substr(frame + backup_frame_bytes, little_endian_at(content, frame + 4, 4)),
             facts)) {
-        return std::unexpected("this version does not know its format");
+        return std::unexpected(unknown_backup_format);
     }
     return facts;
 }
@@ -262,6 +263,10 @@ std::expected<BackupFacts, std::string> check_backup_file(const std::filesystem:
         stream.seekg(0).read(bytes.data(), static_cast<std::streamsize>(size));
     }
     return stream && !error ? check_backup(bytes) : std::unexpected(unreadable_backup);
+}
+
+bool may_be_intact(std::string_view error) {
+    return error == unreadable_backup || error == unknown_backup_format;
 }
 
 std::string describe(const BackupFacts& facts) {
@@ -343,7 +348,7 @@ std::expected<std::string, std::string> keep_former_backup(const std::filesystem
         return std::string();
     }
     const auto former = check_backup_file(place);
-    if (!former && former.error() == unreadable_backup) {
+    if (!former && may_be_intact(former.error())) {
         return std::unexpected(file.string() +
                                " cannot be read, and may hold decisions that the new backup lacks. "
                                "Make it readable, or move it away");

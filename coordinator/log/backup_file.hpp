@@ -49,6 +49,9 @@ struct BackupFacts {
 [[nodiscard]] std::expected<BackupFacts, std::string>
 check_backup_file(const std::filesystem::path& file);
 
+/// Whether this error of a check leaves open what the file holds.
+[[nodiscard]] bool may_be_intact(std::string_view error);
+
 /// "entry 17 of group 5e0c…: 2 unfinished and 9 finished transactions, 3 participants, 1 lock"
 [[nodiscard]] std::string describe(const BackupFacts& facts);
 

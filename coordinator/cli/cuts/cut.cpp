@@ -114,19 +114,28 @@ CutResult<Cut> attempt_cut(Session& session, const CutOptions& options, const Cu
 
 } // namespace
 
-CutResult<Cut> take_cut(Session& session, const CutOptions& options, const CutWork& work) {
+CutResult<> with_attempts(unsigned attempts, const std::function<CutResult<>()>& work) {
     constexpr std::chrono::milliseconds longest_backoff{2000};
     std::chrono::milliseconds backoff{100};
     for (unsigned attempt = 1;; ++attempt) {
-        auto cut = attempt_cut(session, options, work);
-        if (cut || !cut.error().is_transient || attempt >= options.attempts) {
-            return cut;
+        auto done = work();
+        if (done || !done.error().is_transient || attempt >= attempts) {
+            return done;
         }
-        fmt::print(stderr, "concordat: attempt {} of {}: {}\n", attempt, options.attempts,
-                   cut.error().cause);
+        fmt::print(stderr, "concordat: attempt {} of {}: {}\n", attempt, attempts,
+                   done.error().cause);
         std::this_thread::sleep_for(backoff);
         backoff = std::min(2 * backoff, longest_backoff);
     }
+}
+
+CutResult<Cut> take_cut(Session& session, const CutOptions& options, const CutWork& work) {
+    CutResult<Cut> cut;
+    static_cast<void>(with_attempts(options.attempts, [&] {
+        cut = attempt_cut(session, options, work);
+        return cut ? CutResult<>{} : std::unexpected(cut.error());
+    }));
+    return cut;
 }
 
 ExitCode report_failure(const CutFailure& failure) {

@@ -43,6 +43,10 @@ struct CutWork {
     std::function<CutResult<>(const Cut&)> after;  ///< runs once the cut is confirmed
 };
 
+/// Repeats `work` after a transient failure.
+[[nodiscard]] CutResult<> with_attempts(unsigned attempts,
+                                        const std::function<CutResult<>()>& work);
+
 /// Returns a confirmed cut for which both parts of the work succeeded. After a transient failure it
 /// starts again with a new cut, so `during` must discard what earlier calls left. Each attempt
 /// reads `options` anew.

@@ -164,36 +164,46 @@ CutFailure unknown_owner(const std::string& name, const RegisteredParticipant& p
                             "no id shows that it belongs to this participant", std::move(remedy));
 }
 
-} // namespace
-
-CutResult<RegisteredParticipants> list_registered(Session& session) {
+/// Accepts only a document that has `member`. A role without the right gets ExitCode::refused.
+CutResult<Json> read_document(Session& session, const std::string& target, const char* member) {
     CutFailure failure{ExitCode::unreachable, "no server", "Check --server"};
     for (const std::string& server : session.settings().servers) {
-        const auto answer = session.ask(server, {.target = "/v1/participants?health=true"});
+        const auto answer = session.ask(server, {.target = target});
         if (!answer) {
             if (failure.code == ExitCode::unreachable) {
                 failure.cause = transport::without_user(server) + ": " + answer.error();
             }
             continue;
         }
-        const Json document = parse(answer->body).value_or(Json::object());
-        if (answer->status == 200 && document.contains("participants")) {
-            RegisteredParticipants registered;
-            for (const Json& item : items(document, "participants")) {
-                registered[cell(item, "name")] = {
-                    cell(item, "database"), item.contains("plain"),
-                    item.value("health", Json::object()).contains("lost")};
-            }
-            return registered;
+        Json document = parse(answer->body).value_or(Json::object());
+        if (answer->status == 200 && document.contains(member)) {
+            return document;
         }
-        failure = {answer->status < 400 ? ExitCode::unhealthy : exit_code_for(answer->status),
-                   describe_problem(*answer), "Check the caller's role, and the cluster's status"};
+        const bool is_forbidden = answer->status == 401 || answer->status == 403;
+        failure = {.code = is_forbidden ? ExitCode::refused : ExitCode::unhealthy,
+                   .cause = describe_problem(*answer),
+                   .remedy = "Check the caller's role, and the cluster's status",
+                   .is_transient = answer->status >= 500 || answer->status == 429};
         if (answer->status < 500) {
             break;
         }
     }
-    failure.cause.insert(0, "the participants cannot be listed: ");
     return std::unexpected(std::move(failure));
+}
+
+} // namespace
+
+CutResult<RegisteredParticipants> list_registered(Session& session) {
+    auto list = read_document(session, "/v1/participants", "participants");
+    if (!list) {
+        list.error().cause.insert(0, "the participants cannot be listed: ");
+        return std::unexpected(std::move(list.error()));
+    }
+    RegisteredParticipants registered;
+    for (const Json& item : items(*list, "participants")) {
+        registered[cell(item, "name")] = {cell(item, "database"), item.contains("plain")};
+    }
+    return registered;
 }
 
 CutResult<DatabaseIdentities> read_identities(Databases& databases) {
@@ -226,16 +236,33 @@ CutResult<> check_ids(const RegisteredParticipants& registered,
             !identity.ids.contains(id)) {
             return std::unexpected(foreign_database(name, identity, registered));
         }
-        for (const auto& [user, participant] : registered) {
-            if (participant.has_lost_commits &&
-                (user == name || identity.ids.contains(participant.database))) {
-                return std::unexpected(database_failure(
-                    ExitCode::refused, user, "it has lost commits that the other databases have",
-                    fmt::format(
-                        "Repair them first (docs/operating/restore.md). To accept the loss, run: "
-                        "concordat participant recheck {} --clear --yes --reason TEXT",
-                        user)));
-            }
+    }
+    return {};
+}
+
+CutResult<> check_losses(Session& session, const RegisteredParticipants& registered,
+                         const DatabaseIdentities& identities) {
+    for (const auto& [name, participant] : registered) {
+        const auto has_its_id = [&participant](const auto& named) {
+            return named.second.ids.contains(participant.database);
+        };
+        if (!identities.contains(name) && std::ranges::none_of(identities, has_its_id)) {
+            continue;
+        }
+        // This route adds up all shards, unlike a participant's health.
+        auto recheck =
+            read_document(session, "/v1/participants/" + name + "/recheck", "lost_count");
+        if (!recheck && recheck.error().code != ExitCode::refused) {
+            recheck.error().cause.insert(0, "lost commits cannot be ruled out: ");
+            return std::unexpected(std::move(recheck.error()));
+        }
+        if (recheck && number_in(*recheck, "lost_count") > 0) {
+            return std::unexpected(database_failure(
+                ExitCode::refused, name, "it has lost commits that the other databases have",
+                fmt::format(
+                    "Repair them first (docs/operating/restore.md). To accept the loss, run: "
+                    "concordat participant recheck {} --clear --yes --reason TEXT",
+                    name)));
         }
     }
     return {};

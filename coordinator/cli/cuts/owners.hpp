@@ -19,7 +19,6 @@ namespace concordat::cli {
 struct RegisteredParticipant {
     std::string database; ///< its id; empty: the group knows none
     bool is_plain = false;
-    bool has_lost_commits = false; ///< that are not recorded as repaired
 };
 using RegisteredParticipants = std::map<std::string, RegisteredParticipant>;
 
@@ -40,10 +39,14 @@ using DatabaseIdentities = std::map<std::string, DatabaseIdentity>; ///< by part
 
 [[nodiscard]] CutResult<DatabaseIdentities> read_identities(Databases& databases);
 
-/// Refuses a name that is not registered, a database that lacks the id of its participant, and one
-/// that is known to have lost commits.
+/// Refuses a name that is not registered, and a database that lacks the id of its participant.
 [[nodiscard]] CutResult<> check_ids(const RegisteredParticipants& registered,
                                     const DatabaseIdentities& identities);
+
+/// Refuses a database with lost commits that are not recorded as repaired. It passes a role that
+/// may not read them.
+[[nodiscard]] CutResult<> check_losses(Session& session, const RegisteredParticipants& registered,
+                                       const DatabaseIdentities& identities);
 
 /// After check_ids(). Where ids prove nothing, it looks for branches that the participant's peers
 /// name, and refuses a database that has none of them. Participants in `exempt` are

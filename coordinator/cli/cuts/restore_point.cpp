@@ -86,6 +86,9 @@ CutResult<std::vector<std::string>> check_scope(Session& session, Databases& dat
     if (const auto known = check_ids(*registered, *identities); !known) {
         return std::unexpected(known.error());
     }
+    if (const auto whole = check_losses(session, *registered, *identities); !whole) {
+        return std::unexpected(whole.error());
+    }
     auto without = check_coverage(*registered, *identities, point);
     if (!without) {
         return std::unexpected(without.error());
@@ -313,9 +316,13 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     if (!servers) {
         return std::unexpected(servers.error());
     }
-    const auto without = check_scope(session, databases, *servers, point);
-    if (!without) {
-        return std::unexpected(without.error());
+    CutResult<std::vector<std::string>> without;
+    const auto check = [&] {
+        without = check_scope(session, databases, *servers, point);
+        return without ? CutResult<>{} : std::unexpected(without.error());
+    };
+    if (auto checked = with_attempts(options.attempts, check); !checked) {
+        return checked;
     }
     std::time_t marked_at = 0;
     const auto mark = [&](const Cut& open) {

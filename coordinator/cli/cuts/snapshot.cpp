@@ -138,13 +138,18 @@ public:
     CutResult<> choose(Databases& databases) {
         const auto registered = list_registered(session_);
         if (!registered) {
-            return choose_without_registry(databases);
+            return registered.error().code == ExitCode::refused
+                       ? choose_without_registry(databases)
+                       : std::unexpected(registered.error());
         }
         const auto identities = read_identities(databases);
         if (!identities) {
             return std::unexpected(identities.error());
         }
         if (auto checked = check_ids(*registered, *identities); !checked) {
+            return checked;
+        }
+        if (auto checked = check_losses(session_, *registered, *identities); !checked) {
             return checked;
         }
         std::set<std::string> ids;
@@ -204,7 +209,9 @@ private:
         named.participants = databases.participants();
         const auto nothing = [](const Cut&) { return CutResult<>{}; };
         if (const auto cut = take_cut(session_, named, {nothing, nothing}); !cut) {
-            return std::unexpected(cut.error());
+            CutFailure failure = cut.error();
+            failure.is_transient = false; // it has had its attempts
+            return std::unexpected(std::move(failure));
         }
         why_all_ = "they could not be listed, which needs the role viewer";
         return {};
@@ -251,7 +258,8 @@ CutResult<int> run_with_snapshots(Session& session, Databases& databases, CutOpt
         return std::unexpected(warmed.error());
     }
     CutScope scope(session, options);
-    if (const auto chosen = scope.choose(databases); !chosen) {
+    const auto choose = [&] { return scope.choose(databases); };
+    if (const auto chosen = with_attempts(options.attempts, choose); !chosen) {
         return std::unexpected(chosen.error());
     }
     Snapshots snapshots(databases);

@@ -32,7 +32,7 @@ backup:
   extraContainers:
     # This container needs one --database for each service.
     - name: point
-      args: [restore-point, hourly, --state, /backups/hourly.point, --keep, "24", --database, order=$(ORDERS)]
+      args: [restore-point, hourly, --strict, --state, /backups/hourly.point, --keep, "24", --database, order=$(ORDERS)]
       env:
         - {name: ORDERS, valueFrom: {secretKeyRef: {name: orders-backup, key: url}}}
 

@@ -68,6 +68,18 @@ def test_output_that_is_not_written_is_a_failure(tmp_path):
         assert subprocess.run(command, stdout=full, timeout=60, check=False).returncode == UNHEALTHY
 
 
+@pytest.mark.parametrize("count", [0, 19])
+def test_lost_output_does_not_hide_a_commit(cluster, make_participant, xid, count):
+    command = [program("concordat"), "-s", cluster.nodes[0].url, "-o", "json", "txn"]
+    notes = [f"--metadata=note{number}={'x' * 200}" for number in range(count)]
+    with open("/dev/full", "wb") as full:
+        submit = [*command, "submit", "--xid", xid, branch(make_participant()), *notes]
+        done = subprocess.run(submit, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60, check=False)
+        assert done.returncode == OK and xid in done.stderr
+        watch = subprocess.run([*command[:3], "txn", "watch", xid], stdout=full, timeout=60, check=False)
+        assert watch.returncode == UNHEALTHY
+
+
 @pytest.mark.parametrize("response", [(302, b"", {"Location": "/login"}), (200, "<p>Sign in")])
 def test_a_gateways_answer_is_no_success(concordat, response):
     with Stub(lambda *_: response) as gateway:

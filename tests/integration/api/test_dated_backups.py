@@ -73,13 +73,17 @@ def test_the_last_backup_of_a_lost_cluster_stays(url, tmp_path, tmp_path_factory
     assert names_in(tmp_path)[:-2] == [OLD[1]]
 
 
-def test_an_unreadable_backup_is_not_replaced(url, tmp_path):
-    fill(url, tmp_path, LATEST)
-    (tmp_path / LATEST).chmod(0)
+def test_an_unreadable_backup_is_neither_replaced_nor_deleted(url, tmp_path):
+    fill(url, tmp_path, LATEST, *OLD)
+    for name in LATEST, OLD[0]:
+        (tmp_path / name).chmod(0)
     limit = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
-    command = [*limit, program("concordat"), "-s", url, "cluster", "save", tmp_path / LATEST]
+    command = [*limit, program("concordat"), "-s", url, "cluster", "save", tmp_path / LATEST, "--keep=1"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 1 and "move it away" in done.stderr
+    (tmp_path / LATEST).unlink()
+    subprocess.run(command, timeout=60, check=True)
+    assert names_in(tmp_path)[:-2] == [OLD[0]]
 
 
 def test_the_new_backup_stays_when_the_clock_went_back(url, tmp_path):

@@ -112,8 +112,7 @@ def breaking_first_cut(bank, meanwhile=lambda: None):
 
 def listing(bank, change):
     """A proxy that answers with change(participants) instead of the registry's list."""
-    route = "/v1/participants?health=true"
-    return proxy_to(bank, lambda _, path, answer: path == route and change(answer.json["participants"]))
+    return proxy_to(bank, lambda _, path, answer: path == "/v1/participants" and change(answer.json["participants"]))
 
 
 def without_ids(*names):
@@ -274,6 +273,21 @@ def test_a_snapshot_cuts_the_names_of_other_schemas(bank):
             assert cut.sagas == {xid}
     finally:
         server.execute("postgres", 'DROP SCHEMA "a b" CASCADE')
+
+
+@pytest.mark.parametrize("route", ["/v1/participants", "/v1/participants/orders/recheck"])
+def test_an_election_skips_no_check(bank, shell, route):
+    failures = []
+
+    def change(_method, path, answer):
+        if path == route and failures:
+            return failures.pop()
+        return path.endswith("/orders/recheck") and (200, answer.json | {"lost_count": 1})
+
+    with proxy_to(bank, change) as proxy:
+        for command, code in (snapshot_command(bank.urls, "true"), NO_SNAPSHOT), (point_command(bank.urls), 1):
+            failures.append((503, {"code": "no-leader"}))
+            assert "orders: it has lost commits" in shell(command, code, CONCORDAT_SERVER=proxy).stderr
 
 
 def test_a_command_never_sees_half_a_saga_unless_it_asks(bank, shell):
