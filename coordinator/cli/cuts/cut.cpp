@@ -131,11 +131,11 @@ CutResult<> with_attempts(unsigned attempts, const std::function<CutResult<>()>&
 
 CutResult<Cut> take_cut(Session& session, const CutOptions& options, const CutWork& work) {
     CutResult<Cut> cut;
-    static_cast<void>(with_attempts(options.attempts, [&] {
+    const auto done = with_attempts(options.attempts, [&] {
         cut = attempt_cut(session, options, work);
         return cut ? CutResult<>{} : std::unexpected(cut.error());
-    }));
-    return cut;
+    });
+    return done ? std::move(cut) : std::unexpected(done.error());
 }
 
 ExitCode report_failure(const CutFailure& failure) {

@@ -524,7 +524,7 @@ bool shows_service_is_up(const transport::Response& response) {
     return response.status < 500 || transport::retry_after(response.headers).has_value();
 }
 
-const core::PlainReading reading{
+constexpr core::PlainReading reading{
     objection_to_payload,
     answer_of_hook,
     result_validation_error,
