@@ -126,6 +126,12 @@ std::string objection_of(const DiskState& own, const StatePlace& source) {
         return fmt::format("cannot be read, so it may hold decisions that the state {} lacks ({})",
                            source.text(), own.error());
     }
+    if (*own && (*own)->place.group != 0 && source.group != 0 &&
+        (*own)->place.group != source.group) {
+        return fmt::format("belongs to another cluster, as after a start with an empty disk. It "
+                           "has the state {} ({}), and may hold decisions that the state {} lacks",
+                           (*own)->place.text(), (*own)->description, source.text());
+    }
     if (*own && !source.covers((*own)->place)) {
         return fmt::format(
             "has the state {} ({}), and may hold decisions that the state {} lacks. "

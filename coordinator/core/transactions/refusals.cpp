@@ -37,7 +37,8 @@ std::string why_paused(const ParticipantName& name, PauseCause cause) {
            " is paused, because its database has lost commits. If a service on a copy has taken "
            "its address, stop that service first. List the losses with `concordat participant "
            "recheck " +
-           name.value() + "`, repair the data, and " + resume;
+           name.value() + "`, repair the data, record that with `participant repaired`, and " +
+           resume;
 }
 
 bool belongs_to(const Begin& begin, const std::string& owner) noexcept {

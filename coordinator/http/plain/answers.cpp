@@ -301,8 +301,9 @@ private:
         if (function_.answers.doubts_html && (function_.ask || !function_.repeats)) {
             return function_.waits() ? accepted(base) : CallResult::Done{};
         }
-        return unknown(R"(the service may still refuse the work. Add )"
-                       R"({"202": "wait"} or {"202": "done"} to "answers")");
+        return unknown(
+            R"(the service may still refuse the work. End this step, and then add )"
+            R"({"202": "done"} to "answers", or {"202": "wait"} with a poll or a webhook)");
     }
 
     [[nodiscard]] CallResult::Answer unlisted_failure() const {

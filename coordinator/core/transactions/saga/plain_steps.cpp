@@ -163,8 +163,10 @@ SendDecision PlainSteps::gate_call(VolatileBranch& branch, bool is_logged) {
     if (plain.stage == CallStage::accepted) {
         if (!plain.function->can_be_polled &&
             !options_.plain_reading->starts_jobs(*plain.function)) {
-            doubt(branch, R"(status 202: the service may still refuse the work. Add )"
-                          R"({"202": "wait"} or {"202": "done"} to "answers")");
+            doubt(
+                branch,
+                R"(status 202: the service may still refuse the work. End this step, and then add )"
+                R"({"202": "done"} to "answers", or {"202": "wait"} with a poll or a webhook)");
             return SendDecision::never;
         }
         if (is_polled(*plain.function)) {
