@@ -153,7 +153,7 @@ std::string resumes_of_external_apis(const core::SnapshotContent& content) {
     std::string commands;
     for (const auto& [name, definition] : content.participants) {
         if (definition.plain) {
-            commands += "\n  concordat participant resume " + name.value();
+            commands += fmt::format("\n  concordat participant resume {}", name.value());
         }
     }
     return commands.empty()

@@ -83,8 +83,8 @@ bool may_leave_prepared(const CallResult& result) {
 constexpr std::string_view paused_error = "an operator has paused the participant";
 constexpr std::string_view awaited_service_error =
     "the cluster was restored, and the service has not registered here yet";
-constexpr std::string_view awaited_api_error =
-    "the cluster was restored, and calls no external HTTP API until `concordat participant resume`";
+constexpr std::string_view awaited_api_error = "the cluster was restored, and calls no external "
+                                               "HTTP API until `concordat participant resume NAME`";
 
 std::string why_held(const ParticipantName& name, const ParticipantDefinition& definition) {
     if (definition.pause_cause != PauseCause::none) {
