@@ -28,7 +28,7 @@ def test_each_fault_is_named_and_its_remedy_works(kind, tmp_path):
         service = database.service(participant="stock")
         group = stack.enter_context(Cluster(1, tmp_path, SETTINGS | node_settings()))
         group.start()
-        [(identity,)] = database.execute("SELECT id FROM concordat_identity")
+        [(identity,)] = wait_until(lambda: database.execute("SELECT id FROM concordat_identity"), "it has an id")
         register_participant(group, "stock", service.url, database=identity)
         assert "concordat schema apply" in check_until(group.urls, ["no-facts"]).findings["no-facts"]["remedy"]
         server.apply_schema(database.name)
@@ -93,7 +93,7 @@ def urls(database, tmp_path):
         1, tmp_path, SETTINGS | node_settings() | {"check.accept": SETTINGS["check.accept"] + ",no-standby"}
     ) as group:
         group.start()
-        [(identity,)] = database.execute("SELECT id FROM concordat_identity")
+        [(identity,)] = wait_until(lambda: database.execute("SELECT id FROM concordat_identity"), "it has an id")
         register_participant(group, "stock", service.url, database=identity)
         check_until(group.urls, [])
         yield group.urls
@@ -169,7 +169,7 @@ def test_dropped_tables_are_named_and_the_remedy_works(database, urls):
     repair()
     check_until(urls, [])
 
-    [(identity,)] = database.execute("SELECT id FROM concordat_identity")
+    [(identity,)] = wait_until(lambda: database.execute("SELECT id FROM concordat_identity"), "it has an id")
     database.execute("DROP TABLE " + ", ".join(name for (name,) in database.execute("SHOW TABLES LIKE 'concordat%'")))
     assert "Grant" not in check_until(urls, ["missing-tables", "no-facts"]).text
     repair()
