@@ -117,9 +117,9 @@ function few(names) {
 export function losses(participants) {
   const affected = participants.filter(({ health }) => health?.lost > 0);
   const n = affected.reduce((sum, { health }) => sum + health.lost, 0);
-  const briefs = [n > 0 && t("briefLost", { n, names: few(affected.map(({ name }) => name)) }),
-    participants.some(({ pause_cause }) => pause_cause === "lost_cluster") && t("briefLostCluster")];
-  return briefs.filter(Boolean).map((brief) => ({ tone: "bad", brief }));
+  const briefs = [...n > 0 ? [t("briefLost", { n, names: few(affected.map(({ name }) => name)) })] : [],
+    ...participants.some(({ pause_cause }) => pause_cause === "lost_cluster") ? [t("briefLostCluster")] : []];
+  return briefs.map((brief) => ({ tone: "bad", brief }));
 }
 
 /** @type {Record<string, import("./texts.js").Key>} */
