@@ -99,9 +99,11 @@ TEST_F(Budget, counts_steps_without_payloads_and_lets_them_finish) {
 }
 
 TEST_F(Budget, counts_the_payloads_of_undos) {
-    BeginRequest request = saga(1);
-    request.branches[0].step =
-        std::make_shared<const Step>(Step{.name = "s", .undo = Undo{{}, filler(budget_bytes), {}}});
+    BeginRequest request = saga(2);
+    for (std::size_t i = 0; i < 2; ++i) { // each undo fits into a call
+        request.branches[i].step = std::make_shared<const Step>(
+            Step{.name = "s" + std::to_string(i), .undo = Undo{{}, filler(budget_bytes / 2), {}}});
+    }
     EXPECT_TRUE(is_overloaded(ask(request)));
 }
 

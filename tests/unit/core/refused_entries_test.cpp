@@ -66,7 +66,7 @@ TEST_F(SmallEntries, without_room_for_one_command_cost_that_request_alone) {
 }
 
 TEST_F(OneNode, refuses_a_transaction_that_no_entry_has_room_for) {
-    begin(2, defaults().max_append_bytes / 2);
+    begin(8, defaults().max_append_bytes / 8); // each payload fits into a call
     turn();
     ASSERT_EQ(replies.size(), 1U);
     const Rejected& refusal = std::get<Rejected>(replies.front().second);
