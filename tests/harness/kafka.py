@@ -30,7 +30,8 @@ from process_watch import Watch, poll
 START_SECONDS = 240  # a broker takes two; many at once on a busy machine take their time
 STOP_SECONDS = 30
 FETCH_ATTEMPTS = 3  # as for the other packages, see scripts/setup
-METADATA, API_VERSIONS, ALTER_PARTITION_REASSIGNMENTS, ALTER_CLIENT_QUOTAS = 3, 18, 45, 49  # requests of Kafka's protocol
+# Requests of Kafka's protocol.
+METADATA, API_VERSIONS, ALTER_PARTITION_REASSIGNMENTS, LIST_PARTITION_REASSIGNMENTS, ALTER_CLIENT_QUOTAS = 3, 18, 45, 46, 49
 SOURCE = Path(__file__).resolve().parents[2]
 
 VERSION = os.environ.get("CONCORDAT_KAFKA", "4.4.0")
@@ -225,7 +226,10 @@ class KafkaBroker:
             raise KafkaFailure(f"the broker refused the quota: {reply!r}")
 
     def reassign(self, topic: str, replicas: list[int]) -> None:
-        """Moves partition 0 to these brokers, as kafka-reassign-partitions.sh does."""
+        """Moves partition 0 to these brokers, as kafka-reassign-partitions.sh does, and waits until it has moved.
+
+        Kafka never finishes a reassignment that removes a replica which an earlier one is still adding.
+        """
         # In this request a length is one byte and counts one more, and each structure ends with a zero.
         partition = struct.pack(f">iB{len(replicas)}iB", 0, len(replicas) + 1, *replicas, 0)
         entry = bytes([len(topic) + 1]) + topic.encode() + b"\2" + partition + b"\0"
@@ -233,6 +237,10 @@ class KafkaBroker:
         reply = self._ask(ALTER_PARTITION_REASSIGNMENTS, body, START_SECONDS)
         if not reply.endswith(topic.encode() + b"\2" + bytes(10)):  # partition 0, without an error or a message
             raise KafkaFailure(f"the broker refused the reassignment: {reply!r}")
+        of_all_topics = b"\0" + struct.pack(">i", 60_000) + b"\0\0"
+        nothing_moves = bytes(2) + b"\0\1\0"  # no error, no message, no topics
+        if not poll(lambda: self._ask(LIST_PARTITION_REASSIGNMENTS, of_all_topics, START_SECONDS).endswith(nothing_moves), START_SECONDS):
+            raise KafkaFailure(f"the reassignment of {topic} has not ended:\n{self.log_since()}")
 
     def listed_brokers(self) -> int:
         """How many brokers the metadata shows."""
