@@ -55,7 +55,7 @@ concordat_add_executable(simulation_trace SOURCES trace_main.cpp PRIVATE concord
 
 concordat_add_test(
     simulation_test
-    SOURCES modelled_postgres_test.cpp saga_ledger_test.cpp simulation_test.cpp
+    SOURCES ledger_test.cpp modelled_postgres_test.cpp saga_ledger_test.cpp simulation_test.cpp
     PRIVATE concordat_simulation
     LABEL simulation
     ARGS --gtest_filter=-Rules/*

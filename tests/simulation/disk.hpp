@@ -83,6 +83,8 @@ public:
     void fail_next_write();
     /// The next sync fails, and the system believes afterwards that everything was written.
     void fail_next_sync();
+    /// Such a failure has not ended the process yet.
+    [[nodiscard]] bool is_about_to_fail() const noexcept { return files_.fault != nullptr; }
     /// A sync failed, and the machine still runs.
     [[nodiscard]] bool has_failed_sync() const noexcept { return files_.forgets_failed_syncs; }
     void fill();

@@ -364,6 +364,11 @@ bool Ledger::may_be_forgotten(const std::string& xid) const {
 
 void Ledger::voted_yes(const std::string& xid, const std::string& participant) {
     yes_votes_[xid].insert(participant);
+    // A call of the lost group was still under way, so the next BEGIN is the xid's second use too.
+    if (expects_repetitions_ && state_.find(core::Xid{xid}) == nullptr &&
+        !decisions_.contains(xid)) {
+        past_ends_.try_emplace(xid);
+    }
 }
 
 void Ledger::obeyed(const std::string& xid, const std::string& participant, core::Epoch epoch,

@@ -64,6 +64,7 @@ void SagaLedger::add_step(const std::string& xid, const core::BranchSpec& spec) 
             step.before |= core::step_bit(i) | steps[i].before;
         }
     }
+    note_awaited(step);
     steps.push_back(std::move(step));
 }
 
@@ -198,22 +199,35 @@ void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step&
 void SagaLedger::registered(const core::PutParticipant& put) {
     if (!put.definition.awaited) {
         registered_at_.try_emplace(put.name, timeline_.now());
+        awaited_.erase(put.name);
+    }
+}
+
+/// A service is silent until it registers with the restored group (H5).
+void SagaLedger::note_awaited(Step& step) const {
+    const auto& undo = step.spec.step->undo;
+    if (awaited_.contains(step.spec.participant) ||
+        (undo && awaited_.contains(undo->participant))) {
+        step.fails_since = timeline_.now();
+        step.is_awaited = true;
     }
 }
 
 void SagaLedger::restored(const core::ReplicatedState& state) {
     registered_at_.clear();
+    awaited_.clear();
+    for (const auto& [name, service] : state.capture().participants) {
+        if (service.awaited) {
+            awaited_.insert(name);
+        }
+    }
     for (auto& [xid, saga] : sagas_) {
         const core::TransactionRecord* record = state.find(core::Xid{xid});
         saga.is_begun = record != nullptr;
         saga.was_restored = std::ranges::any_of(
             saga.steps, [](const Step& step) { return step.spec.step->is_plain(); });
-        for (Step& step : saga.steps) { // a service is silent until it registers here (H5)
-            const auto* service = state.find_participant(step.spec.participant);
-            if (service != nullptr && service->awaited) {
-                step.fails_since = timeline_.now();
-                step.is_awaited = true;
-            }
+        for (Step& step : saga.steps) {
+            note_awaited(step);
         }
         if (record == nullptr || !core::is_decided(record->state)) {
             saga.decision.reset();
@@ -400,6 +414,7 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
                              registered->second - *step.fails_since >= silence_holds_up * 3 / 4;
             step.fails_since.reset();
             step.is_awaited = false;
+            note_awaited(step); // its undo may belong to another service
         }
         hear_of_hold(found->second, step, result);
         note_undoing(xid, found->second);

@@ -139,7 +139,7 @@ private:
         /// The first call of those that have all failed.
         std::optional<Milliseconds> fails_since;
         std::optional<Milliseconds> first_asked_at;
-        bool is_awaited = false; ///< Its silence began at the restore, before the first call.
+        bool is_awaited = false;            ///< Its silence began before the first call.
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
@@ -210,6 +210,7 @@ private:
     [[nodiscard]] bool is_held_up(const Saga& saga, std::size_t step) const;
     void done(Saga& saga, std::size_t number, const std::string& what);
     void undone(Saga& saga, std::size_t number, const std::string& what);
+    void note_awaited(Step& step) const;
     void note_undoing(const std::string& xid, const Saga& saga);
 
     const Timeline& timeline_;
@@ -218,6 +219,7 @@ private:
     std::set<std::string> undoing_;
     std::set<std::pair<std::string, std::string>> needing_help_;
     std::map<std::string, std::int64_t> booked_;
+    std::set<core::ParticipantName> awaited_;
     /// When each service has first registered since the latest restore.
     std::map<core::ParticipantName, Milliseconds> registered_at_;
     /// By node, xid, step, and whether it is about the undo.

@@ -39,6 +39,11 @@ protected:
         };
         begin_.xid = core::Xid{xid_};
         begin_.branches = {branch("a", 0, 0), branch("b", 1, b_uses_a ? 1 : 0)};
+        if (!b_is_undone_by_.empty()) {
+            core::Step step = *begin_.branches[1].step;
+            step.undo.emplace().participant = b_is_undone_by_;
+            begin_.branches[1].step = std::make_shared<const core::Step>(std::move(step));
+        }
         ledger_.begun(begin_);
         ends({0, false, 0}, Outcome::committed);
         ends(second_step, Outcome::committed);
@@ -58,6 +63,7 @@ protected:
     void wait(Milliseconds time) { timeline_.run_until(timeline_.now() + time); }
 
     const std::string xid_ = "t1";
+    core::ParticipantName b_is_undone_by_;
     core::Begin begin_;
     Timeline timeline_{1};
     SagaLedger ledger_{timeline_};
@@ -113,6 +119,16 @@ protected:
         hear(key(second_step, Operation::learn), CallResult::Decided{Outcome::committed, {}});
         wait(silence_holds_up);
     }
+    /// The saga begins at a restored group, which still awaits this service.
+    void begin_without(const std::string& service) {
+        core::PutParticipant put{core::ParticipantName{service}, {}};
+        put.definition.awaited = true;
+        core::ReplicatedState state({});
+        state.apply(core::LogIndex{1}, put);
+        ledger_.restored(state);
+        do_both_steps(false);
+        abort_saga();
+    }
     /// A restored group awaits the service of b, which registers after this time and then answers.
     void restore_and_register_after(Milliseconds time) {
         do_both_steps(false);
@@ -165,6 +181,27 @@ TEST_F(OvertakingUndo, is_reported_if_the_log_has_the_later_step) {
 TEST_F(OvertakingUndo, is_excused_after_a_late_registration) {
     restore_and_register_after(silence_holds_up);
     EXPECT_NO_THROW(call_first_undo());
+}
+
+TEST_F(OvertakingUndo, is_excused_in_a_new_saga_once_its_service_has_been_awaited_for_long) {
+    begin_without("b");
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
+    wait(silence_holds_up);
+    EXPECT_NO_THROW(call_first_undo());
+}
+
+TEST_F(OvertakingUndo, is_excused_while_the_service_of_the_later_undo_is_awaited) {
+    b_is_undone_by_ = core::ParticipantName{"c"};
+    begin_without("c");
+    hear(key(second_step, Operation::seal), CallResult::Decided{Outcome::committed, {}});
+    wait(silence_holds_up);
+    EXPECT_NO_THROW(call_first_undo());
+}
+
+TEST_F(OvertakingUndo, is_reported_while_a_service_of_other_sagas_is_awaited) {
+    begin_without("c");
+    wait(silence_holds_up);
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
 }
 
 TEST_F(OvertakingUndo, is_reported_after_a_prompt_registration) {

@@ -235,9 +235,10 @@ void World::put_old_disk_back() {
     heal_nodes();
     set_back_ = SetBack{victim, UINT64_MAX};
     timeline_.after(timeline_.pick(2'000), [this, victim] {
-        const bool all_are_there = std::ranges::all_of(
-            voters_, [this](const log::VotingMember& voter) { return node(voter.id).is_up(); });
-        if (!set_back_ || !all_are_there) {
+        const bool all_are_well = std::ranges::all_of(voters_, [this](const auto& voter) {
+            return node(voter.id).is_up() && !node(voter.id).disk().is_about_to_fail();
+        });
+        if (!set_back_ || !all_are_well) {
             set_back_.reset();
             return;
         }
