@@ -445,6 +445,13 @@ void Disk::lose_everything() {
     mark_may_lag_ = false;
 }
 
+void Disk::unmount() {
+    keep_copy();
+    auto copy = std::move(copy_);
+    lose_everything();
+    copy_ = std::move(copy);
+}
+
 log::KnownPeers Disk::known_peers() {
     log::KnownPeers known = storage_->known_peers();
     known.insert(met_.begin(), met_.end());

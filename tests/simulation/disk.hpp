@@ -105,6 +105,8 @@ public:
                                   core::SnapshotContent content);
     /// All files are gone, and with them what was confirmed. The process does not run.
     void lose_everything();
+    /// The same, but the files stay as the copy: the volume was not mounted.
+    void unmount();
     /// All files are copied. The process does not run.
     void keep_copy();
     [[nodiscard]] bool has_copy() const noexcept { return copy_.has_value(); }

@@ -43,6 +43,9 @@ enum class Course : std::uint8_t {
     /// A group grows from one node. That node returns with its disk from before, and decides alone
     /// until it reaches the others.
     only_voter_disk,
+    /// A node starts without its disk, and gets it back once the leader has named a successor. Then
+    /// another node stops.
+    returned_disk,
     /// Clients take locks while messages to the leader queue up, and then the leader is cut off.
     slow_leader,
     /// An operator restores one saved state at all three nodes, and starts them at any time.

@@ -166,6 +166,38 @@ void World::set_back_the_only_voter() {
     go_without_trouble();
 }
 
+void World::return_a_missed_disk() {
+    const auto pass = [this](Milliseconds time) { timeline_.run_until(timeline_.now() + time); };
+    const auto has_successor = [this] {
+        return leader() != 0 && node(leader()).members().size() > first_members;
+    };
+    bring_up();
+    go_without_trouble();
+    const log::NodeName victim = some_voter();
+    node(victim).kill();
+    node(victim).disk().unmount();
+    start_node(victim);
+    for (const Milliseconds deadline = timeline_.now() + 30'000; !has_successor(); pass(1)) {
+        if (timeline_.now() > deadline) {
+            throw Violation("a node with an empty disk is not taken in" + describe());
+        }
+    }
+    node(victim).put_old_disk_back(); // it lacks nothing that it has confirmed
+    pass(timeline_.pick(3'000));
+    start_node(victim);
+    pass(timeline_.pick(1'000));
+    node(victim % first_members + 1).kill();
+    pass(5'000);
+    if (!has_leader_within(10'000)) {
+        throw Violation("two of three voters run, and elect no leader" + describe());
+    }
+    heal_nodes();
+    go_without_trouble();
+    if (has_successor()) {
+        throw Violation("the successor of a running member stays in the group" + describe());
+    }
+}
+
 void World::slow_down_leaders() {
     bring_up();
     faults_on_ = true;

@@ -237,6 +237,10 @@ TEST(Simulation, halves_no_commit_that_the_group_has_no_record_of) {
     }
 }
 
+TEST(Simulation, counts_a_member_that_returns_before_its_successor_has_begun) {
+    expect_no_violation("returned_disk");
+}
+
 TEST(Simulation, undoes_the_steps_that_a_lost_group_has_left) {
     expect_no_violation("half_done_sagas");
 }

@@ -132,6 +132,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"half_done_sagas", Course::half_done_sagas},
         {"old_leader_disk", Course::old_leader_disk},
         {"only_voter_disk", Course::only_voter_disk},
+        {"returned_disk", Course::returned_disk},
         {"flash_sale", Course::flash_sale},
         {"ordered_sale", Course::ordered_sale},
         {"shared_services", Course::shared_services},

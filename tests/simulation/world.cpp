@@ -74,6 +74,9 @@ void World::follow(Course course) {
     case Course::only_voter_disk:
         course == Course::old_leader_disk ? set_back_the_leader() : set_back_the_only_voter();
         break;
+    case Course::returned_disk:
+        return_a_missed_disk();
+        break;
     case Course::slow_leader:
         slow_down_leaders();
         break;

@@ -35,6 +35,11 @@ const VotingMember* named(const Members& members, NodeName node, Peer other = 0)
     return found == members.end() ? nullptr : &*found;
 }
 
+Index match_of(const std::vector<std::pair<Peer, Index>>& matches, Peer member) {
+    const auto found = std::ranges::find(matches, member, &std::pair<Peer, Index>::first);
+    return found == matches.end() ? 0 : found->second;
+}
+
 } // namespace
 
 Newcomer newcomer_of(const Introduction& introduction) {
@@ -172,7 +177,7 @@ std::expected<void, std::string> Membership::remove(NodeName node, const Members
     return {};
 }
 
-std::optional<Members> Membership::next(const Members& members,
+std::optional<Members> Membership::next(const Members& members, Index configuration_index,
                                         const std::vector<std::pair<Peer, Index>>& matches,
                                         Index commit_index, Milliseconds now) {
     // This comes first, because a member that still counted as a newcomer would be taken in again
@@ -187,12 +192,21 @@ std::optional<Members> Membership::next(const Members& members,
         return change;
     }
     for (const VotingMember& learner : members) {
-        const auto match = std::ranges::find(matches, learner.id, &std::pair<Peer, Index>::first);
-        if (learner.votes || match == matches.end() || match->second == 0 ||
-            match->second + close_enough < commit_index || !is_alive(learner.id, now)) {
+        if (learner.votes) {
             continue;
         }
-        if (const VotingMember* predecessor = named(members, node_of(learner.id), learner.id)) {
+        const VotingMember* predecessor = named(members, node_of(learner.id), learner.id);
+        // A late message proves no return. Only a running member can have this configuration.
+        if (predecessor != nullptr && !is_alive(learner.id, now) &&
+            (predecessor->id == self_ ||
+             match_of(matches, predecessor->id) >= configuration_index)) {
+            return without(members, learner.id);
+        }
+        const Index match = match_of(matches, learner.id);
+        if (match == 0 || match + close_enough < commit_index || !is_alive(learner.id, now)) {
+            continue;
+        }
+        if (predecessor != nullptr) {
             return can_go_on_without(predecessor->id, members, now)
                        ? std::optional{without(members, predecessor->id)}
                        : std::nullopt;

@@ -9,7 +9,8 @@
 // Why by steps: a new voter counts in every majority from the moment it is named. One that has
 // nothing yet could only delay, and one that goes away again could stop a small group.
 // Why the predecessor goes before the new one votes: it is gone already; with both of them on the
-// list the group would need one node more than it has.
+// list the group would need one node more than it has. If it returns before that, with its disk,
+// the successor goes instead.
 //
 // What is under way stands in the configuration, so the next leader goes on with it. What was asked
 // for and not begun does not: it is asked for again.
@@ -81,9 +82,9 @@ public:
     [[nodiscard]] std::expected<void, std::string> remove(NodeName node, const Members& members,
                                                           Milliseconds now);
 
-    /// The configuration that should follow this one now, if any. `matches`: how much of the log
-    /// each other member is known to have.
-    [[nodiscard]] std::optional<Members> next(const Members& members,
+    /// The configuration that should follow the one of that entry now, if any. `matches`: how much
+    /// of the log each other member is known to have.
+    [[nodiscard]] std::optional<Members> next(const Members& members, Index configuration_index,
                                               const std::vector<std::pair<Peer, Index>>& matches,
                                               Index commit_index, Milliseconds now);
 

@@ -21,18 +21,19 @@ std::vector<VotingMember> Replica::others() const {
     if (possible.empty()) {
         possible = assumed_;
     }
-    // A member that lost its disk is not there any more once its successor is.
+    // A member that lost its disk is not there any more once its successor is named, unless it has
+    // returned with that disk. Then the successor is not there.
     const std::vector<VotingMember>& newest = engine_->members();
     std::vector<VotingMember> others;
-    std::ranges::copy_if(
-        possible, std::back_inserter(others), [&newest](const VotingMember& member) {
-            const bool is_left =
-                std::ranges::find(newest, member.id, &VotingMember::id) == newest.end();
-            return std::ranges::none_of(newest, [&](const VotingMember& one) {
-                return node_of(one.id) == node_of(member.id) && one.id != member.id &&
-                       (is_left || !one.votes);
-            });
+    std::ranges::copy_if(possible, std::back_inserter(others), [&](const VotingMember& member) {
+        const bool is_left =
+            std::ranges::find(newest, member.id, &VotingMember::id) == newest.end();
+        return std::ranges::none_of(newest, [&](const VotingMember& one) {
+            return node_of(one.id) == node_of(member.id) && one.id != member.id &&
+                   (is_left || returned_.contains(one.id) ||
+                    (!one.votes && !returned_.contains(member.id)));
         });
+    });
     for (const auto& [member, index] : told_) {
         if (std::ranges::find(possible, member.id, &VotingMember::id) == possible.end()) {
             others.push_back(member);
@@ -190,6 +191,20 @@ void Replica::hear_departure(const Introduction& other) {
     }
 }
 
+/// A node says as which member it runs. That counts only while the log names it twice.
+void Replica::hear_return(const Introduction& other) {
+    const NodeName node = node_of(other.id);
+    std::erase_if(returned_, [node](Peer member) { return node_of(member) == node; });
+    const std::vector<VotingMember>& members = engine_->members();
+    const bool has_successor = std::ranges::any_of(members, [&](const VotingMember& one) {
+        return node_of(one.id) == node && one.id != other.id && !one.votes;
+    });
+    if (other.standing == Standing::member && has_successor &&
+        std::ranges::count(members, other.id, &VotingMember::id) > 0) {
+        returned_.insert(other.id);
+    }
+}
+
 void Replica::expect(std::set<NodeName> nodes) {
     if (founding_ && nodes != expected_) {
         expected_ = nodes;
@@ -211,8 +226,8 @@ void Replica::tend_members() {
     ask_neighbours();
     if (engine_->role() == Role::leader) {
         tend_leavers();
-        auto members = membership_->next(engine_->members(), engine_->peers(),
-                                         engine_->commit_index(), time());
+        auto members = membership_->next(engine_->members(), engine_->configuration_index(),
+                                         engine_->peers(), engine_->commit_index(), time());
         if (members) {
             const auto unasked = unasked_change(*members);
             auto changed = engine_->change_members(time(), std::move(*members));

@@ -98,6 +98,42 @@ def test_command_replaces_at_once(tmp_path, specification, make_participant, xid
         assert (trail[0]["action"], trail[0]["reason"]) == ("cluster.add-member", "new disk")
 
 
+def test_a_member_counts_again_if_its_disk_returns_before_its_successor_has_begun(
+        tmp_path, specification, make_participant, xid):
+    """The node had started without its volume."""
+    with Cluster(3, tmp_path, {**QUICK, "node.replace_after": "0s"}) as three:
+        three.start()
+        commit(three, specification, make_participant, xid)
+        lost, leader = three.follower(), three.wait_for_leader()
+        lost.kill()
+        volume = lost.data.rename(tmp_path / "volume")
+        lost.start()
+
+        def cluster():
+            return call("GET", f"{leader.url}/v1/cluster").json
+
+        def accepted_while_frozen():  # refused until its predecessor counts as gone
+            lost.resume()
+            wait_until(lambda: cluster().get("newcomers"), "the leader knows that it waits", explain=three.log_tails)
+            lost.pause()
+            return call("POST", f"{leader.url}/v1/cluster/members", {"id": lost.number}).status == 202
+
+        def learners():
+            nodes = cluster()["nodes"]
+            assert sorted(one["id"] for one in nodes) == [1, 2, 3]
+            return [one["id"] for one in nodes if not one.get("votes", True)]
+
+        wait_until(accepted_while_frozen, "the leader accepts the successor", explain=three.log_tails)
+        wait_until(lambda: learners() == [lost.number], "the successor is named", explain=three.log_tails)
+        lost.kill()
+        shutil.rmtree(lost.data)
+        volume.rename(lost.data)
+        lost.start()
+        wait_until(lambda: is_ready(lost) and not learners(), "it votes again", explain=three.log_tails)
+        next(node for node in three.nodes[1:] if node is not lost).kill()  # participants register at the first
+        commit(three, specification, make_participant, f"{xid}-with-it")
+
+
 def test_a_node_that_began_without_members_does_not_lead_three_alone(tmp_path):
     with Cluster(3, tmp_path, QUICK) as three:
         first = three.nodes[0]

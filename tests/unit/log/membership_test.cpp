@@ -35,7 +35,7 @@ protected:
         for (const VotingMember& member : members) {
             matches.emplace_back(member.id, everybody_has);
         }
-        auto next = membership.next(members, matches, 1000, now);
+        auto next = membership.next(members, 900, matches, 1000, now);
         if (next) {
             members = std::move(*next);
         }
@@ -137,6 +137,19 @@ TEST_F(Leader, starts_anew_with_one_that_loses_its_disk_again) {
     newcomer(3, 78);
     ASSERT_TRUE(change(0));
     EXPECT_NE(members.back().id, first);
+}
+
+TEST_F(Leader, drops_a_silent_successor_once_the_member_is_back_with_its_disk) {
+    pass(replace_after, {3});
+    const Peer successor = newcomer(3, 77).member;
+    ASSERT_TRUE(change());
+    pass(5'000, {3, successor});
+    EXPECT_FALSE(change(899)) << "either of them may come";
+    pass(100, {successor});
+    EXPECT_FALSE(change(899)) << "the message may be an old one";
+    ASSERT_TRUE(change(900));
+    EXPECT_EQ(votes(), "1 2 3 ");
+    EXPECT_FALSE(change(0));
 }
 
 TEST_F(Leader, refuses_what_would_stop_the_group) {
