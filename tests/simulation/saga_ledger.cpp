@@ -36,6 +36,7 @@ std::int64_t amount_in(std::string_view payload) {
 void SagaLedger::begun(const core::Begin& begin) {
     Saga& saga = sagas_[begin.xid.value()];
     ++saga.uses;
+    saga.begun_at = timeline_.now();
     saga.is_begun = true;
     saga.has_ended = false;
     saga.decision.reset();
@@ -64,7 +65,6 @@ void SagaLedger::add_step(const std::string& xid, const core::BranchSpec& spec) 
             step.before |= core::step_bit(i) | steps[i].before;
         }
     }
-    note_awaited(step);
     steps.push_back(std::move(step));
 }
 
@@ -197,19 +197,8 @@ void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step&
 }
 
 void SagaLedger::registered(const core::PutParticipant& put) {
-    if (!put.definition.awaited) {
-        registered_at_.try_emplace(put.name, timeline_.now());
-        awaited_.erase(put.name);
-    }
-}
-
-/// A service is silent until it registers with the restored group (H5).
-void SagaLedger::note_awaited(Step& step) const {
-    const auto& undo = step.spec.step->undo;
-    if (awaited_.contains(step.spec.participant) ||
-        (undo && awaited_.contains(undo->participant))) {
-        step.fails_since = timeline_.now();
-        step.is_awaited = true;
+    if (!put.definition.awaited && awaited_.erase(put.name) > 0) {
+        registered_at_[put.name] = timeline_.now();
     }
 }
 
@@ -226,8 +215,11 @@ void SagaLedger::restored(const core::ReplicatedState& state) {
         saga.is_begun = record != nullptr;
         saga.was_restored = std::ranges::any_of(
             saga.steps, [](const Step& step) { return step.spec.step->is_plain(); });
-        for (Step& step : saga.steps) {
-            note_awaited(step);
+        for (Step& step : saga.steps) { // a service is silent until it registers here (H5)
+            if (awaited_.contains(step.spec.participant)) {
+                step.fails_since = timeline_.now();
+                step.is_awaited = true;
+            }
         }
         if (record == nullptr || !core::is_decided(record->state)) {
             saga.decision.reset();
@@ -360,6 +352,14 @@ void SagaLedger::check_undo(const Saga& saga, std::size_t step, const std::strin
     }
 }
 
+/// A call that waits for a registration is tried again after at most half of `silence_holds_up`.
+bool SagaLedger::may_be_awaited_at(const core::ParticipantName& name, Milliseconds moment) const {
+    const auto registered = registered_at_.find(name);
+    return moment <= timeline_.now() &&
+           (awaited_.contains(name) || (registered != registered_at_.end() &&
+                                        registered->second + silence_holds_up / 2 >= moment));
+}
+
 bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
     const core::Step& spec = *saga.steps[step].spec.step;
     const bool may_be_silent = (spec.is_plain() || spec.has_plain_undo() || calls_may_be_parked_) &&
@@ -373,8 +373,13 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
     const std::optional<Milliseconds>& asked_at = saga.steps[step].first_asked_at;
     const bool may_be_parked = calls_may_be_parked_ && !saga.steps[step].is_logged_as_done &&
                                asked_at && timeline_.now() >= *asked_at + silence_holds_up;
-    bool held_up =
-        saga.steps[step].is_stuck || may_be_silent || has_failed_for_long || may_be_parked;
+    const bool lacks_service =
+        may_be_awaited_at(saga.steps[step].spec.participant,
+                          std::max(saga.begun_at + silence_holds_up, saga.decided_at)) ||
+        (spec.undo &&
+         may_be_awaited_at(spec.undo->participant, saga.decided_at + silence_holds_up));
+    bool held_up = saga.steps[step].is_stuck || may_be_silent || has_failed_for_long ||
+                   may_be_parked || (saga.decision && lacks_service);
     for (std::size_t later = step + 1; later < saga.steps.size(); ++later) {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
@@ -414,7 +419,6 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
                              registered->second - *step.fails_since >= silence_holds_up * 3 / 4;
             step.fails_since.reset();
             step.is_awaited = false;
-            note_awaited(step); // its undo may belong to another service
         }
         hear_of_hold(found->second, step, result);
         note_undoing(xid, found->second);

@@ -139,7 +139,7 @@ private:
         /// The first call of those that have all failed.
         std::optional<Milliseconds> fails_since;
         std::optional<Milliseconds> first_asked_at;
-        bool is_awaited = false;            ///< Its silence began before the first call.
+        bool is_awaited = false; ///< Its silence began at the restore, before the first call.
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
@@ -171,6 +171,7 @@ private:
         bool was_committed = false; ///< perhaps by a group that is lost
         /// It has plain steps, and a restored group finds out about them: by calls in any order.
         bool was_restored = false;
+        Milliseconds begun_at = 0;
         Milliseconds decided_at = 0;
         bool is_left_to_people = false;
         bool has_ids = true;
@@ -206,11 +207,12 @@ private:
     static void check_end(const std::string& xid, const Saga& saga, const Step& step);
     void check_step(const Saga& saga, std::size_t step, const std::string& what) const;
     void check_undo(const Saga& saga, std::size_t step, const std::string& what) const;
+    [[nodiscard]] bool may_be_awaited_at(const core::ParticipantName& name,
+                                         Milliseconds moment) const;
     /// It is stuck, or a step is that has used its result.
     [[nodiscard]] bool is_held_up(const Saga& saga, std::size_t step) const;
     void done(Saga& saga, std::size_t number, const std::string& what);
     void undone(Saga& saga, std::size_t number, const std::string& what);
-    void note_awaited(Step& step) const;
     void note_undoing(const std::string& xid, const Saga& saga);
 
     const Timeline& timeline_;
@@ -219,8 +221,8 @@ private:
     std::set<std::string> undoing_;
     std::set<std::pair<std::string, std::string>> needing_help_;
     std::map<std::string, std::int64_t> booked_;
+    /// The services that a restored group still awaits, and when the others of them registered.
     std::set<core::ParticipantName> awaited_;
-    /// When each service has first registered since the latest restore.
     std::map<core::ParticipantName, Milliseconds> registered_at_;
     /// By node, xid, step, and whether it is about the undo.
     std::map<std::tuple<std::uint64_t, std::string, std::uint16_t, bool>, Silence> silence_;

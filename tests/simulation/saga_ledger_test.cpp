@@ -127,7 +127,6 @@ protected:
         state.apply(core::LogIndex{1}, put);
         ledger_.restored(state);
         do_both_steps(false);
-        abort_saga();
     }
     /// A restored group awaits the service of b, which registers after this time and then answers.
     void restore_and_register_after(Milliseconds time) {
@@ -185,21 +184,44 @@ TEST_F(OvertakingUndo, is_excused_after_a_late_registration) {
 
 TEST_F(OvertakingUndo, is_excused_in_a_new_saga_once_its_service_has_been_awaited_for_long) {
     begin_without("b");
+    abort_saga();
     EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
     wait(silence_holds_up);
     EXPECT_NO_THROW(call_first_undo());
 }
 
-TEST_F(OvertakingUndo, is_excused_while_the_service_of_the_later_undo_is_awaited) {
+TEST_F(OvertakingUndo, is_reported_if_the_service_has_registered_long_before_the_abort) {
+    begin_without("b");
+    wait(silence_holds_up);
+    ledger_.registered({core::ParticipantName{"b"}, {}});
+    wait(silence_holds_up);
+    abort_saga();
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
+}
+
+TEST_F(OvertakingUndo, is_excused_once_the_later_undo_has_awaited_its_service_for_long) {
     b_is_undone_by_ = core::ParticipantName{"c"};
     begin_without("c");
-    hear(key(second_step, Operation::seal), CallResult::Decided{Outcome::committed, {}});
+    wait(silence_holds_up);
+    abort_saga();
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
     wait(silence_holds_up);
     EXPECT_NO_THROW(call_first_undo());
 }
 
+TEST_F(OvertakingUndo, is_reported_if_the_service_of_the_later_undo_registers_promptly) {
+    b_is_undone_by_ = core::ParticipantName{"c"};
+    begin_without("c");
+    abort_saga();
+    wait(10);
+    ledger_.registered({b_is_undone_by_, {}});
+    wait(silence_holds_up);
+    EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
+}
+
 TEST_F(OvertakingUndo, is_reported_while_a_service_of_other_sagas_is_awaited) {
     begin_without("c");
+    abort_saga();
     wait(silence_holds_up);
     EXPECT_THAT([&] { call_first_undo(); }, violates("S4"));
 }
