@@ -166,7 +166,7 @@ void World::set_back_the_only_voter() {
     go_without_trouble();
 }
 
-void World::return_a_missed_disk() {
+void World::return_a_missing_disk() {
     const auto pass = [this](Milliseconds time) { timeline_.run_until(timeline_.now() + time); };
     const auto has_successor = [this] {
         return leader() != 0 && node(leader()).members().size() > first_members;

@@ -75,7 +75,7 @@ void World::follow(Course course) {
         course == Course::old_leader_disk ? set_back_the_leader() : set_back_the_only_voter();
         break;
     case Course::returned_disk:
-        return_a_missed_disk();
+        return_a_missing_disk();
         break;
     case Course::slow_leader:
         slow_down_leaders();

@@ -160,7 +160,7 @@ private:
     void repeat_half_done_sagas();
     void set_back_the_leader();
     void set_back_the_only_voter();
-    void return_a_missed_disk();
+    void return_a_missing_disk();
     void slow_down_leaders();
     void hold_a_flash_sale();
     void hold_an_ordered_sale();

@@ -196,7 +196,7 @@ std::optional<Members> Membership::next(const Members& members, Index configurat
             continue;
         }
         const VotingMember* predecessor = named(members, node_of(learner.id), learner.id);
-        // A late message proves no return. Only a running member can have this configuration.
+        // A message may be old, so a member is back only once it has confirmed this configuration.
         if (predecessor != nullptr && !is_alive(learner.id, now) &&
             (predecessor->id == self_ ||
              match_of(matches, predecessor->id) >= configuration_index)) {

@@ -82,8 +82,8 @@ public:
     [[nodiscard]] std::expected<void, std::string> remove(NodeName node, const Members& members,
                                                           Milliseconds now);
 
-    /// The configuration that should follow the one of that entry now, if any. `matches`: how much
-    /// of the log each other member is known to have.
+    /// The configuration that should follow `members` now, if any. The log has those at
+    /// `configuration_index`. `matches`: how much of it each other member is known to have.
     [[nodiscard]] std::optional<Members> next(const Members& members, Index configuration_index,
                                               const std::vector<std::pair<Peer, Index>>& matches,
                                               Index commit_index, Milliseconds now);

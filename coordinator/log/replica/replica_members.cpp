@@ -191,16 +191,17 @@ void Replica::hear_departure(const Introduction& other) {
     }
 }
 
-/// A node says as which member it runs. That counts only while the log names it twice.
+/// Only an answer shows which member runs at a node's address, and only an answer names members.
 void Replica::hear_return(const Introduction& other) {
     const NodeName node = node_of(other.id);
-    std::erase_if(returned_, [node](Peer member) { return node_of(member) == node; });
-    const std::vector<VotingMember>& members = engine_->members();
-    const bool has_successor = std::ranges::any_of(members, [&](const VotingMember& one) {
+    std::erase_if(returned_, [&](Peer member) {
+        return node_of(member) == node &&
+               (member != other.id || other.standing != Standing::member);
+    });
+    const bool has_successor = std::ranges::any_of(engine_->members(), [&](const auto& one) {
         return node_of(one.id) == node && one.id != other.id && !one.votes;
     });
-    if (other.standing == Standing::member && has_successor &&
-        std::ranges::count(members, other.id, &VotingMember::id) > 0) {
+    if (has_successor && !other.known_members.members.empty()) {
         returned_.insert(other.id);
     }
 }
