@@ -3,7 +3,7 @@
 set(CMAKE_IGNORE_PREFIX_PATH /usr/local /opt)
 set(CMAKE_FIND_USE_PACKAGE_REGISTRY OFF)
 set(ENV{PKG_CONFIG_LIBDIR} "/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/pkgconfig:/usr/lib/pkgconfig:/usr/share/pkgconfig")
-set(Python3_EXECUTABLE /usr/bin/python3)
+find_program(Python3_EXECUTABLE python3 NO_CMAKE_SYSTEM_PATH)
 set(CONCORDAT_REQUIRE_JEMALLOC ON) # releases are built this way, and must not lose it unnoticed
 # This keeps a release's programs small. Packed relocations need glibc 2.36, which other systems may lack.
 string(APPEND CMAKE_EXE_LINKER_FLAGS_RELWITHDEBINFO " -Wl,--gc-sections,-z,pack-relative-relocs")

@@ -1,8 +1,8 @@
 # Stops the configuration with one sentence where a compiler or library would later fail with pages of errors.
 
-if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12)
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
    OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 19))
-    message(FATAL_ERROR "Concordat needs at least g++ 12 or clang 19 for std::expected, "
+    message(FATAL_ERROR "Concordat needs at least g++ 16 or clang 19, "
                         "but ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}.")
 endif()
 

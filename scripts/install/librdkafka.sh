@@ -9,7 +9,6 @@
 install_librdkafka() {
     [[ "$codename" == bookworm ]] || return 0
     install_once librdkafka-trixie compile_librdkafka librdkafka
-    mkdir -p "$root/build/tools"
     ln -sfn "$cache/librdkafka-trixie" "$root/build/tools/librdkafka"
 }
 
@@ -29,6 +28,7 @@ fetch_source_of_trixie() { # package
 
 # Each feature is named, so that a missing header stops the build. Otherwise the feature would silently be left out.
 make_librdkafka() {
+    export CC=/usr/bin/gcc CXX=/usr/bin/g++ # as Debian builds it
     eval "$(DEB_CFLAGS_STRIP=-g dpkg-buildflags --export=sh)" &&
         ./configure --no-download --disable-debug-symbols --disable-curl --enable-{ssl,gssapi,zlib,zstd,lz4-ext} &&
         make -C src -j "$(nproc)" librdkafka.so.1

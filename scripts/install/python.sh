@@ -7,7 +7,7 @@ requirements="$root/tests/requirements.txt"
 install_python_packages() { # package...
     local environment key
     # Another interpreter or another version of any package makes a new environment.
-    key="$({ /usr/bin/python3 --version; cat "$requirements"; } | sha256sum | cut -c 1-16)"
+    key="$({ python3 --version; cat "$requirements"; } | sha256sum | cut -c 1-16)"
     environment="$cache/python-$key"
     locked "$environment" complete_environment "$environment" "$@"
     if [[ "$(readlink "$root/build/venv")" != "$environment" ]]; then
@@ -21,7 +21,7 @@ install_python_packages() { # package...
 complete_environment() { # folder package...
     local folder="$1" package missing=()
     if [[ ! -e "$folder/installed" || ! -x "$folder/bin/python" ]]; then
-        /usr/bin/python3 -I -m venv --clear "$folder"
+        python3 -I -m venv --clear "$folder"
         touch "$folder/installed"
     fi
     for package in "${@:2}"; do

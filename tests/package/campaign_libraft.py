@@ -12,7 +12,7 @@ from debian_packages import raft_source
 from stack import SOURCE
 
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(conformance C CXX)
 set(CMAKE_CXX_STANDARD 23)
 set(CONCORDAT_COMPONENTS client)

@@ -34,7 +34,7 @@ VERSION = versions.current()
 # Each program submits one branch for the inventory of docs/sdk/cpp.md. The argument is the xid.
 PROGRAMS = {
     "cpp": {
-        "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+        "CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
 project(checkout CXX)
 find_package(concordat CONFIG REQUIRED COMPONENTS client)
 add_executable(checkout main.cpp)

@@ -101,7 +101,7 @@ def test_the_client_is_installed_alone(client_alone, tmp_path):
     run("g++", "-std=c++23", "main.cpp", *flags, "-o", "service", cwd=tmp_path)
     run(tmp_path / "service", cwd=tmp_path)
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\n"
         "find_package(concordat CONFIG REQUIRED COMPONENTS client OPTIONAL_COMPONENTS participant)\n"
         'message(STATUS "participant: ${concordat_participant_FOUND}")\n', encoding="utf-8")
     told = run("cmake", "-S", tmp_path, "-B", tmp_path / "build", f"-DCMAKE_PREFIX_PATH={client_alone}", cwd=tmp_path)
@@ -126,7 +126,7 @@ def test_only_users_of_mysql_need_its_library(installed, package_files, tmp_path
     hidden.write_text("Name: libmariadb\nDescription: too old to count\nVersion: 0\n", encoding="utf-8")
     for components, succeeds in (("postgres service", True), ("mysql", False)):
         (tmp_path / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
+            "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\n"
             f"find_package(concordat CONFIG REQUIRED COMPONENTS {components})\n"
             "add_executable(service main.cpp)\ntarget_link_libraries(service PRIVATE concordat::service)\n", encoding="utf-8")
         (tmp_path / "main.cpp").touch()
@@ -142,7 +142,7 @@ def test_a_project_with_another_libpqxx_is_refused(installed, tmp_path):
     """Its classes are part of the SDK's functions: the program would not link, or crash."""
     (tmp_path / "libpqxx.pc").write_text("Name: libpqxx\nDescription: another\nVersion: 8.99\n", encoding="utf-8")
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\n"
         "find_package(concordat CONFIG REQUIRED COMPONENTS postgres)\n", encoding="utf-8")
     done = subprocess.run(
         ["env", f"PKG_CONFIG_PATH={tmp_path}", "cmake", "-S", tmp_path, "-B", tmp_path / "build", f"-DCMAKE_PREFIX_PATH={installed}"],
@@ -164,7 +164,7 @@ def test_the_version_of_the_package_compares_as_numbers(wanted, is_found, tmp_pa
 def test_another_project_takes_the_client_alone(tmp_path):
     """By FetchContent: without the libraries of the coordinator, the databases and the tests, and in the language that it needs."""
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\n"
         "include(FetchContent)\n"
         f'FetchContent_Declare(concordat SOURCE_DIR "{SOURCE}")\n'
         "set(CONCORDAT_COMPONENTS client)\n"
@@ -186,7 +186,7 @@ def test_another_project_takes_the_client_alone(tmp_path):
 def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     """CMake finds the libraries that it needs, and compiles nothing else of the SDK."""
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\ninclude(FetchContent)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\ninclude(FetchContent)\n"
         f'FetchContent_Declare(concordat SOURCE_DIR "{SOURCE}")\n'
         f"set(CONCORDAT_COMPONENTS {component})\nFetchContent_MakeAvailable(concordat)\n", encoding="utf-8")
     run("cmake", "-S", tmp_path, "-B", tmp_path / "build", "-G", "Ninja", cwd=tmp_path)
@@ -206,7 +206,7 @@ def test_an_unknown_component_is_refused(installed, tmp_path):
     project = tmp_path / "project"
     project.mkdir()
     (project / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(x CXX)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(x CXX)\n"
         "find_package(concordat CONFIG REQUIRED COMPONENTS participants)\n", encoding="utf-8")
     done = subprocess.run(
         ["cmake", "-S", project, "-B", tmp_path / "build", f"-DCMAKE_PREFIX_PATH={installed}"],
@@ -218,7 +218,7 @@ def test_an_unknown_component_is_refused(installed, tmp_path):
 def test_a_forgotten_component_is_named_at_the_call(installed, tmp_path):
     """Before the linker says that something is undefined; -Werror does not make an error of it, for another target may link it."""
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(service CXX)\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(service CXX)\n"
         "find_package(concordat CONFIG REQUIRED COMPONENTS participant client)\n"
         "add_library(service OBJECT main.cpp)\ntarget_compile_options(service PRIVATE -Wall -Werror)\n"
         "target_link_libraries(service PRIVATE concordat::participant)\n", encoding="utf-8")

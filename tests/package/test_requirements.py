@@ -35,7 +35,7 @@ def test_cmake_rejects_a_libpqxx_that_cannot_work(version, message, tmp_path):
     assert f"libpqxx {version} {message}" in told
 
 
-@pytest.mark.parametrize(("compiler", "oldest"), [("GNU", 12), ("Clang", 19)])
+@pytest.mark.parametrize(("compiler", "oldest"), [("GNU", 16), ("Clang", 19)])
 def test_cmake_rejects_an_old_compiler(compiler, oldest, tmp_path):
     for version in (oldest, oldest - 1):
         told = run(
@@ -47,7 +47,7 @@ def test_cmake_rejects_an_old_compiler(compiler, oldest, tmp_path):
             cwd=tmp_path,
             succeeds=version == oldest,
         )
-    assert "needs at least g++ 12 or clang 19" in told
+    assert "needs at least g++ 16 or clang 19" in told
 
 
 @pytest.mark.parametrize("standard", ["c++17", "c++20"])
@@ -71,7 +71,7 @@ def test_the_recipe_leaves_a_project_at_its_language_version(installed, tmp_path
     page = SOURCE / "docs/operating/systems.md"
     (tmp_path / "orders.cpp").write_text(*snippets.of(page))
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(shop CXX)\n" + snippets.of(page, "cmake")[0]
+        "cmake_minimum_required(VERSION 4.4)\nproject(shop CXX)\n" + snippets.of(page, "cmake")[0]
     )
     (tmp_path / "main.cpp").write_text(
         "#include <string>\nstatic_assert(__cplusplus == 201703L);\n"

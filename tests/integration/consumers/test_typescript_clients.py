@@ -28,7 +28,7 @@ def test_an_older_replica_leaves_an_added_topic_alone(shipping):  # noqa: F811
     added = shipping.name
     shipping.admin.create_topics([NewTopic(added, PARTITIONS)])[added].result(PATIENCE)
     shipping.wait(lambda: added in shipping.admin.list_topics(timeout=PATIENCE).topics, "Kafka creates the topic")
-    line = ["new-node", "-e", TWO_REPLICAS, shipping.bootstrap, shipping.name, TOPIC, added]
+    line = ["node", "-e", TWO_REPLICAS, shipping.bootstrap, shipping.name, TOPIC, added]
     folder = Language("typescript").build / "work"
     assert subprocess.check_output(line, cwd=folder, text=True, timeout=PATIENCE) == TOPIC
 

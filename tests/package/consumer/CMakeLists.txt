@@ -1,5 +1,5 @@
 # A service of somebody else: nothing from the source tree, only the installed package.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer CXX)
 
 set(CMAKE_CXX_STANDARD 23)

@@ -1,7 +1,7 @@
 # Three services that use nothing but what docs/sdk describes. campaign_kills.py builds this folder as a project of its own, with
 # sanitizers. As a part of the tree it only gives the linter its compile commands.
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
-    cmake_minimum_required(VERSION 3.25)
+    cmake_minimum_required(VERSION 4.4)
     project(services CXX)
     include(FetchContent)
     FetchContent_Declare(concordat SOURCE_DIR "${CMAKE_CURRENT_SOURCE_DIR}/../../..")
