@@ -7,7 +7,12 @@
 ARG BASE=debian:13-slim
 ARG VERSION=0.10.0
 
+# It installs GCC, CMake and Python, which Debian has only in older versions.
+FROM mambaorg/micromamba:2 AS micromamba
+
 FROM ${BASE} AS build
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+ENV PATH=/root/.cache/concordat/bin:$PATH
 WORKDIR /source
 COPY scripts/setup scripts/setup
 COPY scripts/install scripts/install

@@ -1,11 +1,15 @@
 # The Debian in which scripts/container and editors build and test. The clone is mounted at /concordat.
 ARG BASE=debian:13-slim
 
+# With it the scripts install the compilers and runtimes, into the user's home.
+FROM mambaorg/micromamba:2 AS micromamba
+
 # The packages of scripts/demo.
 FROM ${BASE} AS small
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
 COPY scripts/setup /setup/scripts/
 COPY scripts/install /setup/scripts/install
-# Java's packages fail without the folder of manual pages, which slim images remove.
+# Some packages fail without the folder of manual pages, which slim images remove.
 RUN mkdir -p /usr/share/man/man1 \
     && /setup/scripts/setup --debian demo venv history \
     && apt-get -qq install -y --no-install-recommends socat sudo tini >/dev/null \

@@ -47,13 +47,15 @@ target_compile_options(
         -Wcast-align
         -Wformat=2
         -Wimplicit-fallthrough
-        -Wextra-semi)
+        -Wextra-semi
+        -Wno-cpp) # Debian's Abseil includes <ciso646>, of which libstdc++ warns
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # The first three report impossible paths through inlined library code at -O2 (g++ 12). The last complains
-    # about designated initialisers that leave members to their defaults, which is their purpose.
+    # The first three report impossible paths through inlined library code at -O2, and level 2 of the fourth reports
+    # every list in braces within a conditional expression. The last complains about designated initialisers that leave
+    # members to their defaults, which is their purpose.
     target_compile_options(
         concordat_build_options
-        INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow
+        INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow -Wdangling-pointer=1
                   -Wno-missing-field-initializers)
     if(CONCORDAT_TOGETHER GREATER 1)
         # A class that holds a type of its own source is no danger in a source that is included once.

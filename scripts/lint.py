@@ -102,6 +102,12 @@ def linter() -> str:
 
 
 @functools.cache
+def standard_library() -> str:
+    """Without this option, clang-tidy would read the older one of Debian."""
+    return f"--gcc-install-dir={Path(output_of('g++', '-print-libgcc-file-name').strip()).parent}"
+
+
+@functools.cache
 def digest_of(name: str) -> str:
     file = SOURCE / name
     return digest(file.read_bytes()) if file.is_file() else ""
@@ -142,7 +148,7 @@ def lint_group(files: Sequence[Path], flags: str, options: Sequence[str], looked
         return True
     found = subprocess.run(
         [TIDY, "--quiet", "--warnings-as-errors=*", "--header-filter=.*", f"--line-filter={looked_at}", *options, file, "--",
-         *compiled, "-Wno-pragma-once-outside-header", WITHOUT_FORMAT_CHECKS],
+         *compiled, standard_library(), "-Wno-pragma-once-outside-header", WITHOUT_FORMAT_CHECKS],
         cwd=COMMANDS, check=False, text=True, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     if found.returncode == 0:
         stamp.touch()

@@ -53,6 +53,10 @@ COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "raft.h"
 # Debian's notices refer to the full texts in this folder.
 LICENCE_TEXTS = Path("/usr/share/common-licenses")
 
+# These come with the compiler, which is newer than Debian's.
+GCC_LIBRARIES = ("libstdc++.so.6", "libgcc_s.so.1")
+GCC_NOTICE = Path("/usr/share/doc/libstdc++6/copyright")  # Debian's notice for GCC has the runtime exception
+
 LIBRDKAFKA = "librdkafka.so.1"
 OLDEST_LIBRDKAFKA = "2.6.1"  # earlier versions cannot log in to Kafka 4 with SCRAM
 COMPILED_LIBRDKAFKA = SOURCE / "build/tools/librdkafka"  # see install/librdkafka.sh
@@ -150,6 +154,8 @@ def bill_of_materials(version: str, packages: Iterable[Package]) -> bytes:
         }
         for package in packages
     ]
+    gcc = output_of("g++", "-dumpfullversion").strip()
+    components.append({"type": "library", "name": "gcc", "version": gcc, "purl": f"pkg:generic/gcc@{gcc}"})
     document = {
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
@@ -162,6 +168,7 @@ def bill_of_materials(version: str, packages: Iterable[Package]) -> bytes:
 
 def notices(packages: Iterable[Package]) -> Tree:
     texts = {package.name: package.notice.read_bytes() for package in packages}
+    texts["gcc"] = GCC_NOTICE.read_bytes()
     texts["concordat"] = (SOURCE / "cmake/package/copyright").read_bytes()
     tree = {f"share/notices/{name}.txt": text for name, text in texts.items()}
     tree |= {f"share/notices/common-licenses/{file.name}": file.read_bytes() for file in LICENCE_TEXTS.iterdir()}
@@ -177,12 +184,13 @@ def collect(build: Path, names: Iterable[str] = PROGRAMS) -> tuple[Tree, list[Pa
     later = {name: system / name for name in LOADED_LATER}
     libraries, loader = loaded_by([*programs, *later.values(), librdkafka])
     libraries |= later
+    of_gcc = {f"lib/{name}": stripped(libraries.pop(name)) for name in GCC_LIBRARIES}
     packages = packages_of([*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
     libraries[LIBRDKAFKA] = librdkafka
     packages = [its_package if package.name == its_package.name else package for package in packages]
 
     launcher = stripped(build / "bin/concordat_launcher")
-    tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()}
+    tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()} | of_gcc
     for program in programs:
         tree[f"bin/{program.name}"] = launcher
         tree[f"libexec/{program.name}"] = stripped(program)

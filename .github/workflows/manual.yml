@@ -17,6 +17,7 @@ jobs:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # scripts/setup installs Python and Node.js with it.
       - run: scripts/manual
       - uses: actions/upload-pages-artifact@v3
         with:

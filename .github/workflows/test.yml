@@ -36,7 +36,7 @@ jobs:
         with:
           fetch-depth: 0 # The tests build released versions.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # scripts/setup installs MySQL with it.
+      - uses: mamba-org/setup-micromamba@v2 # scripts/setup installs the compilers and MySQL with it.
       - uses: actions/cache@v4
         with:
           path: ~/.cache

@@ -4,8 +4,8 @@
 # shellcheck shell=bash
 
 export PATH_OF_USER="${PATH_OF_USER:-$PATH}" # toolchains.sh looks there for compilers and runtimes
-export CONCORDAT_TOOLS="${CONCORDAT_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/concordat/bin}"
-export PATH="$CONCORDAT_TOOLS:/usr/sbin:/usr/bin:$PATH"
+export PATH_OF_TOOLS="${PATH_OF_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/concordat/bin}"
+export PATH="$PATH_OF_TOOLS:/usr/sbin:/usr/bin:$PATH"
 
 unset CC CXX CPP AR LD LDSHARED CFLAGS CXXFLAGS CPPFLAGS LDFLAGS GCC_EXEC_PREFIX COMPILER_PATH NINJA_STATUS
 unset CPATH C_INCLUDE_PATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH LD_RUN_PATH

@@ -44,9 +44,10 @@ def run(folder, *command, **variables):
 
 
 def with_usr_local(folder):
-    """Goes before a command, which then sees this folder as /usr/local."""
+    """Goes before a command, which then sees this folder's headers and libraries in /usr/local. The compiler may live there."""
     needs.namespaces()
-    return "unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /usr/local && exec "$@"', folder
+    script = 'mount --bind "$0/include" /usr/local/include && mount --bind "$0/lib" /usr/local/lib && exec "$@"'
+    return "unshare", "--map-root-user", "--mount", "sh", "-c", script, folder
 
 
 def compile_commands(clone, preset):

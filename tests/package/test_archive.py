@@ -77,12 +77,16 @@ def test_the_login_at_mysql_finds_its_plugin(root):
 def test_each_library_has_its_notice_and_its_version(root):
     share = root.folder / HOME / "share"
     components = json.loads((share / "libraries.cdx.json").read_bytes())["components"]
-    names = {component["name"] for component in components}
+    versions = {component["name"]: component["version"] for component in components}
+    assert versions.pop("gcc") == subprocess.check_output(["g++", "-dumpfullversion"], text=True).strip()
+    assert b"GCC RUNTIME LIBRARY EXCEPTION" in (share / "notices/gcc.txt").read_bytes()
+    names = set(versions)
     listed = subprocess.check_output(["dpkg-query", "--listfiles", *names], text=True)
     files = {file.name for file in (root.folder / HOME / "lib").rglob("*.so*")}
-    assert "libc.so.6" in files and files <= {Path(line).name for line in listed.splitlines()}
+    assert "libc.so.6" in files
+    assert files - {Path(line).name for line in listed.splitlines()} == {"libstdc++.so.6", "libgcc_s.so.1"}
     assert {"nlohmann-json3-dev", "libraft-dev"} <= names
-    for name, version in ((component["name"], component["version"]) for component in components):
+    for name, version in versions.items():
         assert version == subprocess.check_output(["dpkg-query", "-Wf${Version}", name], text=True)
         assert b"copyright" in (share / f"notices/{name}.txt").read_bytes().lower()
     assert b"GNU LESSER GENERAL PUBLIC LICENSE" in (share / "notices/common-licenses/LGPL-2.1").read_bytes()

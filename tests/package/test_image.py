@@ -92,7 +92,9 @@ def test_each_library_has_a_package_record_and_a_notice(request, name):
     records = {path.name: path.read_text(encoding="utf-8") for path in (folder / "var/lib/dpkg/status.d").iterdir()}
     listed = subprocess.check_output(["dpkg-query", "--listfiles", *records], text=True)
     libraries = {path.name for path in folder.rglob("*.so*")}
-    assert "libssl.so.3" in libraries and libraries <= {Path(line).name for line in listed.splitlines()}
+    assert "libssl.so.3" in libraries
+    assert libraries - {Path(line).name for line in listed.splitlines()} == {"libstdc++.so.6", "libgcc_s.so.1"}
+    assert "pkg:generic/gcc@" in (folder / "opt/concordat/share/libraries.cdx.json").read_text(encoding="utf-8")
     assert "ca-certificates" in records
     for package, record in records.items():
         assert record.startswith(f"Package: {package}\n") and "\nVersion: " in record

@@ -285,6 +285,9 @@ def test_debian_package_depends_on_the_libraries_that_its_programs_load(package_
     for program in (tmp_path / "usr/bin").iterdir():
         libraries = re.findall(r"NEEDED +(\S+)", run("objdump", "--private-headers", program, cwd=tmp_path))
         assert "libc.so.6" in libraries
+        own = re.search(r"libstdc\+\+\.so\.6 => (\S+)", run("ldd", program, cwd=tmp_path))[1]
+        assert Path(own).resolve() == tmp_path / "usr/lib" / package / "libstdc++.so.6"
+        libraries.remove("libstdc++.so.6")
         found = run("dpkg", "--search", *(f"*/{library}" for library in libraries), cwd=tmp_path)
         for library in libraries:
             owners = re.findall(rf"^([a-z0-9.+-]+)(?::\w+)?: .*/{re.escape(library)}$", found, re.MULTILINE)

@@ -7,8 +7,8 @@
 
 #if __cplusplus <= 202002L
 #    error "Concordat needs -std=c++23. For an older project, see docs/operating/systems.md."
-#elif !defined(__cpp_lib_expected) || !defined(__cpp_lib_move_only_function)
-#    error "Concordat needs g++ 12 or clang 19, or a newer version, with libstdc++ 12 or newer."
+#elif !defined(_GLIBCXX_RELEASE) || _GLIBCXX_RELEASE < 16
+#    error "Concordat needs g++ 16, or clang 19 or newer with its libstdc++ (--gcc-install-dir)."
 #endif
 
 #include <expected>

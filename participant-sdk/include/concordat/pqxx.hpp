@@ -4,7 +4,11 @@
 
 #include <concordat/cxx23.hpp>
 
+// libpqxx 6 includes <ciso646>, of which libstdc++ warns. That would stop a build with -Werror.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wcpp"
 #include <pqxx/pqxx>
+#pragma GCC diagnostic pop
 
 namespace concordat {
 

@@ -14,16 +14,6 @@ struct DatabaseError {
 template <typename Value = void>
 using OrError = std::expected<Value, DatabaseError>;
 
-// std::expected::transform, which g++ 12 lacks.
-template <typename Value, typename Function>
-[[nodiscard]] auto transform(OrError<Value> result, Function function)
-    -> OrError<decltype(function(*result))> {
-    if (!result) {
-        return std::unexpected(result.error());
-    }
-    return function(*result);
-}
-
 template <typename Value>
 [[nodiscard]] OrError<> without_value(const OrError<Value>& result) {
     return result ? OrError<>() : std::unexpected(result.error());

@@ -205,7 +205,7 @@ OrError<AdminAnswer> Monitor::carry_out(const AdminRequest& request) {
     if (is_change(request.kind)) {
         return change(request);
     }
-    return transform(tables_->show(request), [](const std::optional<std::string>& document) {
+    return tables_->show(request).transform([](const std::optional<std::string>& document) {
         return AdminAnswer{.kind =
                                document ? AdminAnswer::Kind::done : AdminAnswer::Kind::not_found,
                            .text = document.value_or("there is no such row")};

@@ -122,7 +122,7 @@ public:
             {mysql::fails_if_read_only,
              fmt::format("SELECT topic, event_key, row_id FROM concordat_outbox_parked LIMIT {}",
                          Holds::parked_key_limit)});
-        return transform(std::move(listed), [](const Results& results) {
+        return std::move(listed).transform([](const Results& results) {
             std::vector<ParkedKey> keys;
             for (const Cells& row : results.back().rows) {
                 keys.push_back({row[0].value_or(""), row[1].value_or(""), integer(row[2])});
@@ -132,16 +132,16 @@ public:
     }
 
     OrError<Backlog> measure() override {
-        return transform(connection_.select(fmt::format(sql_backlog, sql::bucket)),
-                         [](const auto& rows) {
-                             const Cells& row = rows.at(0);
-                             return Backlog{integer(row[0]), integer(row[1]), integer(row[2]),
-                                            integer(row[3]), row[4].value_or("")};
-                         });
+        return connection_.select(fmt::format(sql_backlog, sql::bucket))
+            .transform([](const auto& rows) {
+                const Cells& row = rows.at(0);
+                return Backlog{integer(row[0]), integer(row[1]), integer(row[2]), integer(row[3]),
+                               row[4].value_or("")};
+            });
     }
 
     OrError<std::optional<std::string>> show(const AdminRequest& request) override {
-        return transform(document_of(request), [](const Json& found) -> std::optional<std::string> {
+        return document_of(request).transform([](const Json& found) -> std::optional<std::string> {
             if (found.is_null()) {
                 return std::nullopt;
             }
@@ -178,7 +178,7 @@ public:
         statements.push_back(fmt::format("DELETE FROM {} AND FIND_IN_SET(id, @found)", rows));
         statements.emplace_back("COMMIT");
         statements.emplace_back(MysqlConnection::allow_idle_time);
-        return transform(connection_.run(std::move(statements)), [&](const Results& results) {
+        return connection_.run(std::move(statements)).transform([&](const Results& results) {
             return static_cast<std::int64_t>(results[deletion].affected_rows);
         });
     }
@@ -220,7 +220,7 @@ private:
             {"buckets", Form::json, "COUNT(e.bucket)"},
             {"expires_in_ms", Form::json,
              "MIN(TIMESTAMPDIFF(MICROSECOND, UTC_TIMESTAMP(6), e.ends_at)) DIV 1000"}};
-        return transform(objects(members, instances_with_leases()), [](const Json& instances) {
+        return objects(members, instances_with_leases()).transform([](const Json& instances) {
             std::int64_t free = bucket_count;
             for (const Json& instance : instances) {
                 free -= instance["buckets"].get<std::int64_t>();
@@ -241,23 +241,25 @@ private:
             {"rows_waiting", Form::json, "LEAST(COALESCE(waiting, 0), 1000)"}};
         const std::string from = fmt::format("{} WHERE row_id > {} ORDER BY row_id LIMIT {}",
                                              parked_with_counts, page.id, page.limit);
-        return transform(objects(members, from),
-                         [](const Json& list) { return Json{{"parked", list}}; });
+        return objects(members, from).transform([](const Json& list) {
+            return Json{{"parked", list}};
+        });
     }
 
     OrError<Json> dead_rows(const AdminRequest& page) {
         const std::string from = fmt::format(
             "concordat_outbox_dead WHERE id > {} ORDER BY id LIMIT {}", page.id, page.limit);
-        return transform(objects(members_of_dead_rows(), from),
-                         [](const Json& list) { return Json{{"dead", list}}; });
+        return objects(members_of_dead_rows(), from).transform([](const Json& list) {
+            return Json{{"dead", list}};
+        });
     }
 
     OrError<Json> dead_row(std::int64_t id) {
         std::vector<Member> members = members_of_dead_rows();
         members.push_back({"headers", Form::json});
         members.push_back({"payload_hex", Form::hex, "LEFT(payload, 1048576)"});
-        return transform(objects(members, fmt::format("concordat_outbox_dead WHERE id = {}", id)),
-                         [](const Json& list) { return list.empty() ? Json() : list.front(); });
+        return objects(members, fmt::format("concordat_outbox_dead WHERE id = {}", id))
+            .transform([](const Json& list) { return list.empty() ? Json() : list.front(); });
     }
 
     MysqlConnection connection_;

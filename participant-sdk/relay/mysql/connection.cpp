@@ -143,8 +143,9 @@ OrError<Results> MysqlConnection::run(std::vector<std::string> statements) {
 }
 
 OrError<std::vector<Cells>> MysqlConnection::select(std::string statement) {
-    return transform(run({std::move(statement)}),
-                     [](Results& results) { return std::move(results.front().rows); });
+    return run({std::move(statement)}).transform([](Results& results) {
+        return std::move(results.front().rows);
+    });
 }
 
 OrError<unsigned> MysqlConnection::error_of(std::string statement) {
@@ -153,7 +154,7 @@ OrError<unsigned> MysqlConnection::error_of(std::string statement) {
         return 0;
     }
     // The error has reset the session.
-    return transform(run({settings_}), [&](const Results&) { return answers.error().code; });
+    return run({settings_}).transform([&](const Results&) { return answers.error().code; });
 }
 
 } // namespace concordat::relay

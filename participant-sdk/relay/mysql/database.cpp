@@ -37,9 +37,10 @@ public:
     }
 
     OrError<std::unique_ptr<AdminTables>> open_admin() const override {
-        return transform(
-            MysqlConnection::open(options_.database, &lease_server_),
-            [](MysqlConnection& connection) { return make_mysql_admin(std::move(connection)); });
+        return MysqlConnection::open(options_.database, &lease_server_)
+            .transform([](MysqlConnection& connection) {
+                return make_mysql_admin(std::move(connection));
+            });
     }
 
 private:

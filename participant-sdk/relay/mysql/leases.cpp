@@ -38,8 +38,8 @@ public:
     OrError<std::string> obstacle() override { return unsafe_setup(connection_); }
 
     OrError<std::int64_t> count_leases() override {
-        return transform(connection_.select("SELECT COUNT(*) FROM concordat_outbox_lease"),
-                         [](const auto& rows) { return integer(rows.at(0)[0]); });
+        return connection_.select("SELECT COUNT(*) FROM concordat_outbox_lease")
+            .transform([](const auto& rows) { return integer(rows.at(0)[0]); });
     }
 
     OrError<std::int64_t> make_leases() override {
@@ -47,15 +47,16 @@ public:
             "INSERT IGNORE INTO concordat_outbox_lease (bucket, epoch) WITH RECURSIVE b (n) AS "
             "(SELECT 0 UNION ALL SELECT n + 1 FROM b WHERE n < 63) SELECT n, {} FROM b",
             sql::microseconds("UTC_TIMESTAMP(6)"));
-        return transform(connection_.run({insert}), [](const Results& results) {
+        return connection_.run({insert}).transform([](const Results& results) {
             return static_cast<std::int64_t>(results[0].affected_rows);
         });
     }
 
     // renew() writes it. A user with an administrator's rights could write in spite of read_only.
     OrError<Heartbeat> heartbeat(std::chrono::milliseconds /*duration*/) override {
-        return transform(connection_.run({mysql::fails_if_read_only}),
-                         [this](const Results&) { return heartbeat_; });
+        return connection_.run({mysql::fails_if_read_only}).transform([this](const Results&) {
+            return heartbeat_;
+        });
     }
 
     std::chrono::milliseconds renewal_interval(const Options::Lease& lease) const override {
@@ -68,7 +69,7 @@ public:
             "SELECT (SELECT COUNT(*) FROM concordat_outbox_relay WHERE expires_at > "
             "UTC_TIMESTAMP(6)), (SELECT COUNT(*) FROM concordat_outbox_lease l WHERE {})",
             is_free());
-        return transform(connection_.select(count), [](const auto& rows) {
+        return connection_.select(count).transform([](const auto& rows) {
             return Census{integer(rows.at(0)[0]), integer(rows.at(0)[1])};
         });
     }
@@ -97,7 +98,7 @@ public:
              fmt::format("SELECT BIT_OR(1 << bucket), {}, {} FROM concordat_outbox_lease WHERE {} "
                          "FOR UPDATE",
                          sql::microseconds("@was"), sql::microseconds("@until"), own)});
-        return transform(std::move(renewed), [this](const Results& results) {
+        return std::move(renewed).transform([this](const Results& results) {
             const Cells& row = results.back().rows.at(0);
             heartbeat_ = {integer(row[1]), integer(row[2])};
             return Buckets(mysql::number_in(row[0]));
@@ -117,7 +118,7 @@ public:
              "expires_at = @until AND owner = " +
                  owner,
              "COMMIT"});
-        return transform(std::move(updated), [](const Results& results) {
+        return std::move(updated).transform([](const Results& results) {
             Leases taken;
             for (const Cells& row : results[results.size() - 2].rows) {
                 taken.buckets.push_back(static_cast<std::int16_t>(integer(row[0])));

@@ -92,9 +92,8 @@ OrError<std::int64_t> highest_drawn_id(MysqlConnection& connection) {
     auto counter = connection.select(
         "SELECT MAX(auto_increment), @@auto_increment_increment FROM information_schema.tables "
         "WHERE table_schema = DATABASE() AND table_name = 'concordat_outbox'");
-    return transform(std::move(counter), [](const auto& rows) {
-        return integer(rows.at(0)[0]) - integer(rows.at(0)[1]);
-    });
+    return std::move(counter).transform(
+        [](const auto& rows) { return integer(rows.at(0)[0]) - integer(rows.at(0)[1]); });
 }
 
 // READ UNCOMMITTED sees the rows of open and of prepared transactions.
@@ -130,7 +129,7 @@ OrError<std::vector<std::int64_t>> written_ids(MysqlConnection& connection, cons
     if (!ids) {
         return ids;
     }
-    return transform(connection.run({"COMMIT"}), [&](const Results&) { return std::move(*ids); });
+    return connection.run({"COMMIT"}).transform([&](const Results&) { return std::move(*ids); });
 }
 
 std::string select_rows(std::span<const std::int64_t> ids, std::span<const std::int64_t> large,
@@ -189,8 +188,8 @@ OrError<> fetch_rows(MysqlConnection& connection, const Options::Pipeline& limit
 OrError<std::vector<std::int64_t>> ids_to_read(MysqlConnection& connection, Poll& poll,
                                                std::int64_t floor) {
     if (!poll.listed.empty()) {
-        return transform(connection.run(begin_reading(connection, "REPEATABLE READ")),
-                         [&](const Results&) { return std::move(poll.listed); });
+        return connection.run(begin_reading(connection, "REPEATABLE READ"))
+            .transform([&](const Results&) { return std::move(poll.listed); });
     }
     const auto ids = scan_ids(connection, {.isolation = "REPEATABLE READ",
                                            .condition = poll.condition,
@@ -244,7 +243,7 @@ OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& l
     polled.has_more = polled.has_more || continues; // only a new list shows the end
     std::vector<std::string> last{"SELECT " + sql::microseconds("UTC_TIMESTAMP(6)"), "COMMIT",
                                   MysqlConnection::allow_idle_time};
-    return transform(connection.run(std::move(last)), [&](const Results& results) {
+    return connection.run(std::move(last)).transform([&](const Results& results) {
         polled.database_us = integer(results.front().rows.at(0)[0]);
         return std::move(polled);
     });

@@ -105,16 +105,16 @@ OrError<std::string> missing_for(MysqlConnection& connection, Duty duty) {
 }
 
 OrError<std::string> unsafe_setup(MysqlConnection& connection) {
-    return transform(connection.run({sql_unsafe_settings, sql_other_engines}), [](const Results&
-                                                                                      results) {
-        if (results[1].rows.empty()) {
-            return results[0].rows.at(0)[0].value_or("");
-        }
-        const Cells& table = results[1].rows[0];
-        return fmt::format(
-            "the table {0} uses {1}, which has no transactions: ALTER TABLE {0} ENGINE = InnoDB",
-            table[0].value_or(""), table[1].value_or(""));
-    });
+    return connection.run({sql_unsafe_settings, sql_other_engines})
+        .transform([](const Results& results) {
+            if (results[1].rows.empty()) {
+                return results[0].rows.at(0)[0].value_or("");
+            }
+            const Cells& table = results[1].rows[0];
+            return fmt::format("the table {0} uses {1}, which has no transactions: ALTER TABLE {0} "
+                               "ENGINE = InnoDB",
+                               table[0].value_or(""), table[1].value_or(""));
+        });
 }
 
 } // namespace concordat::relay

@@ -42,7 +42,7 @@ OrError<std::uint64_t> delete_published(MysqlConnection& connection, std::string
         statements.push_back(delete_statement(rows.first(count)));
         rows = rows.subspan(count);
     }
-    return transform(connection.run(std::move(statements)), [&](const Results& results) {
+    return connection.run(std::move(statements)).transform([&](const Results& results) {
         std::uint64_t deleted = 0;
         for (const MysqlResult& result : std::span(results).subspan(first_delete)) {
             deleted += result.affected_rows;
@@ -180,9 +180,9 @@ public:
                         "= o.event_id, reason = {}, detail = {}, parked_at = UTC_TIMESTAMP(6)",
                         reason_and_detail(refusal), refused_row(refusal),
                         sql::bytes(refusal.reason), sql::bytes(refusal.detail));
-        return transform(
-            deleter().run({mysql::fails_if_read_only, fence_of(refusal, epoch), insert}),
-            [](const Results& results) { return results.back().affected_rows > 0; });
+        return deleter()
+            .run({mysql::fails_if_read_only, fence_of(refusal, epoch), insert})
+            .transform([](const Results& results) { return results.back().affected_rows > 0; });
     }
 
     OrError<bool> bury(const Refusal& refusal, std::int64_t epoch) override {
@@ -191,9 +191,8 @@ public:
             deleter().run({mysql::fails_if_read_only, fence_of(refusal, epoch), "START TRANSACTION",
                            sql::copy_to_dead(reason_and_detail(refusal), row + " FOR UPDATE"),
                            "DELETE o FROM " + row, "COMMIT"});
-        return transform(std::move(moved), [](const Results& results) {
-            return results[results.size() - 2].affected_rows > 0;
-        });
+        return std::move(moved).transform(
+            [](const Results& results) { return results[results.size() - 2].affected_rows > 0; });
     }
 
 private:

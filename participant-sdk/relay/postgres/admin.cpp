@@ -93,14 +93,14 @@ public:
     }
 
     OrError<Backlog> measure() override {
-        return transform(connection_.execute(sql_measure, Parameters()), [](const Result& row) {
+        return connection_.execute(sql_measure, Parameters()).transform([](const Result& row) {
             return Backlog{row.int64(0, 0), row.int64(0, 1), row.int64(0, 2), row.int64(0, 3),
                            row.text(0, 4)};
         });
     }
 
     OrError<std::optional<std::string>> show(const AdminRequest& request) override {
-        return transform(run(request), [&](const Result& result) -> std::optional<std::string> {
+        return run(request).transform([&](const Result& result) -> std::optional<std::string> {
             if (result.rows() == 0) {
                 return std::nullopt;
             }
@@ -115,7 +115,7 @@ public:
     }
 
     OrError<std::optional<ChangedRow>> change(const AdminRequest& request) override {
-        return transform(run(request), [](const Result& result) -> std::optional<ChangedRow> {
+        return run(request).transform([](const Result& result) -> std::optional<ChangedRow> {
             if (result.rows() == 0 || !result.boolean(0, 0)) {
                 return std::nullopt;
             }
@@ -127,8 +127,8 @@ public:
 
     OrError<std::int64_t> replay_dead_rows(const std::vector<std::int64_t>& ids) override {
         const std::string array = fmt::format("{{{}}}", fmt::join(ids, ","));
-        return transform(connection_.execute(sql_replay_dead_rows, Parameters().text(array)),
-                         [](const Result& row) { return row.int64(0, 0); });
+        return connection_.execute(sql_replay_dead_rows, Parameters().text(array))
+            .transform([](const Result& row) { return row.int64(0, 0); });
     }
 
 private:

@@ -62,9 +62,8 @@ public:
     }
 
     OrError<std::unique_ptr<AdminTables>> open_admin() const override {
-        return transform(connect(), [](Connection& connection) {
-            return make_postgres_admin(std::move(connection));
-        });
+        return connect().transform(
+            [](Connection& connection) { return make_postgres_admin(std::move(connection)); });
     }
 
 private:

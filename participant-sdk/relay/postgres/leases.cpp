@@ -63,24 +63,24 @@ public:
     OrError<std::string> obstacle() override { return hidden_rows(connection_); }
 
     OrError<std::int64_t> count_leases() override {
-        return transform(connection_.execute(sql_count_leases, Parameters()),
-                         [](const Result& result) { return result.int64(0, 0); });
+        return connection_.execute(sql_count_leases, Parameters())
+            .transform([](const Result& result) { return result.int64(0, 0); });
     }
 
     OrError<std::int64_t> make_leases() override {
-        return transform(connection_.execute(sql_make_leases, Parameters()),
-                         [](const Result& result) { return result.affected_rows(); });
+        return connection_.execute(sql_make_leases, Parameters())
+            .transform([](const Result& result) { return result.affected_rows(); });
     }
 
     OrError<Heartbeat> heartbeat(std::chrono::milliseconds duration) override {
         const Parameters parameters = own().int64(duration.count());
-        return transform(connection_.execute(sql_heartbeat, parameters), [](const Result& result) {
+        return connection_.execute(sql_heartbeat, parameters).transform([](const Result& result) {
             return Heartbeat{result.is_null(0, 0) ? 0 : result.int64(0, 0), result.int64(0, 1)};
         });
     }
 
     OrError<Census> census() override {
-        return transform(connection_.execute(sql_census, Parameters()), [](const Result& result) {
+        return connection_.execute(sql_census, Parameters()).transform([](const Result& result) {
             return Census{result.int64(0, 0), result.int64(0, 1)};
         });
     }
@@ -88,7 +88,7 @@ public:
     OrError<Buckets> renew(const Leases& held, std::chrono::milliseconds duration) override {
         const Parameters parameters =
             own().int64(duration.count()).int16_array(held.buckets).int64_array(held.epochs);
-        return transform(connection_.execute(sql_renew, parameters), [](const Result& result) {
+        return connection_.execute(sql_renew, parameters).transform([](const Result& result) {
             Buckets kept;
             for (int row = 0; row < result.rows(); ++row) {
                 kept.set(static_cast<std::size_t>(result.int16(row, 0)));
@@ -100,7 +100,7 @@ public:
     OrError<Leases> take(std::size_t count, std::chrono::milliseconds duration) override {
         const Parameters parameters =
             own().int64(duration.count()).int64(static_cast<std::int64_t>(count));
-        return transform(connection_.execute(sql_take, parameters), [](const Result& result) {
+        return connection_.execute(sql_take, parameters).transform([](const Result& result) {
             Leases taken;
             for (int row = 0; row < result.rows(); ++row) {
                 taken.buckets.push_back(result.int16(row, 0));

@@ -176,8 +176,9 @@ private:
     }
 
     OrError<bool> changes_row(const char* sql, const Parameters& parameters) {
-        return transform(at(Lane::deleting)->execute(sql, parameters),
-                         [](const Result& result) { return result.affected_rows() > 0; });
+        return at(Lane::deleting)->execute(sql, parameters).transform([](const Result& result) {
+            return result.affected_rows() > 0;
+        });
     }
 
     const std::string instance_;

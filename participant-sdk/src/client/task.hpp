@@ -4,8 +4,7 @@
 // callers that do not: see waiter.hpp.
 //
 // The coroutine starts at once and runs until its first wait. Await a task in the expression that
-// creates it, so that arguments passed by reference are still alive. Give such arguments a name:
-// g++ 12 destroys a temporary aggregate twice if its expression contains co_await.
+// creates it, so that arguments passed by reference are still alive.
 //
 // Threading: one thread runs a task and everything that it awaits. Ownership: owns the coroutine.
 
