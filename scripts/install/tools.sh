@@ -40,9 +40,9 @@ install_reference_tools() {
 
 # For scripts/manual. The site bundles Mermaid's small build. The full package brings the licences of the libraries in it.
 install_site_tools() {
-    install_once sphinx-9.0.4 from_pypi 'sphinx==9.0.4 myst-parser==5.2.1 furo==2025.12.19'
+    install_once sphinx-9.2.0 from_pypi 'sphinx==9.2.0 myst-parser==5.2.1 furo==2025.12.19'
     install_once mermaid-12.4.0 from_npm '@mermaid-js/tiny@12.4.0 mermaid@12.4.0'
-    ln -sfn "$cache/sphinx-9.0.4" "$root/build/tools/sphinx"
+    ln -sfn "$cache/sphinx-9.2.0" "$root/build/tools/sphinx"
     ln -sfn "$cache/mermaid-12.4.0/node_modules" "$root/build/tools/mermaid"
 }
 

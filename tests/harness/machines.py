@@ -15,7 +15,6 @@ rights but those of a user who may make namespaces. Threads: none; the test's pr
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import functools
 import json
 import multiprocessing
@@ -32,15 +31,8 @@ import needs
 import pytest
 from stack import Cluster, Node, die_with_parent
 
-_NEW_MOUNTS, _NEW_USER, _NEW_NETWORK = 0x00020000, 0x10000000, 0x40000000
-_LIBC = ctypes.CDLL(None, use_errno=True)
 _SWITCH = "switch"
 _API_PORT, _PEER_PORT = 8700, 8701
-
-
-def _succeeds(result: int) -> None:
-    if result != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 def _run(*command: object) -> str:
@@ -72,7 +64,7 @@ def in_own_network(test: Callable[..., None]) -> Callable[..., None]:
 def _run_inside(parent: int, reports: Any, test: Callable[..., None], arguments: tuple, fixtures: dict) -> None:
     try:
         user, group = os.getuid(), os.getgid()
-        _succeeds(_LIBC.unshare(_NEW_USER | _NEW_MOUNTS | _NEW_NETWORK))
+        os.unshare(os.CLONE_NEWUSER | os.CLONE_NEWNS | os.CLONE_NEWNET)
         Path("/proc/self/setgroups").write_text("deny", encoding="ascii")
         Path("/proc/self/uid_map").write_text(f"0 {user} 1", encoding="ascii")
         Path("/proc/self/gid_map").write_text(f"0 {group} 1", encoding="ascii")
@@ -96,9 +88,9 @@ class Machine:
     def move(self, address: str) -> None:
         """A new machine takes the place of this one, at another address."""
         here = os.open("/proc/self/ns/net", os.O_RDONLY)
-        _succeeds(_LIBC.unshare(_NEW_NETWORK))
+        os.unshare(os.CLONE_NEWNET)
         self._namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
-        _succeeds(_LIBC.setns(here, _NEW_NETWORK))
+        os.setns(here, os.CLONE_NEWNET)
         self.address = address
         self.port = f"port{address.rpartition('.')[2]}"
         _run("ip", "link", "add", self.port, "type", "veth", "peer", "name", "eth0",
@@ -108,7 +100,7 @@ class Machine:
         _run("ip", "link", "set", "lo", "up")
         _run("ip", "address", "add", f"{address}/24", "dev", "eth0")
         _run("ip", "link", "set", "eth0", "up")
-        _succeeds(_LIBC.setns(here, _NEW_NETWORK))
+        os.setns(here, os.CLONE_NEWNET)
         os.close(here)
         others = [line for line in self._hosts.read_text(encoding="ascii").splitlines()
                   if not line.endswith(f" {self.name}")]
@@ -116,7 +108,7 @@ class Machine:
 
     def enter(self) -> None:
         """The calling process goes on there."""
-        _succeeds(_LIBC.setns(self._namespace, _NEW_NETWORK))
+        os.setns(self._namespace, os.CLONE_NEWNET)
 
     @contextlib.contextmanager
     def inside(self) -> Iterator[None]:
@@ -126,7 +118,7 @@ class Machine:
         try:
             yield
         finally:
-            _succeeds(_LIBC.setns(here, _NEW_NETWORK))
+            os.setns(here, os.CLONE_NEWNET)
             os.close(here)
 
     def listen(self, port: int = 0) -> socket.socket:

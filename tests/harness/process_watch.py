@@ -48,7 +48,7 @@ def _state_of(task: Path) -> str:
     """The kernel's letter for the state of a process or thread, given its folder in /proc."""
     try:
         return (task / "stat").read_text().rsplit(")", 1)[1].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return "X"
 
 

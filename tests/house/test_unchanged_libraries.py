@@ -35,7 +35,7 @@ def run(tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.parametrize(("file", "changed"), zip(FILES, (["go"], ["java"], ALL, []), strict=True))
+@pytest.mark.parametrize(("file", "changed"), list(zip(FILES, (["go"], ["java"], ALL, []), strict=True)))
 def test_a_file_changes_the_libraries_that_depend_on_it(run, tmp_path, file, changed):
     assert run(Result(passed=1)) == []
     (tmp_path / file).write_text("new")

@@ -9,7 +9,7 @@ point too, so it has a saved state.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 RULES = frozenset(
     {
@@ -31,7 +31,6 @@ RULES = frozenset(
     }
 )
 LEADERS = 3
-T = TypeVar("T")
 Rules = frozenset[str]
 
 
@@ -77,7 +76,7 @@ class State(NamedTuple):
         return self.snapshots.count("committed") == 1
 
 
-def put(values: tuple[T, ...], index: int, value: T) -> tuple[T, ...]:
+def put[T](values: tuple[T, ...], index: int, value: T) -> tuple[T, ...]:
     return (*values[:index], value, *values[index + 1 :])
 
 

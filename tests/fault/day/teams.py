@@ -22,7 +22,7 @@ class Stream:
     team: str
     name: str
     services: tuple[str, ...]
-    send: Callable[["Teams", "Request"], str | None] | None = None  # returns the outcome, if it is known
+    send: Callable[[Teams, Request], str | None] | None = None  # returns the outcome, if it is known
     rate: float = 0  # requests a second
     rows: int = ROWS
 

@@ -13,7 +13,7 @@ for line in sys.stdin:
         outcome = "committed"
     except Aborted:
         outcome = "aborted"
-    except (NotBegun, OutcomeUnknown):
+    except NotBegun, OutcomeUnknown:
         outcome = ""
     sys.stdout.write(outcome + "\n")
     sys.stdout.flush()
