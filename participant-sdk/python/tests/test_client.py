@@ -226,7 +226,7 @@ def test_plain_http_loads_no_certificates(node: Node, monkeypatch: pytest.Monkey
     node.answers = [DONE]
     for name in ("create_default_context", "_create_default_https_context"):
         monkeypatch.delattr(ssl, name)
-    monkeypatch.delattr("urllib.request.HTTPSHandler")  # from Python 3.12 it loads them when it is made
+    monkeypatch.delattr("urllib.request.HTTPSHandler")  # it loads them when it is made
     assert submit(node.url, branches=BRANCHES).completed
 
 

@@ -105,7 +105,7 @@ class Line:
 class Basket:
     id: uuid.UUID
     at: datetime.datetime
-    lines: "list[Line]"
+    lines: list[Line]
     customer: Customer
     sizes: dict[int, tuple[float, bool]] = field(default_factory=dict)
 
@@ -123,17 +123,38 @@ def test_payloads_and_results_keep_their_types(url):
     service, seen = Participants(PsycopgStore(lambda: psycopg.connect(url))), []
 
     @service.on("baskets")
-    def keep(_connection: "OnlyForTypeCheckers", basket: "Basket") -> Customer:  # noqa: F821
+    def keep(_connection: OnlyForTypeCheckers, basket: Basket) -> Customer:  # noqa: F821
         return basket.customer
 
     @service.undo("baskets")
-    def drop(_connection, basket: Basket, customer: Customer) -> None:
+    def drop(_connection: "OnlyForTypeCheckers", basket: "Basket", customer: Customer) -> None:  # noqa: F821, UP037
         seen.extend([basket, customer])
 
     Rehearsal(service).step("baskets", BASKET).undo()
     assert seen == [BASKET, BASKET.customer]
     with pytest.raises(Refused, match=r"^invalid payload.id: is missing$"):
         Rehearsal(service).step("baskets", {})
+
+
+type Tree[Leaf] = list[Tree[Leaf]] | Leaf
+type Lines = Tree[Line]
+type Json = dict[str, Json] | list[Json] | str
+type Unknown = OnlyForTypeCheckers  # noqa: F821
+
+
+@pytest.mark.parametrize(
+    ("kind", "expected"),
+    [(Lines, [[Line(Decimal(1))]]), (Json, [[{"price": 1}]]), (Unknown, [[{"price": 1}]])],
+)
+def test_a_type_statement_names_the_payload(url, kind, expected):
+    service, seen = Participants(PsycopgStore(lambda: psycopg.connect(url))), []
+
+    @service.on("lines")
+    def keep(_connection, lines: kind) -> None:
+        seen.append(lines)
+
+    Rehearsal(service).step("lines", [[{"price": 1}]])
+    assert seen == [expected]
 
 
 @pytest.mark.parametrize(

@@ -109,7 +109,7 @@ def read_call(method: str, path: str, headers: Mapping[str, str], body: bytes) -
         if operation in ORDERS and (members["operation"] != operation or type(members["epoch"]) is not int):
             raise ValueError("operation or epoch")
         capability = members.get("capability") or headers.get("concordat-capability")
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return rejection(
             400, "the body is no JSON object, lacks operation or epoch, or names another operation than the path"
         )

@@ -30,7 +30,7 @@ def read_batch(body: bytes) -> list[Call | Reply] | Reply:
         texts = [text for one in listed for text in (one["path"], one["body"], *one["headers"].values())]
         if 0 < len(listed) <= MAX_CALLS and all(isinstance(text, str) for text in texts):
             return [read_call("POST", one["path"], one["headers"], one["body"].encode()) for one in listed]
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         pass
     return rejection(400, "the body needs 1 to 256 requests, each with path, headers and body")
 

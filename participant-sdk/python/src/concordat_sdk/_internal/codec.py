@@ -50,9 +50,14 @@ def _plain(value: Any) -> Any:
     raise TypeError(f"a value of type {type(value).__name__} cannot be sent as JSON")
 
 
-def has_model(kind: Any) -> bool:
+def has_model(kind: Any, outer: tuple[Any, ...] = ()) -> bool:
     """Tells whether the annotation is or contains a dataclass or a Pydantic model."""
-    return _is_pydantic(kind) or dataclasses.is_dataclass(kind) or any(map(has_model, typing.get_args(kind)))
+    if _is_pydantic(kind) or dataclasses.is_dataclass(kind):
+        return True
+    origin, inner = typing.get_origin(kind) or kind, typing.get_args(kind)
+    if isinstance(origin, typing.TypeAliasType) and origin not in outer:  # an alias may contain itself
+        inner, outer = (*inner, origin.__value__), (*outer, origin)
+    return any(has_model(one, outer) for one in inner)
 
 
 def decode(value: Any, kind: Any, path: str) -> Any:
@@ -64,7 +69,9 @@ def decode(value: Any, kind: Any, path: str) -> Any:
         return _decode_dataclass(_expect(value, dict, path), origin, path)
     if isinstance(kind, typing.NewType):
         return decode(value, kind.__supertype__, path)
-    if origin in (typing.Union, types.UnionType):
+    if isinstance(origin, typing.TypeAliasType):
+        return decode(value, _aliased(origin, arguments), path)
+    if origin is typing.Union:
         return _decode_union(value, arguments, path)
     if origin is typing.Literal and value not in arguments:
         raise DecodeError(f"{path}: must be one of {', '.join(map(repr, arguments))}")
@@ -77,6 +84,14 @@ def decode(value: Any, kind: Any, path: str) -> Any:
             for key, one in _expect(value, dict, path).items()
         }
     return _decode_scalar(value, kind, path)
+
+
+def _aliased(alias: typing.TypeAliasType, arguments: tuple[Any, ...]) -> Any:
+    """Returns the type that a `type` statement names, with the arguments in place of its parameters."""
+    given, kind = dict(zip(alias.__type_params__, arguments, strict=False)), alias.__value__
+    if given and (parameters := getattr(kind, "__parameters__", ())):
+        return kind[*(given.get(one, Any) for one in parameters)]
+    return given.get(kind, kind) if isinstance(kind, typing.TypeVar) else kind
 
 
 def _is_pydantic(kind: Any) -> bool:
@@ -149,7 +164,7 @@ def _decode_scalar(value: Any, kind: Any, path: str) -> Any:
         if kind in DATES:
             return kind.fromisoformat(_expect(value, str, path))
         return kind(value) if isinstance(kind, enum.EnumType) else value
-    except (ValueError, ArithmeticError):
+    except ValueError, ArithmeticError:
         raise DecodeError(f"{path}: must be a valid {kind.__name__}") from None
 
 

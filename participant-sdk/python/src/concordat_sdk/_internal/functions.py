@@ -5,22 +5,15 @@ from __future__ import annotations
 import functools
 import inspect
 import logging
-import sys
 import types
 import typing
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from concordat_sdk._internal import codec, numbers
 from concordat_sdk.errors import Refused
-
-if sys.version_info >= (3, 14):  # an unquoted annotation may name a type that exists only for type checkers
-    from annotationlib import Format
-
-    _signature = functools.partial(inspect.signature, annotation_format=Format.FORWARDREF)
-else:
-    _signature = inspect.signature
 
 log = logging.getLogger("concordat")
 
@@ -39,7 +32,7 @@ class Function:
         """Converts the values to the annotated types and calls the function. Raises Refused if they do not fit."""
         arguments = [numbers.for_types(value) for value in values]
         for number, (name, kind) in enumerate(zip(("payload", "result"), self._types[: len(values)], strict=False)):
-            if codec.has_model(kind) and not (name == "result" and values[number] is None):
+            if kind is not Any and not (name == "result" and values[number] is None):
                 try:
                     arguments[number] = codec.decode(values[number], kind, name)
                 except codec.DecodeError as error:
@@ -49,17 +42,18 @@ class Function:
     @functools.cached_property
     def _types(self) -> list[Any]:
         """Annotations are resolved at the first call, because a class may be defined after the function."""
-        try:
-            parameters = list(_signature(self._function).parameters.values())
+        try:  # an unquoted annotation may name a type that exists only for type checkers
+            signature = inspect.signature(self._function, annotation_format=Format.FORWARDREF)
         except ValueError:  # the function is built in
             return []
-        return [self._resolve(parameter) for parameter in parameters[1:3]]
+        return [self._resolve(parameter) for parameter in list(signature.parameters.values())[1:3]]
 
     def _resolve(self, parameter: inspect.Parameter) -> Any:
         function = inspect.unwrap(getattr(self._function, "func", self._function))
         holder = types.SimpleNamespace(__annotations__={"value": parameter.annotation})
         try:
-            return typing.get_type_hints(holder, getattr(function, "__globals__", {}))["value"]
+            kind = typing.get_type_hints(holder, getattr(function, "__globals__", {}))["value"]
+            return kind if codec.has_model(kind) else Any
         except Exception as error:  # noqa: BLE001 - an annotation can be any expression
             log.warning("%s gets %s as plain JSON, because its type is unknown: %s", self._name, parameter.name, error)
             return Any

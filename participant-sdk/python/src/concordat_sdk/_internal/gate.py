@@ -88,7 +88,7 @@ class Gate:
             raise WorkEnded(AUTOCOMMIT)
         try:
             yield
-        except (Refused, TryLater):
+        except Refused, TryLater:
             raise
         except Exception as error:
             if self._is_broken():

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import json
-import types
 import typing
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
@@ -71,7 +70,7 @@ def _has_long(value: Any) -> bool:
 
 
 def _alternatives(kind: Any) -> Iterator[Any]:
-    if typing.get_origin(kind) in (typing.Union, types.UnionType, typing.Annotated):
+    if typing.get_origin(kind) in (typing.Union, typing.Annotated):
         for one in typing.get_args(kind):
             yield from _alternatives(one)
     elif getattr(kind, "__pydantic_root_model__", False):
