@@ -32,7 +32,7 @@ def broker() -> Iterator[KafkaBroker]:
 @pytest.fixture(scope="module")
 def python(tmp_path_factory) -> Path:
     folder = tmp_path_factory.mktemp("python") / "prefix"
-    install(folder, "python=3.11", "pip")
+    install(folder, "python=3.15", "pip")
     return folder
 
 

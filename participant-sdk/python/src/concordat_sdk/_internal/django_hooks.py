@@ -9,7 +9,7 @@ from django.http import HttpResponse  # type: ignore[import-untyped]
 from concordat_sdk._internal.hooks import Hooks
 
 HOOKS = Hooks(
-    "Django 5.0 to 5.2",
+    "Django 5.0 to 6.1",
     connection=(
         "_close",
         "_rollback",

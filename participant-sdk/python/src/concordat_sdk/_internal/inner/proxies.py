@@ -149,7 +149,8 @@ class ObservedCursor(Transparent):
         return self._owner if name == "connection" and self._owner is not None else value
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._target)
+        rows: Iterator[Any] = iter(self._target)
+        return rows
 
     def __next__(self) -> Any:
         return next(self._target)
