@@ -23,7 +23,7 @@ from git_files import SOURCE
 
 RELEASED = "e141d34"
 PRETTIER = "3.10.3"
-GOOGLE_JAVA_FORMAT = "1.28.0"  # later versions need JDK 21
+GOOGLE_JAVA_FORMAT = "2.0.0"
 MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "concordat"
 ATTEMPTS = 3

@@ -33,10 +33,8 @@ class LeaseTest {
     void anAttemptFitsTheTtl() throws IOException {
         assertThat(vectors().path("attempts"))
                 .isNotEmpty()
-                .allSatisfy(
-                        one ->
-                                assertThat(open(one).attempt())
-                                        .isEqualTo(one.path("timeout").asLong()));
+                .allSatisfy(one ->
+                        assertThat(open(one).attempt()).isEqualTo(one.path("timeout").asLong()));
     }
 
     @Test
@@ -69,14 +67,13 @@ class LeaseTest {
                             frees,
                             "cancels",
                             cancels);
-            seen.forEach(
-                    (name, value) -> {
-                        if (event.has(name)) {
-                            assertThat(JacksonCodec.DEFAULT.write(value))
-                                    .as("%s of %s", name, event)
-                                    .isEqualTo(event.path(name).toString());
-                        }
-                    });
+            seen.forEach((name, value) -> {
+                if (event.has(name)) {
+                    assertThat(JacksonCodec.DEFAULT.write(value))
+                            .as("%s of %s", name, event)
+                            .isEqualTo(event.path(name).toString());
+                }
+            });
         }
     }
 

@@ -29,9 +29,8 @@ class OutagesTest {
             String problem =
                     ((ObjectNode) answer).remove(List.of("why")).put("effect", "none").toString();
             try (var node =
-                    new ScriptedNode(
-                            (path, body) ->
-                                    path.endsWith("/open") ? "{'state': 'active'}" : problem)) {
+                    new ScriptedNode((path, body) ->
+                            path.endsWith("/open") ? "{'state': 'active'}" : problem)) {
                 check(node, answer);
             }
         }
@@ -62,11 +61,10 @@ class OutagesTest {
             for (ThrowingCallable call : calls) {
                 assertThatThrownBy(call)
                         .as("%s", answer)
-                        .matches(
-                                thrown ->
-                                        Outages.isOutage(thrown)
-                                                == (answer.get("waits").asBoolean()
-                                                        || thrown instanceof OutcomeUnknown));
+                        .matches(thrown ->
+                                Outages.isOutage(thrown)
+                                        == (answer.get("waits").asBoolean()
+                                                || thrown instanceof OutcomeUnknown));
             }
         }
     }

@@ -28,11 +28,8 @@ class PreferredNodeTest {
     void aClientReturnsToItsFirstNode() throws Exception {
         AtomicInteger requests = new AtomicInteger();
         try (ScriptedNode first =
-                        new ScriptedNode(
-                                (path, body) ->
-                                        requests.getAndIncrement() == 0
-                                                ? "{}"
-                                                : "{'node': 'first'}");
+                        new ScriptedNode((path, body) ->
+                                requests.getAndIncrement() == 0 ? "{}" : "{'node': 'first'}");
                 ScriptedNode second = new ScriptedNode((path, body) -> "{'node': 'second'}")) {
             var group =
                     new Exchange.Group(

@@ -35,10 +35,8 @@ class SecretsTest {
 
     /** It gives "drawn-for-NAME" to each participant, asked or not. */
     private final ScriptedNode node =
-            new ScriptedNode(
-                    (path, body) ->
-                            "{'secrets': ['drawn-for-%s']}"
-                                    .formatted(path.replaceAll(".*/|\\?.*", "")));
+            new ScriptedNode((path, body) ->
+                    "{'secrets': ['drawn-for-%s']}".formatted(path.replaceAll(".*/|\\?.*", "")));
 
     /** What each run of a handler has seen of the secret. */
     private final List<Optional<String>> runs = new CopyOnWriteArrayList<>();
@@ -100,7 +98,8 @@ class SecretsTest {
                 """
                 SELECT b::text FROM concordat_branch b WHERE xid ~ ? UNION ALL
                 SELECT o::text FROM concordat_outcome o WHERE xid ~ ? UNION ALL
-                SELECT gid FROM pg_prepared_xacts WHERE gid ~ ?""";
+                SELECT gid FROM pg_prepared_xacts WHERE gid ~ ?\
+                """;
         return new JdbcTemplate(Databases.shared()).queryForList(rows, String.class, id, id, id);
     }
 

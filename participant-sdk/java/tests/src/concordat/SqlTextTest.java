@@ -33,14 +33,13 @@ class SqlTextTest {
             String sql =
                     PLACEHOLDER
                             .matcher(vector.path("sql").asText())
-                            .replaceAll(
-                                    found -> {
-                                        values.add(
-                                                vector.path("parameters")
-                                                        .path(Integer.parseInt(found.group(1)) - 1)
-                                                        .asText());
-                                        return "?";
-                                    });
+                            .replaceAll(found -> {
+                                values.add(
+                                        vector.path("parameters")
+                                                .path(Integer.parseInt(found.group(1)) - 1)
+                                                .asText());
+                                return "?";
+                            });
             boolean isMysql = vector.path("dialect").asText().equals("mysql");
             SqlText text = SqlText.of(sql, isMysql, number -> values.get(number - 1));
             Map<String, Boolean> settings = new HashMap<>();

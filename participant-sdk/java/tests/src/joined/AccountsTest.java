@@ -165,10 +165,8 @@ class AccountsTest {
 
     @Test
     void aCallerInALocalTransactionIsRefused() {
-        local.executeWithoutResult(
-                status ->
-                        assertThatThrownBy(() -> fees.charge(null, 1, null))
-                                .hasMessageContaining(
-                                        "Fees.charge was called in a local transaction"));
+        local.executeWithoutResult(status ->
+                assertThatThrownBy(() -> fees.charge(null, 1, null))
+                        .hasMessageContaining("Fees.charge was called in a local transaction"));
     }
 }

@@ -34,24 +34,21 @@ class BreakerTest {
     private static Account account(boolean isOpen) {
         return Feign.builder()
                 .addCapability(new JoiningCapability(Callees.of("account")))
-                .invocationHandlerFactory(
-                        (target, methods) ->
-                                (proxy, method, arguments) -> {
-                                    FutureTask<Object> call =
-                                            new FutureTask<>(
-                                                    () -> {
-                                                        try {
-                                                            return isOpen
-                                                                    ? "fallback"
-                                                                    : methods.get(method)
-                                                                            .invoke(arguments);
-                                                        } catch (Throwable thrown) {
-                                                            return "fallback";
-                                                        }
-                                                    });
-                                    new Thread(call).start();
-                                    return call.get();
-                                })
+                .invocationHandlerFactory((target, methods) ->
+                        (proxy, method, arguments) -> {
+                            FutureTask<Object> call =
+                                    new FutureTask<>(() -> {
+                                        try {
+                                            return isOpen
+                                                    ? "fallback"
+                                                    : methods.get(method).invoke(arguments);
+                                        } catch (Throwable thrown) {
+                                            return "fallback";
+                                        }
+                                    });
+                            new Thread(call).start();
+                            return call.get();
+                        })
                 .target(new Target.HardCodedTarget<>(Account.class, "account", Peer.URL));
     }
 

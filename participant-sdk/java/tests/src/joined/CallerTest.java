@@ -102,16 +102,15 @@ class CallerTest {
                                 RestClientAutoConfiguration.class,
                                 RestTemplateAutoConfiguration.class))
                 .withBean(Shop.class)
-                .run(
-                        context -> {
-                            Joining joining = context.getBean(Joining.class);
-                            Shop shop = context.getBean(Shop.class);
-                            try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
-                                assertThat(shop.purchase("lamp")).matches("[0-9a-f]{32}");
-                                shop.clients(context.getBean(RestTemplateBuilder.class))
-                                        .forEach(client -> check(joining, client));
-                            }
-                        });
+                .run(context -> {
+                    Joining joining = context.getBean(Joining.class);
+                    Shop shop = context.getBean(Shop.class);
+                    try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
+                        assertThat(shop.purchase("lamp")).matches("[0-9a-f]{32}");
+                        shop.clients(context.getBean(RestTemplateBuilder.class))
+                                .forEach(client -> check(joining, client));
+                    }
+                });
     }
 
     private static void check(Joining joining, Function<String, String> post) {
@@ -151,11 +150,10 @@ class CallerTest {
                         .withPropertyValues(caller);
         reactive.run(context -> assertThat(context).hasNotFailed());
         reactive.withPropertyValues(endpoints)
-                .run(
-                        context ->
-                                assertThat(context)
-                                        .getFailure()
-                                        .hasMessageContaining("WebFlux handlers cannot join"));
+                .run(context ->
+                        assertThat(context)
+                                .getFailure()
+                                .hasMessageContaining("WebFlux handlers cannot join"));
         new ApplicationContextRunner()
                 .withConfiguration(joining)
                 .withPropertyValues(caller)
@@ -178,21 +176,18 @@ class CallerTest {
                 .withPropertyValues(
                         "concordat.coordinators=" + Peer.URL, "concordat.joining.endpoints=/debit")
                 .withBean(Checkout.class)
-                .run(
-                        context -> {
-                            var filter =
-                                    context.getBean(
-                                            "concordatJoiningFilter", FilterRegistrationBean.class);
-                            assertThat(debit(filter, Map.of()).getContentAsString())
-                                    .isEqualTo("debited");
-                            var joined = debit(filter, Map.of("Concordat-Transaction", "x"));
-                            assertThat(joined.getStatus()).isEqualTo(503);
-                            assertThat(joined.getContentAsString())
-                                    .contains("unavailable", "database=false");
-                            assertThatThrownBy(context.getBean(Checkout.class)::purchase)
-                                    .isInstanceOf(NotBegun.class)
-                                    .hasMessageContaining("database=false");
-                        });
+                .run(context -> {
+                    var filter =
+                            context.getBean("concordatJoiningFilter", FilterRegistrationBean.class);
+                    assertThat(debit(filter, Map.of()).getContentAsString()).isEqualTo("debited");
+                    var joined = debit(filter, Map.of("Concordat-Transaction", "x"));
+                    assertThat(joined.getStatus()).isEqualTo(503);
+                    assertThat(joined.getContentAsString())
+                            .contains("unavailable", "database=false");
+                    assertThatThrownBy(context.getBean(Checkout.class)::purchase)
+                            .isInstanceOf(NotBegun.class)
+                            .hasMessageContaining("database=false");
+                });
     }
 
     private static MockHttpServletResponse debit(

@@ -219,14 +219,12 @@ class DatabasesTest {
 
     /** The work debits the first database once, and the second twice. It listens once. */
     private void assertAtomic(Runnable work) {
-        assertThatThrownBy(
-                        () ->
-                                rehearse(
-                                        () -> {
-                                            work.run();
-                                            assertThat(heard).isEmpty();
-                                            throw new IllegalStateException("no");
-                                        }))
+        assertThatThrownBy(() ->
+                        rehearse(() -> {
+                            work.run();
+                            assertThat(heard).isEmpty();
+                            throw new IllegalStateException("no");
+                        }))
                 .hasMessage("no");
         assertThat(money()).containsExactly(100, 100, 100);
         rehearse(work);
@@ -255,62 +253,52 @@ class DatabasesTest {
     void dynamicDatasourceJoinsEachDeclaredDatabase() {
         application("archive")
                 .withBean(DynamicRoutingDataSource.class, this::dynamic)
-                .run(
-                        context -> {
-                            beans = context;
-                            assertAtomic(
-                                    () -> {
-                                        switchInATransaction(this::debit);
-                                        on("archive", this::debit);
-                                    });
-                            assertThatThrownBy(() -> rehearse(() -> on("undeclared", this::debit)))
-                                    .isInstanceOf(Aborted.class)
-                                    .hasMessageContaining("concordat.joining.databases");
-                            assertThatThrownBy(
-                                            () ->
-                                                    rehearse(
-                                                            () ->
-                                                                    on(
-                                                                            "archive",
-                                                                            () ->
-                                                                                    new TransactionTemplate(
-                                                                                                    beans
-                                                                                                            .getBean(
-                                                                                                                    PlatformTransactionManager
-                                                                                                                            .class))
-                                                                                            .executeWithoutResult(
-                                                                                                    status -> {
-                                                                                                        debit();
-                                                                                                        status
-                                                                                                                .setRollbackOnly();
-                                                                                                    }))))
-                                    .hasMessageContaining("rolled back");
-                            assertThat(money()).containsExactly(99, 98, 100);
+                .run(context -> {
+                    beans = context;
+                    assertAtomic(() -> {
+                        switchInATransaction(this::debit);
+                        on("archive", this::debit);
+                    });
+                    assertThatThrownBy(() -> rehearse(() -> on("undeclared", this::debit)))
+                            .isInstanceOf(Aborted.class)
+                            .hasMessageContaining("concordat.joining.databases");
+                    assertThatThrownBy(() ->
+                                    rehearse(() ->
+                                            on(
+                                                    "archive",
+                                                    () ->
+                                                            new TransactionTemplate(
+                                                                            beans.getBean(
+                                                                                    PlatformTransactionManager
+                                                                                            .class))
+                                                                    .executeWithoutResult(
+                                                                            status -> {
+                                                                                debit();
+                                                                                status
+                                                                                        .setRollbackOnly();
+                                                                            }))))
+                            .hasMessageContaining("rolled back");
+                    assertThat(money()).containsExactly(99, 98, 100);
 
-                            // On the same database, REQUIRES_NEW needs an outside block.
-                            Runnable apart =
-                                    () ->
-                                            transact(
-                                                    TransactionDefinition.PROPAGATION_REQUIRES_NEW,
-                                                    this::debit);
-                            Runnable inArchive =
-                                    () ->
-                                            transact(
-                                                    TransactionDefinition.PROPAGATION_REQUIRED,
-                                                    apart);
-                            for (Runnable work : List.of(apart, () -> on("archive", inArchive))) {
-                                assertThatThrownBy(() -> rehearse(work))
-                                        .hasStackTraceContaining("bypass:");
-                            }
-                            Runnable outside = () -> TransactionContext.runOutside(apart::run);
-                            assertThatThrownBy(
-                                            () ->
-                                                    rehearse(
-                                                            PurseApplication.failingAfter(
-                                                                    () -> on("archive", outside))))
-                                    .hasMessage("no");
-                            assertThat(money()).containsExactly(99, 97, 100);
-                        });
+                    // On the same database, REQUIRES_NEW needs an outside block.
+                    Runnable apart =
+                            () ->
+                                    transact(
+                                            TransactionDefinition.PROPAGATION_REQUIRES_NEW,
+                                            this::debit);
+                    Runnable inArchive =
+                            () -> transact(TransactionDefinition.PROPAGATION_REQUIRED, apart);
+                    for (Runnable work : List.of(apart, () -> on("archive", inArchive))) {
+                        assertThatThrownBy(() -> rehearse(work)).hasStackTraceContaining("bypass:");
+                    }
+                    Runnable outside = () -> TransactionContext.runOutside(apart::run);
+                    assertThatThrownBy(() ->
+                                    rehearse(
+                                            PurseApplication.failingAfter(
+                                                    () -> on("archive", outside))))
+                            .hasMessage("no");
+                    assertThat(money()).containsExactly(99, 97, 100);
+                });
     }
 
     @Test
@@ -324,25 +312,19 @@ class DatabasesTest {
                 .withBean(
                         PersistenceManagedTypes.class,
                         () -> PersistenceManagedTypes.of(Tenants.Purse.class.getName()))
-                .run(
-                        context -> {
-                            beans = context;
-                            EntityManager entities =
-                                    SharedEntityManagerCreator.createSharedEntityManager(
-                                            beans.getBean(EntityManagerFactory.class));
-                            Runnable debit = () -> entities.find(Tenants.Purse.class, id).money--;
-                            assertAtomic(
-                                    () -> {
-                                        switchInATransaction(debit);
-                                        on(
-                                                "archive",
-                                                () ->
-                                                        transact(
-                                                                TransactionDefinition
-                                                                        .PROPAGATION_REQUIRED,
-                                                                debit));
-                                    });
-                        });
+                .run(context -> {
+                    beans = context;
+                    EntityManager entities =
+                            SharedEntityManagerCreator.createSharedEntityManager(
+                                    beans.getBean(EntityManagerFactory.class));
+                    Runnable debit = () -> entities.find(Tenants.Purse.class, id).money--;
+                    assertAtomic(() -> {
+                        switchInATransaction(debit);
+                        on(
+                                "archive",
+                                () -> transact(TransactionDefinition.PROPAGATION_REQUIRED, debit));
+                    });
+                });
     }
 
     @Test
@@ -354,64 +336,52 @@ class DatabasesTest {
                         .withBean(
                                 "main", DataSource.class, () -> main, bean -> bean.setPrimary(true))
                         .withBean("archive", DataSource.class, () -> archive)
-                        .withInitializer(
-                                context -> {
-                                    var registry = (GenericApplicationContext) context;
-                                    registry.registerBean(
-                                            "first",
-                                            JdbcTransactionManager.class,
-                                            () ->
-                                                    new JdbcTransactionManager(
-                                                            context.getBean(
-                                                                    "main", DataSource.class)),
-                                            bean -> bean.setPrimary(true));
-                                    registry.registerBean(
-                                            "second",
-                                            JdbcTransactionManager.class,
-                                            () ->
-                                                    new JdbcTransactionManager(
-                                                            context.getBean(
-                                                                    "archive", DataSource.class)));
-                                });
-        two.withPropertyValues("concordat.joining.databases.archive=archive-" + id)
-                .run(
-                        context -> {
-                            beans = context;
-                            DataSource second = beans.getBean("archive", DataSource.class);
-                            assertAtomic(
+                        .withInitializer(context -> {
+                            var registry = (GenericApplicationContext) context;
+                            registry.registerBean(
+                                    "first",
+                                    JdbcTransactionManager.class,
                                     () ->
-                                            transact(
-                                                    TransactionDefinition.PROPAGATION_REQUIRED,
-                                                    () -> {
-                                                        debit();
-                                                        debit(second);
-                                                        transact(
-                                                                beans.getBean(
-                                                                        "second",
-                                                                        PlatformTransactionManager
-                                                                                .class),
-                                                                TransactionDefinition
-                                                                        .PROPAGATION_REQUIRED,
-                                                                () -> {
-                                                                    debit(second);
-                                                                    listen();
-                                                                });
-                                                    }));
+                                            new JdbcTransactionManager(
+                                                    context.getBean("main", DataSource.class)),
+                                    bean -> bean.setPrimary(true));
+                            registry.registerBean(
+                                    "second",
+                                    JdbcTransactionManager.class,
+                                    () ->
+                                            new JdbcTransactionManager(
+                                                    context.getBean("archive", DataSource.class)));
                         });
+        two.withPropertyValues("concordat.joining.databases.archive=archive-" + id)
+                .run(context -> {
+                    beans = context;
+                    DataSource second = beans.getBean("archive", DataSource.class);
+                    assertAtomic(() ->
+                            transact(
+                                    TransactionDefinition.PROPAGATION_REQUIRED,
+                                    () -> {
+                                        debit();
+                                        debit(second);
+                                        transact(
+                                                beans.getBean(
+                                                        "second", PlatformTransactionManager.class),
+                                                TransactionDefinition.PROPAGATION_REQUIRED,
+                                                () -> {
+                                                    debit(second);
+                                                    listen();
+                                                });
+                                    }));
+                });
     }
 
     @Test
     void aWrongKeyStopsTheStart() {
         var routed = Map.of("archiv", "[archive, ", "master", "each database needs its own");
-        routed.forEach(
-                (key, text) ->
-                        application(key)
-                                .withBean(DynamicRoutingDataSource.class, this::dynamic)
-                                .run(
-                                        context ->
-                                                assertThat(context)
-                                                        .getFailure()
-                                                        .hasStackTraceContaining(text)));
+        routed.forEach((key, text) ->
+                application(key)
+                        .withBean(DynamicRoutingDataSource.class, this::dynamic)
+                        .run(context ->
+                                assertThat(context).getFailure().hasStackTraceContaining(text)));
     }
 
     /** Runs a replica whose endpoint debits the database in its path. */
@@ -426,41 +396,37 @@ class DatabasesTest {
                         "concordat.url=" + (url == null ? own : url),
                         "concordat.secret-file="
                                 + Cluster.secretFile("bank-" + id, "archive-" + id))
-                .run(
-                        context -> {
-                            Participants service = context.getBean(Participants.class);
-                            server.setExecutor(Executors.newCachedThreadPool());
-                            server.createContext("/v1/branches/", new JdkRoutes(service));
-                            server.createContext(
-                                    "/",
-                                    new JoiningHandler(
-                                            context.getBean(Joining.class).endpoints("/*"),
-                                            exchange -> {
-                                                on(
-                                                        exchange.getRequestURI()
-                                                                .getPath()
-                                                                .substring(1),
-                                                        () ->
-                                                                transact(
-                                                                        context.getBean(
-                                                                                PlatformTransactionManager
-                                                                                        .class),
-                                                                        TransactionDefinition
-                                                                                .PROPAGATION_REQUIRED,
-                                                                        () -> {
-                                                                            debit(
-                                                                                    context.getBean(
-                                                                                            DataSource
-                                                                                                    .class));
-                                                                            listen();
-                                                                        }));
-                                                exchange.sendResponseHeaders(204, -1);
-                                            }));
-                            server.start();
-                            await().atMost(Duration.ofMinutes(1))
-                                    .until(() -> service.problem().isEmpty());
-                            test.accept(own);
-                        });
+                .run(context -> {
+                    Participants service = context.getBean(Participants.class);
+                    server.setExecutor(Executors.newCachedThreadPool());
+                    server.createContext("/v1/branches/", new JdkRoutes(service));
+                    server.createContext(
+                            "/",
+                            new JoiningHandler(
+                                    context.getBean(Joining.class).endpoints("/*"),
+                                    exchange -> {
+                                        on(
+                                                exchange.getRequestURI().getPath().substring(1),
+                                                () ->
+                                                        transact(
+                                                                context.getBean(
+                                                                        PlatformTransactionManager
+                                                                                .class),
+                                                                TransactionDefinition
+                                                                        .PROPAGATION_REQUIRED,
+                                                                () -> {
+                                                                    debit(
+                                                                            context.getBean(
+                                                                                    DataSource
+                                                                                            .class));
+                                                                    listen();
+                                                                }));
+                                        exchange.sendResponseHeaders(204, -1);
+                                    }));
+                    server.start();
+                    await().atMost(Duration.ofMinutes(1)).until(() -> service.problem().isEmpty());
+                    test.accept(own);
+                });
     }
 
     @Test
@@ -469,61 +435,54 @@ class DatabasesTest {
         serve(
                 null,
                 owner ->
-                        assertThatCode(
-                                        () ->
-                                                serve(
-                                                        owner,
-                                                        other -> {
-                                                            String xid =
-                                                                    Cluster.NODE
-                                                                            .client()
-                                                                            .joining("shop")
-                                                                            .transaction(
-                                                                                    "calls",
-                                                                                    none -> {
-                                                                                        for (String
-                                                                                                url :
-                                                                                                        List
-                                                                                                                .of(
-                                                                                                                        owner
-                                                                                                                                + "/archive",
-                                                                                                                        other
-                                                                                                                                + "/archive",
-                                                                                                                        other
-                                                                                                                                + "/master",
-                                                                                                                        other
-                                                                                                                                + "/archive",
-                                                                                                                        owner
-                                                                                                                                + "/master")) {
-                                                                                            http.sendAsync(
-                                                                                                            Peer
-                                                                                                                    .request(
-                                                                                                                            "POST",
-                                                                                                                            url)
-                                                                                                                    .build(),
-                                                                                                            BodyHandlers
-                                                                                                                    .discarding())
-                                                                                                    .join();
-                                                                                        }
-                                                                                        assertThat(
-                                                                                                        heard)
-                                                                                                .isEmpty();
-                                                                                        return TransactionContext
-                                                                                                .xid()
-                                                                                                .orElseThrow();
-                                                                                    });
-                                                            assertThat(money())
-                                                                    .as(xid)
-                                                                    .containsExactly(98, 97, 100);
-                                                            await().atMost(Duration.ofMinutes(1))
-                                                                    .until(
-                                                                            () ->
-                                                                                    heard.equals(
-                                                                                            Collections
-                                                                                                    .nCopies(
-                                                                                                            5,
-                                                                                                            "commit")));
-                                                        }))
+                        assertThatCode(() ->
+                                        serve(
+                                                owner,
+                                                other -> {
+                                                    String xid =
+                                                            Cluster.NODE
+                                                                    .client()
+                                                                    .joining("shop")
+                                                                    .transaction(
+                                                                            "calls",
+                                                                            none -> {
+                                                                                for (String url :
+                                                                                        List.of(
+                                                                                                owner
+                                                                                                        + "/archive",
+                                                                                                other
+                                                                                                        + "/archive",
+                                                                                                other
+                                                                                                        + "/master",
+                                                                                                other
+                                                                                                        + "/archive",
+                                                                                                owner
+                                                                                                        + "/master")) {
+                                                                                    http.sendAsync(
+                                                                                                    Peer
+                                                                                                            .request(
+                                                                                                                    "POST",
+                                                                                                                    url)
+                                                                                                            .build(),
+                                                                                                    BodyHandlers
+                                                                                                            .discarding())
+                                                                                            .join();
+                                                                                }
+                                                                                assertThat(heard)
+                                                                                        .isEmpty();
+                                                                                return TransactionContext
+                                                                                        .xid()
+                                                                                        .orElseThrow();
+                                                                            });
+                                                    assertThat(money())
+                                                            .as(xid)
+                                                            .containsExactly(98, 97, 100);
+                                                    await().atMost(Duration.ofMinutes(1))
+                                                            .until(() ->
+                                                                    heard.equals(
+                                                                            Collections.nCopies(
+                                                                                    5, "commit")));
+                                                }))
                                 .doesNotThrowAnyException());
     }
 
@@ -561,23 +520,17 @@ class DatabasesTest {
                                                 PersistenceManagedTypes.of(
                                                         Tenants.Purse.class.getName()));
             }
-            runner.run(
-                    context -> {
-                        beans = context;
-                        try (JoiningRehearsal rehearsal =
-                                new JoiningRehearsal(beans.getBean(Joining.class))) {
-                            nest(
-                                    20,
-                                    () ->
-                                            transact(
-                                                    TransactionDefinition.PROPAGATION_REQUIRED,
-                                                    () -> {}));
-                            nest(
-                                    pool instanceof HikariDataSource ? 12 : 2,
-                                    () -> Cluster.money(beans.getBean(DataSource.class), id));
-                            nest(1, this::debit);
-                        }
-                    });
+            runner.run(context -> {
+                beans = context;
+                try (JoiningRehearsal rehearsal =
+                        new JoiningRehearsal(beans.getBean(Joining.class))) {
+                    nest(20, () -> transact(TransactionDefinition.PROPAGATION_REQUIRED, () -> {}));
+                    nest(
+                            pool instanceof HikariDataSource ? 12 : 2,
+                            () -> Cluster.money(beans.getBean(DataSource.class), id));
+                    nest(1, this::debit);
+                }
+            });
         }
         assertThat(money()).containsExactly(98, 100, 100);
     }

@@ -82,13 +82,10 @@ class EnclosingTransactionTest extends PurseApplication {
                 withJpa(application()).withBean(Caller.class),
                 () -> {
                     beans.getBean(Caller.class)
-                            .bare(
-                                    () -> {
-                                        entity().money--;
-                                        transact(
-                                                PROPAGATION_MANDATORY,
-                                                () -> afterCompletion(heard::add));
-                                    });
+                            .bare(() -> {
+                                entity().money--;
+                                transact(PROPAGATION_MANDATORY, () -> afterCompletion(heard::add));
+                            });
                     assertThat(money()).isEqualTo(99);
                     assertThat(heard).containsExactly("commit");
                 });
@@ -105,12 +102,10 @@ class EnclosingTransactionTest extends PurseApplication {
     @Test
     void withSeveralDatabasesAGlobalMethodWithoutOneStopsTheStart() {
         withArchive(Caller.class)
-                .run(
-                        context ->
-                                assertThat(context)
-                                        .getFailure()
-                                        .hasMessageContainingAll(
-                                                "Caller.bare", "add @Transactional"));
+                .run(context ->
+                        assertThat(context)
+                                .getFailure()
+                                .hasMessageContainingAll("Caller.bare", "add @Transactional"));
         run(
                 withArchive(TransactionalCaller.class),
                 () -> {
@@ -189,11 +184,10 @@ class EnclosingTransactionTest extends PurseApplication {
     @Test
     void aFinalDataSourceNeedsAWrapper() {
         application(new FinalPool(url()))
-                .run(
-                        context ->
-                                assertThat(context)
-                                        .getFailure()
-                                        .hasMessageContaining("new JoiningDataSource(pool)"));
+                .run(context ->
+                        assertThat(context)
+                                .getFailure()
+                                .hasMessageContaining("new JoiningDataSource(pool)"));
         new ApplicationContextRunner()
                 .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
                 .withBean(DataSource.class, () -> new FinalPool(url()))
@@ -215,11 +209,10 @@ class EnclosingTransactionTest extends PurseApplication {
         application()
                 .withBean(StrictTest.FinalManager.class)
                 .withPropertyValues("concordat.joining.required-endpoints=/pay")
-                .run(
-                        context ->
-                                assertThat(context)
-                                        .getFailure()
-                                        .hasStackTraceContaining("a class that is not final"));
+                .run(context ->
+                        assertThat(context)
+                                .getFailure()
+                                .hasStackTraceContaining("a class that is not final"));
     }
 
     @Test

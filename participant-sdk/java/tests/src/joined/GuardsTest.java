@@ -72,11 +72,10 @@ class GuardsTest {
                 .withBean(
                         Resilience4JCircuitBreakerFactory.class,
                         () -> new Resilience4JCircuitBreakerFactory(breakers, limits, null))
-                .run(
-                        context -> {
-                            beans = context;
-                            test.run();
-                        });
+                .run(context -> {
+                    beans = context;
+                    test.run();
+                });
     }
 
     private String transact(Supplier<String> work) {
@@ -162,127 +161,97 @@ class GuardsTest {
                                 inFactory(
                                         "closed",
                                         () ->
-                                                orFallback(
-                                                        () ->
-                                                                open("inner")
-                                                                        .executeSupplier(
-                                                                                this::take))));
+                                                orFallback(() ->
+                                                        open("inner")
+                                                                .executeSupplier(this::take))));
         calls.forEach(call -> check.accept(() -> orFallback(call)));
     }
 
     @Test
     void aHiddenCallAborts() {
-        inApplication(
-                () ->
-                        eachHiddenCall(
-                                call -> {
-                                    assertThatThrownBy(() -> transact(call))
-                                            .isInstanceOf(Aborted.class)
-                                            .hasMessageContaining("no-receipt:");
-                                    assertThat(
-                                                    transact(
-                                                            () ->
-                                                                    TransactionContext.callOutside(
-                                                                            call::get)))
-                                            .isEqualTo("fallback");
-                                    assertThat(call.get()).isEqualTo("fallback");
-                                }));
+        inApplication(() ->
+                eachHiddenCall(call -> {
+                    assertThatThrownBy(() -> transact(call))
+                            .isInstanceOf(Aborted.class)
+                            .hasMessageContaining("no-receipt:");
+                    assertThat(transact(() -> TransactionContext.callOutside(call::get)))
+                            .isEqualTo("fallback");
+                    assertThat(call.get()).isEqualTo("fallback");
+                }));
     }
 
     @Test
     void aHiddenCallIsOneDoubt() {
-        inApplication(
-                () ->
-                        eachHiddenCall(
-                                call -> assertThat(doubtsOf(call)).containsExactly("no-receipt")));
+        inApplication(() ->
+                eachHiddenCall(call -> assertThat(doubtsOf(call)).containsExactly("no-receipt")));
     }
 
     @Test
     void aFailureThatEndsTheWorkIsNoDoubt() {
-        inApplication(
-                () ->
-                        assertThatThrownBy(
-                                        () ->
-                                                transact(
-                                                        () -> {
-                                                            String result =
-                                                                    orFallback(
-                                                                            () ->
-                                                                                    early
-                                                                                            .executeSupplier(
-                                                                                                    GuardsTest
-                                                                                                            ::fail));
-                                                            assertThat(
-                                                                            ((Part)
-                                                                                            Scopes
-                                                                                                    .current())
-                                                                                    .hasFailed())
-                                                                    .isFalse(); // a callee keeps
-                                                            // its own response
-                                                            throw new IllegalArgumentException(
-                                                                    result);
-                                                        }))
-                                .isInstanceOf(IllegalArgumentException.class));
+        inApplication(() ->
+                assertThatThrownBy(() ->
+                                transact(() -> {
+                                    String result =
+                                            orFallback(
+                                                    () -> early.executeSupplier(GuardsTest::fail));
+                                    assertThat(((Part) Scopes.current()).hasFailed())
+                                            .isFalse(); // a callee keeps
+                                    // its own response
+                                    throw new IllegalArgumentException(result);
+                                }))
+                        .isInstanceOf(IllegalArgumentException.class));
     }
 
     @Test
     void theTransactionReachesTheThreadOfTheFactory() {
-        inApplication(
-                () -> {
-                    assertThat(transact(() -> inFactory("closed", this::take))).matches(XID);
-                    assertThat(transact(() -> inFactory("closed", this::count))).matches(XID);
-                    assertThat(
-                                    TransactionContext.callOutside(
-                                            () -> inFactory("closed", this::take)))
-                            .isEqualTo("none");
-                });
+        inApplication(() -> {
+            assertThat(transact(() -> inFactory("closed", this::take))).matches(XID);
+            assertThat(transact(() -> inFactory("closed", this::count))).matches(XID);
+            assertThat(TransactionContext.callOutside(() -> inFactory("closed", this::take)))
+                    .isEqualTo("none");
+        });
     }
 
     @Test
     void aHandlerReadsOnThatThreadButSendsNoWrite() {
-        inApplication(
-                () -> {
-                    assertThat(transact(() -> inFactory("closed", account("account")::debit)))
-                            .matches(XID);
-                    assertThat(inFactory("closed", this::count)).isEqualTo("fallback");
-                    Scopes.Scope outer = Scopes.enter(new Scopes.Handler(new Doubts(kind -> {})));
-                    try {
-                        assertThat(inFactory("closed", this::count)).isEqualTo("none");
-                        assertThat(inFactory("closed", this::take)).isEqualTo("fallback");
-                    } finally {
-                        Scopes.enter(outer);
-                    }
-                });
+        inApplication(() -> {
+            assertThat(transact(() -> inFactory("closed", account("account")::debit))).matches(XID);
+            assertThat(inFactory("closed", this::count)).isEqualTo("fallback");
+            Scopes.Scope outer = Scopes.enter(new Scopes.Handler(new Doubts(kind -> {})));
+            try {
+                assertThat(inFactory("closed", this::count)).isEqualTo("none");
+                assertThat(inFactory("closed", this::take)).isEqualTo("fallback");
+            } finally {
+                Scopes.enter(outer);
+            }
+        });
     }
 
     /** As in Spring Cloud OpenFeign, each call runs in the factory's breaker for its client. */
     private BreakerTest.Account account(String name) {
         return Feign.builder()
                 .addCapability(beans.getBean(Capability.class))
-                .invocationHandlerFactory(
-                        (target, methods) ->
-                                (proxy, method, arguments) ->
-                                        inFactory(
-                                                name,
-                                                () -> {
-                                                    try {
-                                                        return (String)
-                                                                methods.get(method)
-                                                                        .invoke(arguments);
-                                                    } catch (Throwable thrown) {
-                                                        throw new IllegalStateException(thrown);
-                                                    }
-                                                }))
+                .invocationHandlerFactory((target, methods) ->
+                        (proxy, method, arguments) ->
+                                inFactory(
+                                        name,
+                                        () -> {
+                                            try {
+                                                return (String)
+                                                        methods.get(method).invoke(arguments);
+                                            } catch (Throwable thrown) {
+                                                throw new IllegalStateException(thrown);
+                                            }
+                                        }))
                 .target(new Target.HardCodedTarget<>(BreakerTest.Account.class, name, Peer.URL));
     }
 
     @Test
     void theBreakersOfFeignGetNoFurtherDoubt() {
-        inApplication(
-                () -> {
-                    assertThat(doubtsOf(account("account")::balance)).isEmpty();
-                    assertThat(doubtsOf(account(open("account").getName())::balance)).hasSize(1);
-                    assertThat(doubtsOf(account(open("unlisted").getName())::debit)).isEmpty();
-                });
+        inApplication(() -> {
+            assertThat(doubtsOf(account("account")::balance)).isEmpty();
+            assertThat(doubtsOf(account(open("account").getName())::balance)).hasSize(1);
+            assertThat(doubtsOf(account(open("unlisted").getName())::debit)).isEmpty();
+        });
     }
 }

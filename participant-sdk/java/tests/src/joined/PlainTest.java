@@ -177,19 +177,14 @@ class PlainTest {
                         joining.transaction(
                                 "nested",
                                 connection -> {
-                                    assertThatThrownBy(
-                                                    () ->
-                                                            nested.execute(
-                                                                    status ->
-                                                                            sql.queryForObject(
-                                                                                    "SELECT 1 / 0",
-                                                                                    int.class)))
+                                    assertThatThrownBy(() ->
+                                                    nested.execute(status ->
+                                                            sql.queryForObject(
+                                                                    "SELECT 1 / 0", int.class)))
                                             .hasMessageContaining("division by zero");
-                                    return nested.execute(
-                                            status ->
-                                                    sql.queryForObject(
-                                                            "SHOW transaction_isolation",
-                                                            String.class));
+                                    return nested.execute(status ->
+                                            sql.queryForObject(
+                                                    "SHOW transaction_isolation", String.class));
                                 });
                 assertThat(level).isEqualTo("serializable");
             }
@@ -204,25 +199,23 @@ class PlainTest {
                 .withBean("pool", DruidDataSource.class, () -> druid)
                 .withBean(JdbcTransactionManager.class, () -> new JdbcTransactionManager(druid))
                 .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
-                .run(
-                        beans -> {
-                            DataSource pool = beans.getBean(DruidDataSource.class);
-                            Participants service = beans.getBean(Participants.class);
-                            service.on(
-                                    "druid",
-                                    Object.class,
-                                    (connection, none) -> {
-                                        new JdbcTemplate(pool).execute("SELECT 1");
-                                        try (Connection other = pool.getConnection()) {
-                                            Databases.execute(
-                                                    other,
-                                                    "DELETE FROM concordat_fence WHERE false");
-                                        }
-                                        return null;
-                                    });
-                            assertThatThrownBy(() -> new Rehearsal(service).step("druid", 1))
-                                    .hasMessageContaining("bypass:");
-                        });
+                .run(beans -> {
+                    DataSource pool = beans.getBean(DruidDataSource.class);
+                    Participants service = beans.getBean(Participants.class);
+                    service.on(
+                            "druid",
+                            Object.class,
+                            (connection, none) -> {
+                                new JdbcTemplate(pool).execute("SELECT 1");
+                                try (Connection other = pool.getConnection()) {
+                                    Databases.execute(
+                                            other, "DELETE FROM concordat_fence WHERE false");
+                                }
+                                return null;
+                            });
+                    assertThatThrownBy(() -> new Rehearsal(service).step("druid", 1))
+                            .hasMessageContaining("bypass:");
+                });
     }
 
     @Test

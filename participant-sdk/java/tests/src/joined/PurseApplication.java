@@ -96,17 +96,15 @@ abstract class PurseApplication {
 
     void run(ApplicationContextRunner application, Executable test) {
         Cluster.reset(new DriverManagerDataSource(url()), id);
-        application.run(
-                context -> {
-                    beans = context;
-                    sql = new JdbcTemplate(context.getBean(DataSource.class));
-                    try (JoiningRehearsal opened =
-                            new JoiningRehearsal(context.getBean(Joining.class))) {
-                        rehearsal = opened;
-                        begin();
-                        test.execute();
-                    }
-                });
+        application.run(context -> {
+            beans = context;
+            sql = new JdbcTemplate(context.getBean(DataSource.class));
+            try (JoiningRehearsal opened = new JoiningRehearsal(context.getBean(Joining.class))) {
+                rehearsal = opened;
+                begin();
+                test.execute();
+            }
+        });
     }
 
     void begin() {

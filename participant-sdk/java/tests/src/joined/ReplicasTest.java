@@ -188,14 +188,12 @@ class ReplicasTest {
     }
 
     private Void debit(Joining service) throws SQLException {
-        return service.withConnection(
-                connection -> {
-                    beforeDebit.run(connection);
-                    Databases.execute(
-                            connection,
-                            "UPDATE purse SET money = money - 1 WHERE id = '" + id + "'");
-                    return null;
-                });
+        return service.withConnection(connection -> {
+            beforeDebit.run(connection);
+            Databases.execute(
+                    connection, "UPDATE purse SET money = money - 1 WHERE id = '" + id + "'");
+            return null;
+        });
     }
 
     private List<Integer> money() {
@@ -224,14 +222,13 @@ class ReplicasTest {
                 };
         shop.transaction("commits", calls);
         assertThat(money()).containsExactly(98, 96);
-        assertThatThrownBy(
-                        () ->
-                                shop.transaction(
-                                        "aborts",
-                                        none -> {
-                                            calls.run(none);
-                                            throw new IOException("no");
-                                        }))
+        assertThatThrownBy(() ->
+                        shop.transaction(
+                                "aborts",
+                                none -> {
+                                    calls.run(none);
+                                    throw new IOException("no");
+                                }))
                 .hasMessage("no");
         owner.bank.transaction(
                 "caller",
@@ -248,14 +245,13 @@ class ReplicasTest {
         Replica only = replica(options -> options.instanceUrl(null));
         try (JoiningRehearsal rehearsal = new JoiningRehearsal(only.bank)) {
             only.bank.transaction("once", own -> debit(only.ledger));
-            assertThatThrownBy(
-                            () ->
-                                    only.bank.transaction(
-                                            "twice",
-                                            own -> {
-                                                debit(only.ledger);
-                                                return debit(only.ledger);
-                                            }))
+            assertThatThrownBy(() ->
+                            only.bank.transaction(
+                                    "twice",
+                                    own -> {
+                                        debit(only.ledger);
+                                        return debit(only.ledger);
+                                    }))
                     .isInstanceOf(Aborted.class)
                     .hasMessageContaining("instance_url");
         }
@@ -587,34 +583,31 @@ class ReplicasTest {
         String url = "http://127.0.0.1:" + server.getAddress().getPort();
         Callees callees = Callees.of(url);
         assertThat(
-                        TransactionContext.callOutside(
-                                () ->
-                                        List.of(
-                                                http.send(
-                                                                Peer.request("GET", url)
-                                                                        .headers(
-                                                                                "concordat-open",
-                                                                                "-",
-                                                                                "Concordat-Forwarded",
-                                                                                "1")
-                                                                        .build(),
-                                                                BodyHandlers.ofString())
-                                                        .body(),
-                                                Feign.builder()
-                                                        .addCapability(
-                                                                new JoiningCapability(callees))
-                                                        .target(Copying.class, url)
-                                                        .get(),
-                                                RestClient.builder()
-                                                        .requestInterceptor(
-                                                                new JoiningInterceptor(callees))
-                                                        .build()
-                                                        .get()
-                                                        .uri(url)
-                                                        .header("concordat-open", "-")
-                                                        .header("Concordat-Forwarded", "1")
-                                                        .retrieve()
-                                                        .body(String.class))))
+                        TransactionContext.callOutside(() ->
+                                List.of(
+                                        http.send(
+                                                        Peer.request("GET", url)
+                                                                .headers(
+                                                                        "concordat-open",
+                                                                        "-",
+                                                                        "Concordat-Forwarded",
+                                                                        "1")
+                                                                .build(),
+                                                        BodyHandlers.ofString())
+                                                .body(),
+                                        Feign.builder()
+                                                .addCapability(new JoiningCapability(callees))
+                                                .target(Copying.class, url)
+                                                .get(),
+                                        RestClient.builder()
+                                                .requestInterceptor(new JoiningInterceptor(callees))
+                                                .build()
+                                                .get()
+                                                .uri(url)
+                                                .header("concordat-open", "-")
+                                                .header("Concordat-Forwarded", "1")
+                                                .retrieve()
+                                                .body(String.class))))
                 .allMatch(names -> names.contains("Host") && !names.contains("Concordat"));
     }
 

@@ -120,13 +120,12 @@ class ShutdownTest {
 
     @Test
     void aContextThatWasOnlyPausedTakesWorkAgain() {
-        application.run(
-                context -> {
-                    findBeans(context);
-                    context.stop();
-                    context.start();
-                    sendStep();
-                });
+        application.run(context -> {
+            findBeans(context);
+            context.stop();
+            context.start();
+            sendStep();
+        });
         assertThat(statuses).containsExactly(200);
     }
 
@@ -178,13 +177,10 @@ class ShutdownTest {
 
     @Test
     void aRecordWaitsWhileItsOwnServiceIsOverloaded() {
-        application.run(
-                context -> {
-                    findBeans(context);
-                    joining.setServerThreads(1);
-                    assertThatThrownBy(this::work)
-                            .isInstanceOf(Aborted.class)
-                            .matches(Outages::isOutage);
-                });
+        application.run(context -> {
+            findBeans(context);
+            joining.setServerThreads(1);
+            assertThatThrownBy(this::work).isInstanceOf(Aborted.class).matches(Outages::isOutage);
+        });
     }
 }

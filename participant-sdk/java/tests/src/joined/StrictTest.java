@@ -160,26 +160,23 @@ class StrictTest {
     void aReadOnAnotherConnectionIsADoubtOnlyIfItMissesACommittedWrite() throws Exception {
         for (String write : List.of(DEBIT, "SELECT pay()")) {
             assertThat(
-                            joined(
-                                    () -> {
-                                        inBlock(write);
-                                        readApart();
-                                    }))
+                            joined(() -> {
+                                inBlock(write);
+                                readApart();
+                            }))
                     .contains("unseen-write:");
         }
         assertThat(
-                        joined(
-                                () -> {
-                                    inBlock(MONEY);
-                                    readApart();
-                                    block.executeWithoutResult(
-                                            status -> {
-                                                sql.execute(DEBIT);
-                                                readApart();
-                                            });
-                                    TransactionContext.runOutside(this::readApart);
-                                    money(new JoiningDataSource(OTHER));
-                                }))
+                        joined(() -> {
+                            inBlock(MONEY);
+                            readApart();
+                            block.executeWithoutResult(status -> {
+                                sql.execute(DEBIT);
+                                readApart();
+                            });
+                            TransactionContext.runOutside(this::readApart);
+                            money(new JoiningDataSource(OTHER));
+                        }))
                 .isEmpty();
         assertThat(money(MAIN)).isEqualTo(99);
     }
@@ -195,11 +192,10 @@ class StrictTest {
                     }
                 });
         assertThat(
-                        joined(
-                                () -> {
-                                    tenant.set(OTHER);
-                                    inBlock(DEBIT);
-                                }))
+                        joined(() -> {
+                            tenant.set(OTHER);
+                            inBlock(DEBIT);
+                        }))
                 .contains("a router has chosen");
         assertThat(joined(() -> inBlock(DEBIT))).isEmpty();
         assertThat(List.of(money(MAIN), money(OTHER))).containsExactly(99, 100);
@@ -217,16 +213,15 @@ class StrictTest {
                         .getMapper(Purses.class);
         List<Integer> seen = new CopyOnWriteArrayList<>();
         assertThat(
-                        joined(
-                                () -> {
-                                    block.executeWithoutResult(status -> purses.debit());
-                                    seen.add(purses.money());
-                                    sql.execute(DEBIT);
-                                    seen.add(purses.money());
-                                    purses.debit();
-                                    seen.add(money(pool));
-                                    block.executeWithoutResult(status -> purses.debit());
-                                }))
+                        joined(() -> {
+                            block.executeWithoutResult(status -> purses.debit());
+                            seen.add(purses.money());
+                            sql.execute(DEBIT);
+                            seen.add(purses.money());
+                            purses.debit();
+                            seen.add(money(pool));
+                            block.executeWithoutResult(status -> purses.debit());
+                        }))
                 .isEmpty();
         assertThat(seen).containsExactly(99, 98, 97);
         assertThat(money(MAIN)).isEqualTo(96);
@@ -323,23 +318,21 @@ class StrictTest {
                         .withConfiguration(
                                 AutoConfigurations.of(ParticipantsAutoConfiguration.class))
                         .withPropertyValues(setting)
-                        .run(
-                                beans -> {
-                                    HikariDataSource bean =
-                                            (HikariDataSource) beans.getBean(DataSource.class);
-                                    OwnManager own = beans.getBean(type);
-                                    new TransactionTemplate(own)
-                                            .executeWithoutResult(
-                                                    status -> {
-                                                        money(bean);
-                                                        money(hikari);
-                                                        assertThat(
-                                                                        bean.getHikariPoolMXBean()
-                                                                                .getActiveConnections())
-                                                                .isOne();
-                                                    });
-                                    assertThat(own.commits).isOne();
-                                });
+                        .run(beans -> {
+                            HikariDataSource bean =
+                                    (HikariDataSource) beans.getBean(DataSource.class);
+                            OwnManager own = beans.getBean(type);
+                            new TransactionTemplate(own)
+                                    .executeWithoutResult(status -> {
+                                        money(bean);
+                                        money(hikari);
+                                        assertThat(
+                                                        bean.getHikariPoolMXBean()
+                                                                .getActiveConnections())
+                                                .isOne();
+                                    });
+                            assertThat(own.commits).isOne();
+                        });
                 assertThat(hikari.isClosed()).isTrue();
             }
         }

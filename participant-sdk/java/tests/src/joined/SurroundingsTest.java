@@ -124,11 +124,10 @@ class SurroundingsTest extends PurseApplication {
     private void runTaskUntilItWaits() {
         gate.release();
         await().atMost(Duration.ofMinutes(1))
-                .until(
-                        () ->
-                                taskThread != null
-                                        && Arrays.toString(taskThread.getStackTrace())
-                                                .contains("PendingOutcome.await"));
+                .until(() ->
+                        taskThread != null
+                                && Arrays.toString(taskThread.getStackTrace())
+                                        .contains("PendingOutcome.await"));
     }
 
     private HikariDataSource hikari() {
@@ -219,11 +218,10 @@ class SurroundingsTest extends PurseApplication {
                     assertThatThrownBy(() -> call(failingAfter(() -> cache.put(2))))
                             .hasMessage("no");
                     begin();
-                    request(
-                            () -> {
-                                debit();
-                                cache.put(3);
-                            });
+                    request(() -> {
+                        debit();
+                        cache.put(3);
+                    });
                     assertThat(cached()).isEqualTo(1);
                     rehearsal.commit(xid);
                     assertThat(cached()).isEqualTo(3);
@@ -242,12 +240,11 @@ class SurroundingsTest extends PurseApplication {
         run(
                 service(),
                 () -> {
-                    request(
-                            () -> {
-                                debit();
-                                assertThatThrownBy(() -> transact(PROPAGATION_NESTED, update))
-                                        .hasMessage("no");
-                            });
+                    request(() -> {
+                        debit();
+                        assertThatThrownBy(() -> transact(PROPAGATION_NESTED, update))
+                                .hasMessage("no");
+                    });
                     rehearsal.commit(xid);
                     assertThat(cached()).isEqualTo(99);
                 });
@@ -282,11 +279,10 @@ class SurroundingsTest extends PurseApplication {
                 service(),
                 () -> {
                     request(this::debit);
-                    assertThatThrownBy(
-                                    () ->
-                                            request(
-                                                    () -> sql.execute("SELECT missing FROM purse"),
-                                                    this::debit))
+                    assertThatThrownBy(() ->
+                                    request(
+                                            () -> sql.execute("SELECT missing FROM purse"),
+                                            this::debit))
                             .hasMessageContaining("missing");
                     assertThat(request(this::debit)).isEmpty();
                     rehearsal.commit(xid);
@@ -325,20 +321,14 @@ class SurroundingsTest extends PurseApplication {
                     rehearsal.commit(xid);
                     assertThat(heard).containsExactly(100, 99, 98);
                     assertThat(cached()).isEqualTo(97);
-                    assertThatThrownBy(
-                                    () ->
-                                            call(
-                                                    failingAfter(
-                                                            () ->
-                                                                    beans.getBean(Cached.class)
-                                                                            .put(1))))
+                    assertThatThrownBy(() ->
+                                    call(failingAfter(() -> beans.getBean(Cached.class).put(1))))
                             .hasMessage("no");
                     assertThat(cached()).isEqualTo(97);
-                    call(
-                            () -> {
-                                beans.getBean(Cached.class).put(96);
-                                debit();
-                            });
+                    call(() -> {
+                        beans.getBean(Cached.class).put(96);
+                        debit();
+                    });
                     assertThat(cached()).isEqualTo(96);
                 });
     }
@@ -348,13 +338,12 @@ class SurroundingsTest extends PurseApplication {
         Runnable work =
                 () -> {
                     debit();
-                    afterCompletion(
-                            outcome -> {
-                                callListedService();
-                                audit();
-                                heard.add(outcome);
-                                heard.add(Thread.currentThread());
-                            });
+                    afterCompletion(outcome -> {
+                        callListedService();
+                        audit();
+                        heard.add(outcome);
+                        heard.add(Thread.currentThread());
+                    });
                 };
         run(
                 application(),
@@ -402,11 +391,10 @@ class SurroundingsTest extends PurseApplication {
                         // On a busy machine the node may answer before the branch has ended.
                         await().atMost(Duration.ofMinutes(1))
                                 .pollInSameThread()
-                                .untilAsserted(
-                                        () -> {
-                                            call(work);
-                                            assertThat(heard).contains(Thread.currentThread());
-                                        });
+                                .untilAsserted(() -> {
+                                    call(work);
+                                    assertThat(heard).contains(Thread.currentThread());
+                                });
                     });
         } finally {
             server.stop(0);
@@ -423,16 +411,11 @@ class SurroundingsTest extends PurseApplication {
         run(
                 application(),
                 () -> {
-                    request(
-                            () -> {
-                                transact(PROPAGATION_REQUIRED, work);
-                                assertThatThrownBy(
-                                                () ->
-                                                        transact(
-                                                                PROPAGATION_NESTED,
-                                                                failingAfter(work)))
-                                        .hasMessage("no");
-                            });
+                    request(() -> {
+                        transact(PROPAGATION_REQUIRED, work);
+                        assertThatThrownBy(() -> transact(PROPAGATION_NESTED, failingAfter(work)))
+                                .hasMessage("no");
+                    });
                     rehearsal.commit(xid);
                     assertThat(heard).containsExactly("abort", "commit");
                     assertThat(money()).isEqualTo(99);
@@ -462,11 +445,10 @@ class SurroundingsTest extends PurseApplication {
                 service(),
                 () -> {
                     Cached cache = beans.getBean(Cached.class);
-                    request(
-                            () -> {
-                                cache.other(cache.get(() -> 7));
-                                debit();
-                            });
+                    request(() -> {
+                        cache.other(cache.get(() -> 7));
+                        debit();
+                    });
                     rehearsal.abort(xid);
                     assertThat(List.of(cache.get(() -> 1), cache.other(1))).containsExactly(1, 1);
                 });
@@ -493,14 +475,8 @@ class SurroundingsTest extends PurseApplication {
                     Cached cache = beans.getBean(Cached.class);
                     request(this::debitThroughCache);
                     assertThat(List.of(cached(), cache.other(1))).containsExactly(100, 1);
-                    request(
-                            () ->
-                                    start(
-                                            () ->
-                                                    heard.addAll(
-                                                            List.of(
-                                                                    cache.get(() -> 2),
-                                                                    cache.other(2)))));
+                    request(() ->
+                            start(() -> heard.addAll(List.of(cache.get(() -> 2), cache.other(2)))));
                     finishTask();
                     rehearsal.commit(xid);
                     assertThat(heard).containsExactly(2, 1);
@@ -554,15 +530,14 @@ class SurroundingsTest extends PurseApplication {
                 service(),
                 () -> {
                     Rehearsal.Branch branch =
-                            prepare(
-                                    () -> {
-                                        start(() -> heard.add(money()));
-                                        money();
-                                        finishTask();
-                                        debit();
-                                        taskThread = null;
-                                        start(change);
-                                    });
+                            prepare(() -> {
+                                start(() -> heard.add(money()));
+                                money();
+                                finishTask();
+                                debit();
+                                taskThread = null;
+                                start(change);
+                            });
                     runTaskUntilItWaits();
                     branch.commit();
                     task.join();

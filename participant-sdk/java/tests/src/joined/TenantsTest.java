@@ -86,13 +86,10 @@ class TenantsTest {
 
     private List<Integer> money() {
         return Stream.of(Tenants.MAIN, Tenants.OTHER)
-                .map(
-                        one ->
-                                new JdbcTemplate(one)
-                                        .queryForObject(
-                                                "SELECT money FROM purse WHERE id = ?",
-                                                int.class,
-                                                id))
+                .map(one ->
+                        new JdbcTemplate(one)
+                                .queryForObject(
+                                        "SELECT money FROM purse WHERE id = ?", int.class, id))
                 .toList();
     }
 

@@ -240,10 +240,9 @@ class ClientTest {
                                 TraceState.getDefault()));
         Context.root()
                 .with(span)
-                .wrap(
-                        () -> {
-                            new Client(url).submit("x", order());
-                        })
+                .wrap(() -> {
+                    new Client(url).submit("x", order());
+                })
                 .run();
         assertThat(traceparent).isEqualTo("00-" + "1".repeat(32) + "-" + "2".repeat(16) + "-01");
     }

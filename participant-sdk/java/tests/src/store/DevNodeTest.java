@@ -30,21 +30,17 @@ class DevNodeTest {
                             "concordat.groups[0].coordinators=" + node.url(),
                             "concordat.groups[1].name=b",
                             "concordat.groups[1].coordinators=http://127.0.0.1:1," + second.url())
-                    .run(
-                            context -> {
-                                Groups groups = context.getBean(Groups.class);
-                                assertThat(groups.route("order-2").xid()).isEqualTo("order-2._b");
-                                String xid =
-                                        context.getBean(Joining.class)
-                                                .transaction(
-                                                        "test",
-                                                        none ->
-                                                                TransactionContext.xid()
-                                                                        .orElseThrow());
-                                DevNode owner = xid.endsWith("._b") ? second : node;
-                                assertThat(owner.client().status(xid).orElseThrow().committed())
-                                        .isTrue();
-                            });
+                    .run(context -> {
+                        Groups groups = context.getBean(Groups.class);
+                        assertThat(groups.route("order-2").xid()).isEqualTo("order-2._b");
+                        String xid =
+                                context.getBean(Joining.class)
+                                        .transaction(
+                                                "test",
+                                                none -> TransactionContext.xid().orElseThrow());
+                        DevNode owner = xid.endsWith("._b") ? second : node;
+                        assertThat(owner.client().status(xid).orElseThrow().committed()).isTrue();
+                    });
         }
     }
 }

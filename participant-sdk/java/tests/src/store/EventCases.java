@@ -364,13 +364,9 @@ interface EventCases {
                     "batch",
                     Object.class,
                     (connection, payload) -> {
-                        assertThatThrownBy(
-                                        () ->
-                                                service.events()
-                                                        .once(
-                                                                "caught",
-                                                                record,
-                                                                EventCases::writeAndFail))
+                        assertThatThrownBy(() ->
+                                        service.events()
+                                                .once("caught", record, EventCases::writeAndFail))
                                 .hasMessage("no credit");
                         return null;
                     });
@@ -494,11 +490,9 @@ interface EventCases {
                 store.use(Database::isMysql)
                         ? "KILL CONNECTION_ID()"
                         : "SELECT pg_terminate_backend(pg_backend_pid())";
-        assertThatThrownBy(
-                        () ->
-                                cursor.process(
-                                        record,
-                                        (connection, one) -> Databases.execute(connection, end)))
+        assertThatThrownBy(() ->
+                        cursor.process(
+                                record, (connection, one) -> Databases.execute(connection, end)))
                 .isInstanceOf(SQLException.class);
         if (store.use(Database::isMysql)) {
             for (int number : List.of(3, 1020, 1206, 3100, 3101, 3572)) {

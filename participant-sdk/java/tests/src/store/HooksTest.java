@@ -106,13 +106,9 @@ class HooksTest {
                         .doesNotContain("no connection");
             }
             var record = new KafkaRecord("hooks", 0, 0, System.currentTimeMillis(), Map.of());
-            assertThatThrownBy(
-                            () ->
-                                    service.events()
-                                            .once(
-                                                    hook,
-                                                    record,
-                                                    connection -> runs.incrementAndGet()))
+            assertThatThrownBy(() ->
+                            service.events()
+                                    .once(hook, record, connection -> runs.incrementAndGet()))
                     .hasMessageContaining(hook);
             assertThat(service.problem()).isPresent();
         }
@@ -181,12 +177,10 @@ class HooksTest {
         new ApplicationContextRunner()
                 .withConfiguration(AutoConfigurations.of(JoiningAutoConfiguration.class))
                 .withBean(ClientHttpRequestInterceptor.class, () -> own)
-                .run(
-                        context -> {
-                            assertThat(context.getBean(ClientHttpRequestInterceptor.class))
-                                    .isSameAs(own);
-                            assertThat(context).hasSingleBean(JoiningInterceptor.class);
-                        });
+                .run(context -> {
+                    assertThat(context.getBean(ClientHttpRequestInterceptor.class)).isSameAs(own);
+                    assertThat(context).hasSingleBean(JoiningInterceptor.class);
+                });
     }
 
     static void withRestClient() {
@@ -197,11 +191,10 @@ class HooksTest {
                         "concordat.coordinators=http://127.0.0.1:1",
                         "concordat.joining.clients=stock")
                 .withBean(RestClient.class, () -> RestClient.create())
-                .run(
-                        context ->
-                                context.getBean(RestClient.class)
-                                        .mutate()
-                                        .requestInterceptors(interceptors::addAll));
+                .run(context ->
+                        context.getBean(RestClient.class)
+                                .mutate()
+                                .requestInterceptors(interceptors::addAll));
         assertThat(interceptors).hasAtLeastOneElementOfType(JoiningInterceptor.class);
     }
 }

@@ -89,10 +89,8 @@ class JdbcTest {
         for (String url : List.of("http://0.0.0.0:8080", "https://[::]:8080")) {
             Participants.Builder builder = Participants.builder(database).url(url);
             builder.coordinators("http://localhost:1", "http://[::1]:1").build();
-            assertThatThrownBy(
-                            () ->
-                                    builder.coordinators("http://127.0.0.1:1", "http://c1.invalid")
-                                            .build())
+            assertThatThrownBy(() ->
+                            builder.coordinators("http://127.0.0.1:1", "http://c1.invalid").build())
                     .hasMessageContaining("set url");
         }
     }
@@ -321,7 +319,8 @@ class JdbcTest {
                 CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql AS
                 $$ BEGIN PERFORM pg_terminate_backend(pg_backend_pid()); RETURN NULL; END $$;
                 CREATE CONSTRAINT TRIGGER dies AFTER INSERT ON stock INITIALLY DEFERRED
-                FOR EACH ROW EXECUTE FUNCTION die()""");
+                FOR EACH ROW EXECUTE FUNCTION die()\
+                """);
         AtomicBoolean hasRun = new AtomicBoolean();
         try (Participants mortal =
                 Databases.withSecret(new JoiningDataSource(database))

@@ -262,11 +262,8 @@ class OnMysql implements EventCases, WallCases {
                 assertThatThrownBy(() -> rehearsal.step("sql", sql))
                         .hasMessageContaining("must neither commit");
             }
-            assertThatThrownBy(
-                            () ->
-                                    rehearsal.step(
-                                            "sql",
-                                            "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213"))
+            assertThatThrownBy(() ->
+                            rehearsal.step("sql", "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213"))
                     .hasMessageStartingWith("retryable");
             rehearsal.step("sql", "ROLLBACK TO mine");
             assertThat(count(SHOP, "guarded")).isOne();
@@ -279,13 +276,11 @@ class OnMysql implements EventCases, WallCases {
         KafkaRecord record = new KafkaRecord("orders", 0, 1, 1, Map.of());
         assertThatThrownBy(() -> events.once("shop", record, Connection::rollback))
                 .hasMessageContaining("caught a deadlock");
-        assertThatThrownBy(
-                        () ->
-                                events.once(
-                                        "shop",
-                                        record,
-                                        connection ->
-                                                events.publish(connection, Event.of("a b", ""))))
+        assertThatThrownBy(() ->
+                        events.once(
+                                "shop",
+                                record,
+                                connection -> events.publish(connection, Event.of("a b", ""))))
                 .hasMessageContaining("topic");
     }
 

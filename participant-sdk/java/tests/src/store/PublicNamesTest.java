@@ -66,10 +66,8 @@ class PublicNamesTest {
                         Stream.ofNullable(type.getGenericSuperclass()),
                         Arrays.stream(type.getGenericInterfaces()))
                 .filter(parent -> parent != Object.class)
-                .forEach(
-                        parent ->
-                                lines.add(
-                                        type.getName() + ": is a " + plain(parent.getTypeName())));
+                .forEach(parent ->
+                        lines.add(type.getName() + ": is a " + plain(parent.getTypeName())));
         Stream.<Member[]>of(
                         type.getDeclaredConstructors(),
                         type.getDeclaredMethods(),

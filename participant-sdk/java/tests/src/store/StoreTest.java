@@ -208,10 +208,8 @@ class StoreTest {
      */
     @Test
     void aTransactionThatIsMarkedForRollbackIsRefused() {
-        assertThatThrownBy(
-                        () ->
-                                new Rehearsal(participants)
-                                        .prepare("careless", new PlaceOrder("A-1", 1)))
+        assertThatThrownBy(() ->
+                        new Rehearsal(participants).prepare("careless", new PlaceOrder("A-1", 1)))
                 .isInstanceOf(Refused.class)
                 .hasMessageContaining("marked the transaction for rollback");
         assertThat(orders()).isEmpty();
@@ -363,10 +361,8 @@ class StoreTest {
                 () -> {
                     Session session = (Session) entities.getDelegate();
                     session.getTransaction().rollback();
-                    session.doWork(
-                            connection ->
-                                    Databases.execute(
-                                            connection, "INSERT INTO orders VALUES ('A-1', 1)"));
+                    session.doWork(connection ->
+                            Databases.execute(connection, "INSERT INTO orders VALUES ('A-1', 1)"));
                     session.getTransaction().begin();
                     session.getTransaction().commit();
                 };
@@ -411,12 +407,9 @@ class StoreTest {
                 .isPositive();
         Awaitility.await()
                 .atMost(Duration.ofMinutes(1))
-                .until(
-                        () ->
-                                registry.find("http.server.requests")
-                                                .tag("uri", "/v1/branches/**")
-                                                .timer()
-                                        != null);
+                .until(() ->
+                        registry.find("http.server.requests").tag("uri", "/v1/branches/**").timer()
+                                != null);
         HttpRequest health =
                 HttpRequest.newBuilder(URI.create(url + "/actuator/health/readiness")).build();
         assertThat(http.send(health, HttpResponse.BodyHandlers.ofString()).body())
@@ -431,11 +424,10 @@ class StoreTest {
         shop.prepare("announced", new PlaceOrder("A-2", 2)).abort();
         assertThat(features.mails).containsExactly("thank you for A-1");
         transaction.executeWithoutResult(status -> events.publish(Event.of("order", "A-3")));
-        transaction.executeWithoutResult(
-                status -> {
-                    events.publish(Event.of("order", "A-4"));
-                    status.setRollbackOnly();
-                });
+        transaction.executeWithoutResult(status -> {
+            events.publish(Event.of("order", "A-4"));
+            status.setRollbackOnly();
+        });
         assertThatThrownBy(() -> events.publish(Event.of("order", "A-5")))
                 .hasMessageContaining("needs a transaction");
         assertThat(
@@ -454,11 +446,10 @@ class StoreTest {
                         new ConsumerRecord<>("order", 0, 8, "A-2", ""));
         records.forEach(
                 record -> record.headers().add("id", "e-1".getBytes(StandardCharsets.UTF_8)));
-        transaction.executeWithoutResult(
-                status -> {
-                    features.receive(records.get(0));
-                    status.setRollbackOnly();
-                });
+        transaction.executeWithoutResult(status -> {
+            features.receive(records.get(0));
+            status.setRollbackOnly();
+        });
         records.forEach(features::receive);
         assertThat(orders()).containsExactly("A-1 1");
         assertThat(

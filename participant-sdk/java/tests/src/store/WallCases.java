@@ -66,19 +66,16 @@ interface WallCases {
                 .withPropertyValues(
                         "concordat.ignored-tables=legacy",
                         "concordat.coordinators=http://127.0.0.1:1")
-                .run(
-                        beans -> {
-                            Participants service = beans.getBean(Participants.class);
-                            DataSource pool = beans.getBean(DataSource.class);
-                            runFunctions(service, pool);
-                            runJoinedWork(
-                                    service, pool, beans.getBean(JdbcTransactionManager.class));
-                            KafkaRecord record = new KafkaRecord("wall", 0, 1, 1, Map.of());
-                            assertThat(service.events().once("wall", record, none -> {})).isTrue();
-                            assertThat(notes(pool, "wall-"))
-                                    .containsExactlyInAnyOrder(
-                                            "wall-commit", "wall-step", "wall-joined");
-                        });
+                .run(beans -> {
+                    Participants service = beans.getBean(Participants.class);
+                    DataSource pool = beans.getBean(DataSource.class);
+                    runFunctions(service, pool);
+                    runJoinedWork(service, pool, beans.getBean(JdbcTransactionManager.class));
+                    KafkaRecord record = new KafkaRecord("wall", 0, 1, 1, Map.of());
+                    assertThat(service.events().once("wall", record, none -> {})).isTrue();
+                    assertThat(notes(pool, "wall-"))
+                            .containsExactlyInAnyOrder("wall-commit", "wall-step", "wall-joined");
+                });
     }
 
     private static void runFunctions(Participants service, DataSource pool) {

@@ -55,12 +55,11 @@ final class ClientCalls {
         call.path("branches")
                 .forEach(one -> what.branch(one.path("participant").asText(), one.path("payload")));
         call.path("steps")
-                .forEach(
-                        one ->
-                                what.step(
-                                        one.path("name").asText(),
-                                        one.path("participant").asText(),
-                                        one.path("payload")));
+                .forEach(one ->
+                        what.step(
+                                one.path("name").asText(),
+                                one.path("participant").asText(),
+                                one.path("payload")));
         if (call.has("metadata")) {
             what.metadata(
                     SceneService.JSON.convertValue(call.get("metadata"), new TypeReference<>() {}));
@@ -75,11 +74,8 @@ final class ClientCalls {
     }
 
     static String nameOf(Optional<TransactionState> state) {
-        return state.map(
-                        one ->
-                                one.committed()
-                                        ? "committed"
-                                        : one.aborted() ? "aborted" : "undecided")
+        return state.map(one ->
+                        one.committed() ? "committed" : one.aborted() ? "aborted" : "undecided")
                 .orElse("not_found");
     }
 

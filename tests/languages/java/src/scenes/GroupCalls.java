@@ -56,12 +56,10 @@ final class GroupCalls {
                                             none -> TransactionContext.xid().orElseThrow()));
             case "find" ->
                     groups.find(xid, key)
-                            .map(
-                                    route ->
-                                            ClientCalls.result(
-                                                    ClientCalls.nameOf(
-                                                            route.client().status(route.xid())),
-                                                    route.xid()))
+                            .map(route ->
+                                    ClientCalls.result(
+                                            ClientCalls.nameOf(route.client().status(route.xid())),
+                                            route.xid()))
                             .orElse(ClientCalls.result("not_found", xid));
             default -> {
                 Submission what = ClientCalls.submission(call);

@@ -23,14 +23,13 @@ class SpringBlocks extends Blocks {
         TransactionTemplate template = new TransactionTemplate(manager);
         template.setPropagationBehavior(propagation);
         template.setIsolationLevelName("ISOLATION_" + level);
-        return template.execute(
-                status -> {
-                    try {
-                        return body.run(DataSourceUtils.getConnection(store.pool));
-                    } catch (Exception e) {
-                        throw new IllegalStateException(e);
-                    }
-                });
+        return template.execute(status -> {
+            try {
+                return body.run(DataSourceUtils.getConnection(store.pool));
+            } catch (Exception e) {
+                throw new IllegalStateException(e);
+            }
+        });
     }
 
     @Override

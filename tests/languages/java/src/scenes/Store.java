@@ -232,25 +232,22 @@ class Store {
             case "try" -> swallow(() -> evaluate(connection, action.path(1)));
             case "detach" -> detach(connection, action);
             case "callback" ->
-                    afterCommit(
-                            () ->
-                                    swallow(
-                                            () -> {
-                                                executeInPool(text);
-                                                joined.call(
-                                                        "POST",
-                                                        action.path(2).asText(),
-                                                        SceneService.JSON.createArrayNode());
-                                            }));
+                    afterCommit(() ->
+                            swallow(() -> {
+                                executeInPool(text);
+                                joined.call(
+                                        "POST",
+                                        action.path(2).asText(),
+                                        SceneService.JSON.createArrayNode());
+                            }));
             case "task" ->
                     start(
                             executor(),
                             () ->
-                                    swallow(
-                                            () -> {
-                                                get(text);
-                                                executeInPool(action.path(2).asText());
-                                            }));
+                                    swallow(() -> {
+                                        get(text);
+                                        executeInPool(action.path(2).asText());
+                                    }));
             case "keep" -> kept = keep(connection);
             case "hooks" -> {
                 Branch.current().afterCommit(() -> note(text + ":commit"));

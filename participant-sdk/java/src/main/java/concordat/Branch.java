@@ -45,10 +45,8 @@ public final class Branch {
      * @throws IllegalStateException the thread is not in the work of a branch
      */
     public static Branch current() {
-        return find().orElseThrow(
-                        () ->
-                                new IllegalStateException(
-                                        "this thread is not in the work of a branch"));
+        return find().orElseThrow(() ->
+                new IllegalStateException("this thread is not in the work of a branch"));
     }
 
     /** Returns the branch of this thread, for code that also runs in ordinary transactions. */

@@ -321,15 +321,14 @@ public final class Client {
             Exchange exchange, CompletableFuture<T> work) {
         CompletableFuture<T> result = new CompletableFuture<>();
         result.whenComplete((value, thrown) -> exchange.cancel());
-        work.whenComplete(
-                (value, thrown) -> {
-                    if (thrown == null) {
-                        result.complete(value);
-                    } else {
-                        result.completeExceptionally(
-                                thrown instanceof CompletionException ? thrown.getCause() : thrown);
-                    }
-                });
+        work.whenComplete((value, thrown) -> {
+            if (thrown == null) {
+                result.complete(value);
+            } else {
+                result.completeExceptionally(
+                        thrown instanceof CompletionException ? thrown.getCause() : thrown);
+            }
+        });
         return result;
     }
 

@@ -204,11 +204,9 @@ public final class Endpoints {
         String header = exchange.header(Ticket.HEADER);
         List<Ticket> tickets =
                 Ticket.parse(header == null ? "-" : header)
-                        .orElseThrow(
-                                () ->
-                                        new PartFailure(
-                                                Code.INVALID_TICKET,
-                                                Ticket.HEADER + " is malformed"));
+                        .orElseThrow(() ->
+                                new PartFailure(
+                                        Code.INVALID_TICKET, Ticket.HEADER + " is malformed"));
         if (header != null) {
             part.acceptTickets(tickets);
         }
@@ -268,11 +266,9 @@ public final class Endpoints {
     private boolean isRequired(ServerExchange<?> exchange) {
         return patterns.stream()
                 .filter(one -> one.option() == Option.REQUIRED)
-                .anyMatch(
-                        one ->
-                                one.matches(
-                                        exchange.method(),
-                                        EndpointPattern.segmentsOf(exchange.path())));
+                .anyMatch(one ->
+                        one.matches(
+                                exchange.method(), EndpointPattern.segmentsOf(exchange.path())));
     }
 
     private List<EndpointPattern> find(String method, String path) {

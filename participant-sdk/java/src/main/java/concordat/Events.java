@@ -87,13 +87,11 @@ public final class Events {
             headers.putAll(Tracing.headers());
         }
         OutboxRules.Content content = Payload.of(event.payload()).encode(codec);
-        return unchecked(
-                () -> {
-                    OutboxRow row =
-                            rules.rowOf(event, content, headers, connection.getAutoCommit());
-                    dialects.of(connection).publish(connection, row);
-                    return row.id();
-                });
+        return unchecked(() -> {
+            OutboxRow row = rules.rowOf(event, content, headers, connection.getAutoCommit());
+            dialects.of(connection).publish(connection, row);
+            return row.id();
+        });
     }
 
     /**
@@ -133,11 +131,10 @@ public final class Events {
      * @param record a ConsumerRecord of kafka-clients, or a {@link KafkaRecord}
      */
     public void park(String consumer, Object record, Throwable failure) {
-        unchecked(
-                () -> {
-                    listeners.park(consumer, record, failure);
-                    return null;
-                });
+        unchecked(() -> {
+            listeners.park(consumer, record, failure);
+            return null;
+        });
     }
 
     Inbox inbox() {

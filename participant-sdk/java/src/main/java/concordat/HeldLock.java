@@ -114,11 +114,10 @@ public final class HeldLock implements AutoCloseable {
     @Override
     public void close() {
         lease.release(claim);
-        watch.ifPresent(
-                part ->
-                        part.released(
-                                grants.keySet().stream()
-                                        .collect(Collectors.toMap(name -> name, this::token))));
+        watch.ifPresent(part ->
+                part.released(
+                        grants.keySet().stream()
+                                .collect(Collectors.toMap(name -> name, this::token))));
     }
 
     void beforeRecording(String key) {

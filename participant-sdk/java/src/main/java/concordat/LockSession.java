@@ -185,11 +185,8 @@ final class LockSession {
                         .toList();
         boolean overlaps =
                 own.stream()
-                        .anyMatch(
-                                hold ->
-                                        wanted.stream()
-                                                .map(LockRequest::name)
-                                                .anyMatch(hold::includes));
+                        .anyMatch(hold ->
+                                wanted.stream().map(LockRequest::name).anyMatch(hold::includes));
         return overlaps
                 ? Optional.empty()
                 : own.stream().max(Comparator.comparingLong(HeldLock::token));

@@ -401,23 +401,15 @@ public final class Participants implements AutoCloseable {
         return readiness
                 .problem()
                 .or(recovery::problem)
-                .or(
-                        () ->
-                                seconds.values().stream()
-                                        .flatMap(
-                                                one ->
-                                                        one
-                                                                .problem()
-                                                                .map(
-                                                                        text ->
-                                                                                String.join(
-                                                                                                "",
-                                                                                                one
-                                                                                                        .names())
-                                                                                        + ": "
-                                                                                        + text)
-                                                                .stream())
-                                        .findFirst());
+                .or(() ->
+                        seconds.values().stream()
+                                .flatMap(one ->
+                                        one
+                                                .problem()
+                                                .map(text ->
+                                                        String.join("", one.names()) + ": " + text)
+                                                .stream())
+                                .findFirst());
     }
 
     /**

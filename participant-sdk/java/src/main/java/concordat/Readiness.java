@@ -133,14 +133,13 @@ final class Readiness {
         }
         Pools.size(pool)
                 .filter(size -> size <= maxPrepares)
-                .ifPresent(
-                        size ->
-                                Log.LOG.log(
-                                        Level.WARNING,
-                                        "the pool has "
-                                                + size
-                                                + " connections, and the work of "
-                                                + maxPrepares
-                                                + " branches can take them all: enlarge it, or lower max-prepares"));
+                .ifPresent(size ->
+                        Log.LOG.log(
+                                Level.WARNING,
+                                "the pool has "
+                                        + size
+                                        + " connections, and the work of "
+                                        + maxPrepares
+                                        + " branches can take them all: enlarge it, or lower max-prepares"));
     }
 }

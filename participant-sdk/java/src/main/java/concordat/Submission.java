@@ -131,13 +131,12 @@ public final class Submission {
     private static JsonNode tree(Object value, PayloadCodec codec) {
         if (value instanceof Map<?, ?> map) {
             ObjectNode object = Json.object();
-            map.forEach(
-                    (name, member) ->
-                            object.set(
-                                    name.toString(),
-                                    name.equals("payload")
-                                            ? Json.parse(Json.write(codec, member))
-                                            : tree(member, codec)));
+            map.forEach((name, member) ->
+                    object.set(
+                            name.toString(),
+                            name.equals("payload")
+                                    ? Json.parse(Json.write(codec, member))
+                                    : tree(member, codec)));
             return object;
         } else if (value instanceof Collection<?> elements) {
             ArrayNode array = Json.array();

@@ -20,20 +20,19 @@ class MetadataTest {
     private static Stream<String> properties(String prefix, Class<?> type) {
         return Stream.of(type.getRecordComponents())
                 .filter(one -> !one.getType().isRecord())
-                .map(
-                        one -> {
-                            DefaultValue given =
-                                    Stream.of(type.getDeclaredConstructors()[0].getParameters())
-                                            .filter(each -> each.getName().equals(one.getName()))
-                                            .findFirst()
-                                            .orElseThrow()
-                                            .getAnnotation(DefaultValue.class);
-                            String implicit = one.getType() == boolean.class ? "false" : "";
-                            return prefix
-                                    + DataObjectPropertyName.toDashedForm(one.getName())
-                                    + "="
-                                    + (given == null ? implicit : String.join(",", given.value()));
-                        });
+                .map(one -> {
+                    DefaultValue given =
+                            Stream.of(type.getDeclaredConstructors()[0].getParameters())
+                                    .filter(each -> each.getName().equals(one.getName()))
+                                    .findFirst()
+                                    .orElseThrow()
+                                    .getAnnotation(DefaultValue.class);
+                    String implicit = one.getType() == boolean.class ? "false" : "";
+                    return prefix
+                            + DataObjectPropertyName.toDashedForm(one.getName())
+                            + "="
+                            + (given == null ? implicit : String.join(",", given.value()));
+                });
     }
 
     @Test
@@ -46,12 +45,11 @@ class MetadataTest {
             new ObjectMapper()
                     .readTree(file)
                     .path("properties")
-                    .forEach(
-                            one ->
-                                    described.add(
-                                            one.path("name").asText()
-                                                    + "="
-                                                    + one.path("defaultValue").asText()));
+                    .forEach(one ->
+                            described.add(
+                                    one.path("name").asText()
+                                            + "="
+                                            + one.path("defaultValue").asText()));
         }
         assertThat(described)
                 .containsExactlyInAnyOrderElementsOf(

@@ -20,11 +20,9 @@ class TreesTest {
                 .withConfiguration(
                         AutoConfigurations.of(
                                 ClientAutoConfiguration.class, JacksonAutoConfiguration.class))
-                .run(
-                        beans -> {
-                            Object written =
-                                    write.invoke(beans.getBean(mapper), Json.parse("[17]"));
-                            assertThat(written).isEqualTo("[17]");
-                        });
+                .run(beans -> {
+                    Object written = write.invoke(beans.getBean(mapper), Json.parse("[17]"));
+                    assertThat(written).isEqualTo("[17]");
+                });
     }
 }

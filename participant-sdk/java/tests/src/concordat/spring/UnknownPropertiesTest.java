@@ -27,9 +27,8 @@ class UnknownPropertiesTest {
         try {
             new ApplicationContextRunner()
                     .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
-                    .withInitializer(
-                            context ->
-                                    context.getEnvironment().getPropertySources().addLast(source))
+                    .withInitializer(context ->
+                            context.getEnvironment().getPropertySources().addLast(source))
                     .withPropertyValues(properties)
                     .run(context -> assertThat(context).hasNotFailed());
         } finally {
@@ -44,12 +43,10 @@ class UnknownPropertiesTest {
             new ApplicationContextRunner()
                     .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
                     .withPropertyValues(name + "=false")
-                    .run(
-                            context ->
-                                    assertThat(context)
-                                            .getFailure()
-                                            .hasStackTraceContaining(
-                                                    name + " cannot be turned off"));
+                    .run(context ->
+                            assertThat(context)
+                                    .getFailure()
+                                    .hasStackTraceContaining(name + " cannot be turned off"));
         }
     }
 
@@ -88,12 +85,11 @@ class UnknownPropertiesTest {
             new ApplicationContextRunner()
                     .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
                     .withSystemProperties("concordat." + name + "=/debit")
-                    .run(
-                            context ->
-                                    assertThat(context)
-                                            .getFailure()
-                                            .hasStackTraceContaining(
-                                                    "rename it to concordat.joining.required-endpoints"));
+                    .run(context ->
+                            assertThat(context)
+                                    .getFailure()
+                                    .hasStackTraceContaining(
+                                            "rename it to concordat.joining.required-endpoints"));
         }
         assertThat(warnings(Map.of(), "concordat.logging.name=a", "concordat.join.retries=3"))
                 .hasSize(2);

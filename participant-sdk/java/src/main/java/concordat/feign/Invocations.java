@@ -49,9 +49,8 @@ final class Invocations {
             Map<Method, InvocationHandlerFactory.MethodHandler> carrying =
                     new LinkedHashMap<>(methods);
             // Feign binds the handlers of default methods itself, and they send nothing.
-            carrying.replaceAll(
-                    (method, handler) ->
-                            method.isDefault() ? handler : arguments -> below(handler, arguments));
+            carrying.replaceAll((method, handler) ->
+                    method.isDefault() ? handler : arguments -> below(handler, arguments));
             InvocationHandler breaker = factory.create(target, carrying);
             boolean isListed = isListed(target);
             return (proxy, method, arguments) -> {

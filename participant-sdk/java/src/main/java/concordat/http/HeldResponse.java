@@ -44,12 +44,11 @@ final class HeldResponse extends HttpServletResponseWrapper {
     /** Removes the handler's headers and cookies, and keeps those of earlier filters. */
     void discard() {
         target.reset();
-        headersOfFilters.forEach(
-                (name, values) -> {
-                    if (!target.containsHeader(name)) {
-                        values.forEach(value -> target.addHeader(name, value));
-                    }
-                });
+        headersOfFilters.forEach((name, values) -> {
+            if (!target.containsHeader(name)) {
+                values.forEach(value -> target.addHeader(name, value));
+            }
+        });
     }
 
     @Override

@@ -84,11 +84,10 @@ record ServletForwarding(
     public void respond(int status, Map<String, List<String>> headers, byte[] body)
             throws IOException {
         response.setStatus(status);
-        headers.forEach(
-                (name, values) -> {
-                    response.setHeader(name, values.get(0));
-                    values.stream().skip(1).forEach(value -> response.addHeader(name, value));
-                });
+        headers.forEach((name, values) -> {
+            response.setHeader(name, values.get(0));
+            values.stream().skip(1).forEach(value -> response.addHeader(name, value));
+        });
         response.getOutputStream().write(body);
     }
 }

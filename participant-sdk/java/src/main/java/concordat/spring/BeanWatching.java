@@ -84,11 +84,10 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         return !(pool instanceof Advised)
                 && !Modifier.isFinal(pool.getClass().getModifiers())
                 && Arrays.stream(pool.getClass().getMethods())
-                        .noneMatch(
-                                one ->
-                                        one.getDeclaringClass() != Object.class
-                                                && Modifier.isFinal(one.getModifiers())
-                                                && !Modifier.isStatic(one.getModifiers()));
+                        .noneMatch(one ->
+                                one.getDeclaringClass() != Object.class
+                                        && Modifier.isFinal(one.getModifiers())
+                                        && !Modifier.isStatic(one.getModifiers()));
     }
 
     private static Object watch(DataSource pool) {

@@ -50,16 +50,15 @@ final class BranchCaches implements SmartInitializingSingleton {
                 beans.getBeansOfType(CacheInterceptor.class, false, false).values()) {
             interceptor.afterSingletonsInstantiated(); // it finds its manager there
             CacheResolver usual = interceptor.getCacheResolver();
-            interceptor.setCacheResolver(
-                    call -> {
-                        Collection<? extends Cache> caches = usual.resolveCaches(call);
-                        boolean isUpdate = call.getOperation() instanceof CachePutOperation;
-                        return Branch.find().isEmpty()
-                                        && !isInFurtherFilter()
-                                        && evictedBeforeTask().isEmpty()
-                                ? caches
-                                : caches.stream().map(one -> follow(one, isUpdate)).toList();
-                    });
+            interceptor.setCacheResolver(call -> {
+                Collection<? extends Cache> caches = usual.resolveCaches(call);
+                boolean isUpdate = call.getOperation() instanceof CachePutOperation;
+                return Branch.find().isEmpty()
+                                && !isInFurtherFilter()
+                                && evictedBeforeTask().isEmpty()
+                        ? caches
+                        : caches.stream().map(one -> follow(one, isUpdate)).toList();
+            });
         }
     }
 

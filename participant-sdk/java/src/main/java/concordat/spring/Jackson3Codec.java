@@ -73,11 +73,8 @@ record Jackson3Codec(JsonMapper mapper) implements ExactCodec {
     private static IllegalArgumentException explained(JacksonException error) {
         StringJoiner path = new StringJoiner(".", "", ": ").setEmptyValue("");
         error.getPath()
-                .forEach(
-                        one ->
-                                path.add(
-                                        Objects.toString(
-                                                one.getPropertyName(), "" + one.getIndex())));
+                .forEach(one ->
+                        path.add(Objects.toString(one.getPropertyName(), "" + one.getIndex())));
         return new IllegalArgumentException(path + error.getOriginalMessage(), error);
     }
 }

@@ -37,33 +37,30 @@ final class JoinedDatabases {
                                 + " in a JoiningDataSource");
             }
             Routers.targets(bean)
-                    .forEach(
-                            (key, pool) -> {
-                                DataSource other = known.put(key, pool);
-                                if (other != null
-                                        && !Pools.areSame(other, pool)
-                                        && declared.containsKey(key)) {
-                                    throw new IllegalStateException(
-                                            "concordat.joining.databases names "
-                                                    + key
-                                                    + ", which two routers have: name the pool's bean");
-                                }
-                            });
+                    .forEach((key, pool) -> {
+                        DataSource other = known.put(key, pool);
+                        if (other != null
+                                && !Pools.areSame(other, pool)
+                                && declared.containsKey(key)) {
+                            throw new IllegalStateException(
+                                    "concordat.joining.databases names "
+                                            + key
+                                            + ", which two routers have: name the pool's bean");
+                        }
+                    });
         }
         all.forEach(known::putIfAbsent);
-        declared.forEach(
-                (key, name) -> {
-                    if (!known.containsKey(key)) {
-                        throw new IllegalStateException(
-                                "concordat.joining.databases names "
-                                        + key
-                                        + ", but the routing keys and DataSource beans are "
-                                        + known.keySet());
-                    }
-                    DataSource pool = known.get(key); // if it is no bean, its router is watched
-                    joining.addDatabase(
-                            name, Pools.isWatched(pool) ? pool : new JoiningDataSource(pool));
-                });
+        declared.forEach((key, name) -> {
+            if (!known.containsKey(key)) {
+                throw new IllegalStateException(
+                        "concordat.joining.databases names "
+                                + key
+                                + ", but the routing keys and DataSource beans are "
+                                + known.keySet());
+            }
+            DataSource pool = known.get(key); // if it is no bean, its router is watched
+            joining.addDatabase(name, Pools.isWatched(pool) ? pool : new JoiningDataSource(pool));
+        });
         requireLocalTransactions(beans);
     }
 

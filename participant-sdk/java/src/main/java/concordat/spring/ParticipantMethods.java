@@ -110,31 +110,27 @@ final class ParticipantMethods
     public void afterSingletonsInstantiated() {
         findMethods();
         methods(ConcordatParticipant.class)
-                .forEach(
-                        (name, method) ->
-                                service()
-                                        .on(
-                                                name,
-                                                JsonNode.class,
-                                                (connection, payload) ->
-                                                        method.callForJson(payload)));
+                .forEach((name, method) ->
+                        service()
+                                .on(
+                                        name,
+                                        JsonNode.class,
+                                        (connection, payload) -> method.callForJson(payload)));
         addReservations();
         methods(Undo.class)
-                .forEach(
-                        (name, method) -> {
-                            if (!service().names().contains(name)) {
-                                throw new IllegalStateException(
-                                        "@ConcordatParticipant.Undo without a @ConcordatParticipant: "
-                                                + name);
-                            }
-                            service()
-                                    .undo(
-                                            name,
-                                            JsonNode.class,
-                                            JsonNode.class,
-                                            (connection, payload, result) ->
-                                                    method.call(payload, result));
-                        });
+                .forEach((name, method) -> {
+                    if (!service().names().contains(name)) {
+                        throw new IllegalStateException(
+                                "@ConcordatParticipant.Undo without a @ConcordatParticipant: "
+                                        + name);
+                    }
+                    service()
+                            .undo(
+                                    name,
+                                    JsonNode.class,
+                                    JsonNode.class,
+                                    (connection, payload, result) -> method.call(payload, result));
+                });
         application
                 .getBeanProvider(JoiningStart.class)
                 .ifAvailable(JoiningStart::afterSingletonsInstantiated);
@@ -229,12 +225,11 @@ final class ParticipantMethods
     }
 
     private Participants service() {
-        return participants.getIfAvailable(
-                () -> {
-                    throw new IllegalStateException(
-                            "@ConcordatParticipant needs a DataSource and its transaction "
-                                    + "manager, or a bean of the class "
-                                    + Participants.class.getName());
-                });
+        return participants.getIfAvailable(() -> {
+            throw new IllegalStateException(
+                    "@ConcordatParticipant needs a DataSource and its transaction "
+                            + "manager, or a bean of the class "
+                            + Participants.class.getName());
+        });
     }
 }

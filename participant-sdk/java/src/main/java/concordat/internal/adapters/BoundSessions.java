@@ -21,10 +21,9 @@ final class BoundSessions {
         Map<Object, Object> sessions =
                 new HashMap<>(TransactionSynchronizationManager.getResourceMap());
         sessions.values()
-                .removeIf(
-                        one ->
-                                !(one instanceof EntityManagerHolder holder)
-                                        || holder.isSynchronizedWithTransaction());
+                .removeIf(one ->
+                        !(one instanceof EntityManagerHolder holder)
+                                || holder.isSynchronizedWithTransaction());
         return sessions;
     }
 

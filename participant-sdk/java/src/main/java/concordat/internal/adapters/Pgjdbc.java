@@ -76,10 +76,9 @@ public final class Pgjdbc {
             return Optional.empty();
         }
         Object driver = connection.unwrap(PUBLIC_CONNECTION);
-        return Optional.of(
-                () ->
-                        Reflection.get(driver, "getQueryExecutor")
-                                .ifPresent(session -> Reflection.get(session, "sendQueryCancel")));
+        return Optional.of(() ->
+                Reflection.get(driver, "getQueryExecutor")
+                        .ifPresent(session -> Reflection.get(session, "sendQueryCancel")));
     }
 
     /** Returns true if the driver knows that no transaction is open. It sends nothing. */

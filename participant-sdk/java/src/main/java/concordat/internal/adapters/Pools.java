@@ -87,11 +87,10 @@ public final class Pools {
         }
         AtomicBoolean isSeen = new AtomicBoolean();
         Lending.Lender outer =
-                Lending.enter(
-                        (pool, connections) -> {
-                            isSeen.set(true);
-                            return null;
-                        });
+                Lending.enter((pool, connections) -> {
+                    isSeen.set(true);
+                    return null;
+                });
         try (Connection sample = PoolWait.connect(() -> source.getConnection())) {
             sample.getMetaData(); // a lazy proxy connects now
         } catch (SQLException | TryLater e) {

@@ -129,10 +129,9 @@ public final class Routers {
                             + " leads: use a pool, or a router of Spring or dynamic-datasource");
         }
         return findUsualTarget(source)
-                .orElseThrow(
-                        () ->
-                                new IllegalStateException(
-                                        "the router needs a default DataSource, which is the service's own database"));
+                .orElseThrow(() ->
+                        new IllegalStateException(
+                                "the router needs a default DataSource, which is the service's own database"));
     }
 
     static Optional<DataSource> findUsualTarget(DataSource source) {

@@ -56,10 +56,8 @@ public final class SpringTransaction implements Transactions.Completion {
 
     private static final boolean HAS_HIBERNATE =
             Stream.of("org.springframework.orm.jpa.EntityManagerHolder", "org.hibernate.Session")
-                    .allMatch(
-                            name ->
-                                    ClassUtils.isPresent(
-                                            name, SpringTransaction.class.getClassLoader()));
+                    .allMatch(name ->
+                            ClassUtils.isPresent(name, SpringTransaction.class.getClassLoader()));
 
     private final PlatformTransactionManager manager;
     private final DataSource database;
@@ -481,12 +479,9 @@ public final class SpringTransaction implements Transactions.Completion {
                 .filter(one -> !ended.contains(one))
                 .forEach(TransactionSynchronizationManager::registerSynchronization);
         ended.forEach(one -> logErrors(one::beforeCompletion));
-        ended.forEach(
-                one ->
-                        logErrors(
-                                () ->
-                                        one.afterCompletion(
-                                                TransactionSynchronization.STATUS_ROLLED_BACK)));
+        ended.forEach(one ->
+                logErrors(
+                        () -> one.afterCompletion(TransactionSynchronization.STATUS_ROLLED_BACK)));
     }
 
     private static boolean isCleanup(TransactionSynchronization one) {

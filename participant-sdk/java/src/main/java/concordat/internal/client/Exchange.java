@@ -164,22 +164,21 @@ public final class Exchange {
             return giveUp(message);
         }
         return send(message)
-                .thenCompose(
-                        response -> {
-                            record(response);
-                            if (isFinal.test(response)) {
-                                return CompletableFuture.completedFuture(response);
-                            } else if (isAccepted(response)) {
-                                return repeat(message, isFinal);
-                            } else if (response.status() >= 400
-                                    && !response.body()
-                                            .path("retryable")
-                                            .asBoolean(response.status() >= 500)) {
-                                return CompletableFuture.failedFuture(
-                                        Outages.markBy(response, failure(message)));
-                            }
-                            return nextNode().thenCompose(none -> repeat(message, isFinal));
-                        });
+                .thenCompose(response -> {
+                    record(response);
+                    if (isFinal.test(response)) {
+                        return CompletableFuture.completedFuture(response);
+                    } else if (isAccepted(response)) {
+                        return repeat(message, isFinal);
+                    } else if (response.status() >= 400
+                            && !response.body()
+                                    .path("retryable")
+                                    .asBoolean(response.status() >= 500)) {
+                        return CompletableFuture.failedFuture(
+                                Outages.markBy(response, failure(message)));
+                    }
+                    return nextNode().thenCompose(none -> repeat(message, isFinal));
+                });
     }
 
     /** Adds a preference to the header `Prefer`, unless it is null. */

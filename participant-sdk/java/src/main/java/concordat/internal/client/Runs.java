@@ -73,11 +73,10 @@ public final class Runs {
                 exchange.repeat(new Message("PUT", run, "", BLOCKER, 0), Exchange::isAccepted);
         return blocking.exceptionally(taken -> null)
                 .thenCompose(any -> abort(exchange, run))
-                .thenCompose(
-                        later ->
-                                later.isPresent()
-                                        ? completedFuture(later)
-                                        : blocking.thenApply(any -> state));
+                .thenCompose(later ->
+                        later.isPresent()
+                                ? completedFuture(later)
+                                : blocking.thenApply(any -> state));
     }
 
     /**
@@ -91,13 +90,12 @@ public final class Runs {
         }
         Exceptions make = exchange.exceptions();
         return States.status(exchange, error.xid())
-                .handle(
-                        (found, failure) -> {
-                            TransactionState state = failure == null ? found.orElse(null) : null;
-                            if (state != null && state.aborted() && nextXid(state).isEmpty()) {
-                                throw make.aborted().apply(state.xid(), state.reason(), false);
-                            }
-                            throw make.outcomeUnknown().apply(firstXid, error.reason());
-                        });
+                .handle((found, failure) -> {
+                    TransactionState state = failure == null ? found.orElse(null) : null;
+                    if (state != null && state.aborted() && nextXid(state).isEmpty()) {
+                        throw make.aborted().apply(state.xid(), state.reason(), false);
+                    }
+                    throw make.outcomeUnknown().apply(firstXid, error.reason());
+                });
     }
 }

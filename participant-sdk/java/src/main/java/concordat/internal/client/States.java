@@ -24,12 +24,10 @@ public final class States {
             Exchange exchange, String xid) {
         return exchange.mayHaveBegun(true)
                 .repeat(new Message("POST", xid, "/abort", "{}", 2), States::endsAbort)
-                .thenCompose(
-                        response ->
-                                isTooLate(response)
-                                        ? status(exchange, xid)
-                                        : CompletableFuture.completedFuture(
-                                                stateOf(xid, response)));
+                .thenCompose(response ->
+                        isTooLate(response)
+                                ? status(exchange, xid)
+                                : CompletableFuture.completedFuture(stateOf(xid, response)));
     }
 
     private static boolean endsAbort(Response response) {

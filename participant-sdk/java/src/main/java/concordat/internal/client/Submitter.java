@@ -95,15 +95,12 @@ public final class Submitter {
     private CompletableFuture<Committed> run(int run) {
         return exchange.repeat(message(run, 2), response -> isDecided(run, response))
                 .thenCompose(response -> awaitCompletion(run, stateOf(run, response)))
-                .thenCompose(
-                        state ->
-                                state.aborted()
-                                        ? afterAbort(run, state)
-                                        : CompletableFuture.completedFuture(
-                                                new Committed(
-                                                        state.xid(),
-                                                        state.results(),
-                                                        state.answer())));
+                .thenCompose(state ->
+                        state.aborted()
+                                ? afterAbort(run, state)
+                                : CompletableFuture.completedFuture(
+                                        new Committed(
+                                                state.xid(), state.results(), state.answer())));
     }
 
     /** No failure after the decision hides it. */
@@ -121,11 +118,8 @@ public final class Submitter {
         } else {
             return CompletableFuture.completedFuture(decided);
         }
-        return later.handle(
-                (response, thrown) ->
-                        thrown == null && isComplete.test(response)
-                                ? stateOf(run, response)
-                                : decided);
+        return later.handle((response, thrown) ->
+                thrown == null && isComplete.test(response) ? stateOf(run, response) : decided);
     }
 
     private CompletableFuture<Committed> afterAbort(int run, TransactionState state) {

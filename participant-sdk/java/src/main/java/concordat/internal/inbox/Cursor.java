@@ -174,21 +174,18 @@ public final class Cursor {
         AtomicReference<ConsumerRecord<byte[], byte[]>> found = new AtomicReference<>();
         hasRetries = false;
         try {
-            inbox.transact(
-                    (connection, flush) -> {
-                        String row =
-                                inbox.call(
-                                        connection, "inbox_next_retry", consumer, topic, partition);
-                        if (row != null) {
-                            found.set(ParkedRecords.fromRow(topic, partition, row));
-                            Task task = taskOf(found.get(), handler);
-                            inbox.once(
-                                    body -> body.run(connection, flush),
-                                    consumer,
-                                    task.identity,
-                                    task.effect);
-                        }
-                    });
+            inbox.transact((connection, flush) -> {
+                String row = inbox.call(connection, "inbox_next_retry", consumer, topic, partition);
+                if (row != null) {
+                    found.set(ParkedRecords.fromRow(topic, partition, row));
+                    Task task = taskOf(found.get(), handler);
+                    inbox.once(
+                            body -> body.run(connection, flush),
+                            consumer,
+                            task.identity,
+                            task.effect);
+                }
+            });
             hasRetries = found.get() != null;
         } catch (Throwable thrown) {
             if (found.get() == null) {
@@ -221,20 +218,19 @@ public final class Cursor {
 
     private void advance(long from, long to, Transactions.Body body) throws Exception {
         AtomicReference<String> next = new AtomicReference<>();
-        inbox.transact(
-                (connection, flush) -> {
-                    next.set(
-                            inbox.call(
-                                    connection,
-                                    "inbox_advance",
-                                    consumer,
-                                    topic,
-                                    partition,
-                                    from,
-                                    to,
-                                    position.checkpoint));
-                    body.run(connection, flush);
-                });
+        inbox.transact((connection, flush) -> {
+            next.set(
+                    inbox.call(
+                            connection,
+                            "inbox_advance",
+                            consumer,
+                            topic,
+                            partition,
+                            from,
+                            to,
+                            position.checkpoint));
+            body.run(connection, flush);
+        });
         position = new Position(to + 1, next.get());
     }
 

@@ -70,17 +70,13 @@ public final class ListenerState implements Listeners.Reports {
         };
         AtomicBoolean found = new AtomicBoolean();
         try {
-            inbox.transact(
-                    (connection, flush) -> {
-                        String sql =
-                                DISCARDED.formatted(
-                                        Database.isMysql(connection) ? "part" : "partition");
-                        found.set(
-                                SilenceLimit.run(
-                                                connection,
-                                                () -> Database.query(connection, sql, values))
-                                        != null);
-                    });
+            inbox.transact((connection, flush) -> {
+                String sql =
+                        DISCARDED.formatted(Database.isMysql(connection) ? "part" : "partition");
+                found.set(
+                        SilenceLimit.run(connection, () -> Database.query(connection, sql, values))
+                                != null);
+            });
         } catch (Exception e) {
             Log.LOG.log(Level.DEBUG, "the inbox cannot look for " + record, e);
         }

@@ -30,20 +30,19 @@ public record Parking(
         Parking row =
                 new Parking(
                         record, bytesOf(decoded, "key"), bytesOf(decoded, "value"), false, null);
-        inbox.transact(
-                (connection, flush) -> {
-                    long offset = record.offset();
-                    inbox.call(
-                            connection,
-                            "inbox_advance",
-                            consumer,
-                            record.topic(),
-                            record.partition(),
-                            offset,
-                            offset,
-                            null);
-                    row.write(inbox, connection, consumer, ofListener(thrown));
-                });
+        inbox.transact((connection, flush) -> {
+            long offset = record.offset();
+            inbox.call(
+                    connection,
+                    "inbox_advance",
+                    consumer,
+                    record.topic(),
+                    record.partition(),
+                    offset,
+                    offset,
+                    null);
+            row.write(inbox, connection, consumer, ofListener(thrown));
+        });
         inbox.metrics.countRecord(consumer, "parked");
     }
 
@@ -54,11 +53,10 @@ public record Parking(
 
     private static byte[] bytesOf(Object record, String part) {
         return Reflection.get(record, part)
-                .map(
-                        one ->
-                                one instanceof byte[] bytes
-                                        ? bytes
-                                        : one.toString().getBytes(StandardCharsets.UTF_8))
+                .map(one ->
+                        one instanceof byte[] bytes
+                                ? bytes
+                                : one.toString().getBytes(StandardCharsets.UTF_8))
                 .orElse(null);
     }
 

@@ -220,38 +220,35 @@ public final class InnerTransactions {
 
     /** Ends what a COMMIT would end, so that a further request can follow. */
     public void endRequest() throws SQLException {
-        locked(
-                () -> {
-                    Locals last = current == null ? Locals.NONE : current.locals;
-                    if (current != null && current.mark != null) {
-                        clarify(current);
-                    }
-                    last.end(true);
-                    ofRequest.end(last == Locals.NONE);
-                    return null;
-                });
+        locked(() -> {
+            Locals last = current == null ? Locals.NONE : current.locals;
+            if (current != null && current.mark != null) {
+                clarify(current);
+            }
+            last.end(true);
+            ofRequest.end(last == Locals.NONE);
+            return null;
+        });
     }
 
     /** Returns true if a transaction was rolled back, and if that has lost nothing. */
     public boolean hasOnlyRolledBackReads() throws SQLException {
-        return locked(
-                () -> {
-                    for (Inner inner : rolledBack) {
-                        if (!hasOnlyRead(inner)) {
-                            return false;
-                        }
-                    }
-                    return !rolledBack.isEmpty() && textsThatWrite == 0;
-                });
+        return locked(() -> {
+            for (Inner inner : rolledBack) {
+                if (!hasOnlyRead(inner)) {
+                    return false;
+                }
+            }
+            return !rolledBack.isEmpty() && textsThatWrite == 0;
+        });
     }
 
     /** Returns true if the transaction is known not to have written. It may ask the database. */
     public boolean hasOnlyRead(Inner inner) throws SQLException {
-        return locked(
-                () -> {
-                    boolean isKnown = inner.hasWritten || !inner.isUnclear || clarify(inner);
-                    return isKnown ? !inner.hasWritten : !hasWrittenAtAll();
-                });
+        return locked(() -> {
+            boolean isKnown = inner.hasWritten || !inner.isUnclear || clarify(inner);
+            return isKnown ? !inner.hasWritten : !hasWrittenAtAll();
+        });
     }
 
     /** Returns true if this request is known to have written. It sends nothing. */
@@ -271,13 +268,12 @@ public final class InnerTransactions {
 
     /** The application has got hold of the driver's own connection. */
     public void allowUnseenStatements() throws SQLException {
-        locked(
-                () -> {
-                    hasUnseenStatements = true;
-                    isClean = false;
-                    real.watchWrites();
-                    return null;
-                });
+        locked(() -> {
+            hasUnseenStatements = true;
+            isClean = false;
+            real.watchWrites();
+            return null;
+        });
     }
 
     /** Returns true if a transaction that this thread begins is nested in no other. */
@@ -330,13 +326,12 @@ public final class InnerTransactions {
 
     /** The caller has rolled back to a savepoint, or fails the work. */
     public void rollBack(Inner inner) {
-        change(
-                () -> {
-                    close(inner, false);
-                    if (marksAll) {
-                        rolledBack.add(inner);
-                    }
-                });
+        change(() -> {
+            close(inner, false);
+            if (marksAll) {
+                rolledBack.add(inner);
+            }
+        });
     }
 
     private void close(Inner inner, boolean isCommitted) {
@@ -362,16 +357,15 @@ public final class InnerTransactions {
     /** Takes the modes of SET TRANSACTION. Returns false if the database must judge them. */
     public boolean configure(Inner ofHandle, Isolation wanted, boolean isReadOnly)
             throws SQLException {
-        return locked(
-                () -> {
-                    Inner inner = resolve(ofHandle);
-                    if (inner == null || (inner.hasStarted && wanted != Isolation.DEFAULT)) {
-                        return false;
-                    }
-                    inner.level = wanted == Isolation.DEFAULT ? inner.level : wanted;
-                    inner.isReadOnly |= isReadOnly;
-                    return true;
-                });
+        return locked(() -> {
+            Inner inner = resolve(ofHandle);
+            if (inner == null || (inner.hasStarted && wanted != Isolation.DEFAULT)) {
+                return false;
+            }
+            inner.level = wanted == Isolation.DEFAULT ? inner.level : wanted;
+            inner.isReadOnly |= isReadOnly;
+            return true;
+        });
     }
 
     /** Returns true if this thread of an endpoint is in no transaction. */
@@ -424,13 +418,12 @@ public final class InnerTransactions {
     }
 
     public void after(Inner inner) {
-        change(
-                () -> {
-                    inner.running--;
-                    if (inner.isBare) {
-                        close(inner, true);
-                    }
-                });
+        change(() -> {
+            inner.running--;
+            if (inner.isBare) {
+                close(inner, true);
+            }
+        });
     }
 
     private void doubt(Kind kind, String text) {
@@ -696,11 +689,10 @@ public final class InnerTransactions {
 
     /** The latest statement has taken a lock that its text does not show. */
     public void noteLock() {
-        change(
-                () -> {
-                    hasLocked = isHeld = true;
-                    Optional.ofNullable(resolve(null)).ifPresent(inner -> inner.keepsTurn = true);
-                });
+        change(() -> {
+            hasLocked = isHeld = true;
+            Optional.ofNullable(resolve(null)).ifPresent(inner -> inner.keepsTurn = true);
+        });
     }
 
     public Commits commits() throws SQLException {
@@ -734,13 +726,12 @@ public final class InnerTransactions {
     }
 
     public boolean hasCommittedWriteSince(Commits then) throws SQLException {
-        return locked(
-                () ->
-                        committedWrites > then.writes
-                                || (committedUnclear > then.unclear
-                                        && (then.changes == null
-                                                ? hasWrittenAtAll()
-                                                : !then.changes.equals(changes()))));
+        return locked(() ->
+                committedWrites > then.writes
+                        || (committedUnclear > then.unclear
+                                && (then.changes == null
+                                        ? hasWrittenAtAll()
+                                        : !then.changes.equals(changes()))));
     }
 
     /** Returns true if the work has written. It asks the database unless a text has shown that. */
@@ -782,21 +773,20 @@ public final class InnerTransactions {
         if (isBare()) {
             orm.dropBareChanges(true);
         }
-        locked(
-                () -> {
-                    if (current != null && (current.isMisrouted || current.isReadOnly)) {
-                        verify(current);
-                    }
-                    if (current != null && current.isOpen && current.isUnclear) {
-                        clarify(current);
-                    }
-                    if (open.stream().anyMatch(inner -> inner.hasWritten)) {
-                        doubts.fail(new PartFailure(Code.PART_FAILED, NOT_COMMITTED));
-                    }
-                    open.clear();
-                    isEnding = true;
-                    changed.signalAll();
-                    return null;
-                });
+        locked(() -> {
+            if (current != null && (current.isMisrouted || current.isReadOnly)) {
+                verify(current);
+            }
+            if (current != null && current.isOpen && current.isUnclear) {
+                clarify(current);
+            }
+            if (open.stream().anyMatch(inner -> inner.hasWritten)) {
+                doubts.fail(new PartFailure(Code.PART_FAILED, NOT_COMMITTED));
+            }
+            open.clear();
+            isEnding = true;
+            changed.signalAll();
+            return null;
+        });
     }
 }

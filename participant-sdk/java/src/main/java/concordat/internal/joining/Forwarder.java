@@ -105,15 +105,9 @@ public record Forwarder(SSLContext tls, String url) {
         } else if (length > 0 || request.header("Content-Length") != null) {
             headers.put("Content-Length", List.of(Long.toString(length)));
         }
-        headers.forEach(
-                (name, values) ->
-                        values.forEach(
-                                value ->
-                                        head.append(
-                                                name
-                                                        + ": "
-                                                        + value.replaceAll("[\r\n]", " ")
-                                                        + "\r\n")));
+        headers.forEach((name, values) ->
+                values.forEach(value ->
+                        head.append(name + ": " + value.replaceAll("[\r\n]", " ") + "\r\n")));
         OutputStream output = new BufferedOutputStream(socket.getOutputStream());
         // The owner may answer before it has read the body.
         if (write(output, bytes(head + "\r\n"))) {

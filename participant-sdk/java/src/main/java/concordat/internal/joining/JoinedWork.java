@@ -219,11 +219,10 @@ final class JoinedWork implements Attempt.Steps {
                 () ->
                         hasEnded()
                                 ? unlent.get()
-                                : opening(
-                                        () -> {
-                                            seat.takePlace(role.isOfCaller());
-                                            return PoolWait.connect(unlent);
-                                        }),
+                                : opening(() -> {
+                                    seat.takePlace(role.isOfCaller());
+                                    return PoolWait.connect(unlent);
+                                }),
                 store.hasAutoCommit(),
                 connection ->
                         hasEnded() || !isDeferred ? null : opening(() -> joinLate(connection)));
@@ -475,10 +474,8 @@ final class JoinedWork implements Attempt.Steps {
             }
             seat.leave(() -> hooks.keep(attempt, true));
         } else {
-            seat.leave(
-                    () ->
-                            hooks.complete(
-                                    attempt, hasSucceeded ? Outcome.COMMITTED : Outcome.ABORTED));
+            seat.leave(() ->
+                    hooks.complete(attempt, hasSucceeded ? Outcome.COMMITTED : Outcome.ABORTED));
         }
     }
 

@@ -212,11 +212,9 @@ public final class OpenParts {
             OF_PROCESS.remove(List.of(instanceUrl, name), this);
         }
         parts.values().stream()
-                .map(
-                        part ->
-                                CompletableFuture.runAsync(
-                                        () -> part.giveUp("its replica has stopped"),
-                                        Requests.THREADS))
+                .map(part ->
+                        CompletableFuture.runAsync(
+                                () -> part.giveUp("its replica has stopped"), Requests.THREADS))
                 .toList()
                 .forEach(CompletableFuture::join);
     }

@@ -44,12 +44,12 @@ final class MysqlTransaction implements WorkTransaction {
     private static final Pattern ENDING =
             Pattern.compile(
                     """
-            (?: \\s++ | /\\*.*?\\*/ | (?:--|\\#)[^\\n]*+ )*+
-            (?: COMMIT | ROLLBACK(?!\\s+(?:WORK\\s+)?TO\\b) | BEGIN(?!\\s+NOT\\b) | START | XA
-              | (?:CREATE|DROP)(?!\\s+(?:OR\\s+REPLACE\\s+)?TEMPORARY\\b) | ALTER | RENAME | TRUNCATE
-              | (?:ANALYZE|CHECK|OPTIMIZE|REPAIR)\\s+(?:(?:LOCAL|NO_WRITE_TO_BINLOG)\\s+)?TABLES?
-              | FLUSH | GRANT | REVOKE | LOCK | SET\\s+(?:@@)?(?:SESSION[\\s.]+)?autocommit )\\b
-            """,
+                    (?: \\s++ | /\\*.*?\\*/ | (?:--|\\#)[^\\n]*+ )*+
+                    (?: COMMIT | ROLLBACK(?!\\s+(?:WORK\\s+)?TO\\b) | BEGIN(?!\\s+NOT\\b) | START | XA
+                      | (?:CREATE|DROP)(?!\\s+(?:OR\\s+REPLACE\\s+)?TEMPORARY\\b) | ALTER | RENAME | TRUNCATE
+                      | (?:ANALYZE|CHECK|OPTIMIZE|REPAIR)\\s+(?:(?:LOCAL|NO_WRITE_TO_BINLOG)\\s+)?TABLES?
+                      | FLUSH | GRANT | REVOKE | LOCK | SET\\s+(?:@@)?(?:SESSION[\\s.]+)?autocommit )\\b
+                    """,
                     Pattern.CASE_INSENSITIVE | Pattern.DOTALL | Pattern.COMMENTS);
 
     private enum State {

@@ -91,13 +91,12 @@ public final class Facts {
         for (String url : urls.split(" +")) {
             probes.put(url, requests.probe(url, FOR_A_PROBE));
         }
-        probes.forEach(
-                (url, probe) -> {
-                    Requests.Response response = probe.join();
-                    if (response.status() == 0 || response.status() >= 500) {
-                        errors.put(url, response.why());
-                    }
-                });
+        probes.forEach((url, probe) -> {
+            Requests.Response response = probe.join();
+            if (response.status() == 0 || response.status() >= 500) {
+                errors.put(url, response.why());
+            }
+        });
         return errors;
     }
 

@@ -209,11 +209,10 @@ public final class Hooks {
 
     private synchronized void submit(Attempt attempt, Runnable task) {
         try {
-            threads.execute(
-                    () -> {
-                        task.run();
-                        finished();
-                    });
+            threads.execute(() -> {
+                task.run();
+                finished();
+            });
             running++;
         } catch (RejectedExecutionException e) {
             Log.LOG.log(

@@ -147,44 +147,39 @@ public final class OtherConnection {
                                 && beside.outcome() != null
                         ? beside
                         : null;
-        return TransactionContext.callOutside(
-                () -> { // the pool may have watched pools below it
-                    Connection connection = source.get();
-                    try {
-                        if (task != null
-                                && task.outcome().isPending()
-                                && mayReadOldRows(task, connection)) {
-                            // Any statement would wait, and waiting tasks must not drain the pool.
-                            connection.close();
-                            task.outcome().awaitBranch(handler -> {});
-                            connection = source.get();
-                        }
-                        return InnerTransactions.of(connection).isPresent()
-                                ? connection
-                                : new OtherConnection(
-                                                connection,
-                                                doubts,
-                                                part,
-                                                isMisrouted && doubts != null,
-                                                task)
-                                        .proxy;
-                    } catch (SQLException | RuntimeException e) {
-                        connection.close();
-                        throw e;
-                    }
-                });
+        return TransactionContext.callOutside(() -> { // the pool may have watched pools below it
+            Connection connection = source.get();
+            try {
+                if (task != null
+                        && task.outcome().isPending()
+                        && mayReadOldRows(task, connection)) {
+                    // Any statement would wait, and waiting tasks must not drain the pool.
+                    connection.close();
+                    task.outcome().awaitBranch(handler -> {});
+                    connection = source.get();
+                }
+                return InnerTransactions.of(connection).isPresent()
+                        ? connection
+                        : new OtherConnection(
+                                        connection,
+                                        doubts,
+                                        part,
+                                        isMisrouted && doubts != null,
+                                        task)
+                                .proxy;
+            } catch (SQLException | RuntimeException e) {
+                connection.close();
+                throw e;
+            }
+        });
     }
 
     /** A table of ids stands for a sequence, which no rollback resets either. */
     public static boolean generatesIds() {
         return StackWalker.getInstance()
-                .walk(
-                        frames ->
-                                frames.anyMatch(
-                                        frame ->
-                                                ID_GENERATORS.stream()
-                                                        .anyMatch(
-                                                                frame.getClassName()::startsWith)));
+                .walk(frames ->
+                        frames.anyMatch(frame ->
+                                ID_GENERATORS.stream().anyMatch(frame.getClassName()::startsWith)));
     }
 
     private <T> T wrap(Object object, Class<T> type, StatementTexts texts) {

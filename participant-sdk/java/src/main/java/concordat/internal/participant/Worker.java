@@ -60,13 +60,12 @@ public record Worker(
                     : new IllegalStateException(failure.reason(), e);
         }
         InnerTransactions.of(connection)
-                .ifPresent(
-                        inners -> {
-                            inners.noteLock();
-                            if (Scopes.current() instanceof Part part) {
-                                part.addFence(lock, token);
-                            }
-                        });
+                .ifPresent(inners -> {
+                    inners.noteLock();
+                    if (Scopes.current() instanceof Part part) {
+                        part.addFence(lock, token);
+                    }
+                });
     }
 
     public Attempt newAttempt(Call call, WorkTransaction transaction, Doubts ofWork) {

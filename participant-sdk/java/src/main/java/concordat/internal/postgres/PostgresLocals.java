@@ -53,16 +53,15 @@ final class PostgresLocals implements RealTransaction.Locals {
             unclear.addAll(catalog.unclear());
         }
         text.settings()
-                .forEach(
-                        (name, isLocal) -> {
-                            unclear.remove(name);
-                            if (isLocal) {
-                                names.add(name);
-                            } else {
-                                names.remove(name);
-                                saved.remove(name);
-                            }
-                        });
+                .forEach((name, isLocal) -> {
+                    unclear.remove(name);
+                    if (isLocal) {
+                        names.add(name);
+                    } else {
+                        names.remove(name);
+                        saved.remove(name);
+                    }
+                });
         names.removeAll(saved.keySet());
         saved.putAll(read(names));
     }
@@ -154,13 +153,9 @@ final class PostgresLocals implements RealTransaction.Locals {
     private static String restoring(Map<String, String> values) {
         return Stream.concat(FIRST.stream().filter(values::containsKey), values.keySet().stream())
                 .distinct()
-                .map(
-                        name ->
-                                "SELECT pg_catalog.set_config(%s, %s, true) WHERE coalesce(%s, '') <> %2$s; "
-                                        .formatted(
-                                                literal(name),
-                                                literal(values.get(name)),
-                                                current(name)))
+                .map(name ->
+                        "SELECT pg_catalog.set_config(%s, %s, true) WHERE coalesce(%s, '') <> %2$s; "
+                                .formatted(literal(name), literal(values.get(name)), current(name)))
                 .collect(Collectors.joining());
     }
 

@@ -208,11 +208,10 @@ final class Inquiries {
             ArrayNode answers = Json.array();
             for (JsonNode message : round.path("requests")) {
                 deliver(message, call, ageHeader(ageMs))
-                        .ifPresent(
-                                answer ->
-                                        answers.addObject()
-                                                .put("acceptor", message.path("acceptor").asInt())
-                                                .set("answer", answer));
+                        .ifPresent(answer ->
+                                answers.addObject()
+                                        .put("acceptor", message.path("acceptor").asInt())
+                                        .set("answer", answer));
             }
             round = database.tally(call, round.path("ballot").asText(), answers);
         }

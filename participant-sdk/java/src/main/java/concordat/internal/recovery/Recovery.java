@@ -213,12 +213,11 @@ public final class Recovery {
         // A registration without the ids would clear them.
         boolean mayRegister = identity.isKnown();
         Map<String, String> ids = Identity.headerOf(identity.text());
-        registrations.forEach(
-                (name, registration) -> {
-                    if (mayRegister && registration.isDue()) {
-                        attempt(name, () -> registration.attempt(inquiries::request, ids));
-                    }
-                });
+        registrations.forEach((name, registration) -> {
+            if (mayRegister && registration.isDue()) {
+                attempt(name, () -> registration.attempt(inquiries::request, ids));
+            }
+        });
         if (dialects.installed().map(Dialect::awaitsRepair).orElse(true)) {
             dialects.check();
         }

@@ -112,10 +112,9 @@ public final class Doubts {
 
     private static String place() {
         return StackWalker.getInstance()
-                .walk(
-                        frames ->
-                                frames.filter(one -> !FOREIGN.matcher(one.getClassName()).matches())
-                                        .findFirst())
+                .walk(frames ->
+                        frames.filter(one -> !FOREIGN.matcher(one.getClassName()).matches())
+                                .findFirst())
                 .map(frame -> " (at " + frame + ")")
                 .orElse("");
     }

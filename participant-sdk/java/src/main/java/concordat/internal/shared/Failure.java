@@ -101,11 +101,10 @@ public final class Failure {
     /** Returns the library's own exception, if the work has thrown one. */
     private Optional<Throwable> verdict() {
         return causes.stream()
-                .filter(
-                        one ->
-                                one instanceof Refused
-                                        || one instanceof Conflict
-                                        || one instanceof TryLater)
+                .filter(one ->
+                        one instanceof Refused
+                                || one instanceof Conflict
+                                || one instanceof TryLater)
                 .findFirst();
     }
 
@@ -156,11 +155,10 @@ public final class Failure {
         boolean isUnavailable =
                 isConnectionLost() || (state().startsWith("53") && !state().equals("53200"));
         return find(TryLater.class)
-                .or(
-                        () ->
-                                isUnavailable
-                                        ? Optional.of(new TryLater(SOON, reason()))
-                                        : Optional.empty());
+                .or(() ->
+                        isUnavailable
+                                ? Optional.of(new TryLater(SOON, reason()))
+                                : Optional.empty());
     }
 
     /** Returns the request for a later call after a failure to get or keep a connection. */

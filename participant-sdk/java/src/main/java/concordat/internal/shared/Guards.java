@@ -42,20 +42,15 @@ public final class Guards {
 
     /** Records that the work goes on without a call. */
     public static void hasSkipped(String guard) {
-        part().ifPresent(
-                        part ->
-                                part.lacksGuardedCall(
-                                        guard + " has skipped a call, or hidden its failure"));
+        part().ifPresent(part ->
+                part.lacksGuardedCall(guard + " has skipped a call, or hidden its failure"));
     }
 
     /** Records a failure that a fallback may still hide. */
     public static void hasSeenFailure(String guard) {
-        part().ifPresent(
-                        part ->
-                                part.noteGuardedFailure(
-                                        "a call has failed in "
-                                                + guard
-                                                + ", and the work went on"));
+        part().ifPresent(part ->
+                part.noteGuardedFailure(
+                        "a call has failed in " + guard + ", and the work went on"));
     }
 
     private static Optional<Part> part() {

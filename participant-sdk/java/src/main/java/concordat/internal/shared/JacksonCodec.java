@@ -59,11 +59,8 @@ public record JacksonCodec(Supplier<ObjectMapper> mapper) implements ExactCodec 
         StringJoiner path = new StringJoiner(".", "", ": ").setEmptyValue("");
         if (error instanceof JsonMappingException mapping) {
             mapping.getPath()
-                    .forEach(
-                            one ->
-                                    path.add(
-                                            Objects.toString(
-                                                    one.getFieldName(), "" + one.getIndex())));
+                    .forEach(one ->
+                            path.add(Objects.toString(one.getFieldName(), "" + one.getIndex())));
         }
         return path.toString();
     }
