@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -35,21 +36,19 @@ def package(root: Path, *languages: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize(
-    ("languages", "debian_packages"),
+    ("languages", "needs"),
     [
         (["python"], ["python3"]),
         (["go"], ["python3"]),
-        (["java"], ["default-jdk-headless", "maven"]),
-        (["typescript"], ["npm"]),
-        ([], ["python3", "default-jdk-headless", "maven", "python3", "npm"]),
+        (["java"], ["java", "java"]),
+        (["typescript"], ["node"]),
+        ([], ["python3", "java", "java", "python3", "node"]),
     ],
 )
-def test_missing_tools_are_named_before_anything_is_written(
-    root: Path, languages: list[str], debian_packages: list[str]
-) -> None:
+def test_missing_tools_are_named_before_anything_is_written(root: Path, languages: list[str], needs: list[str]) -> None:
     done = package(root, *languages)
     assert done.returncode == 1
-    assert [line.partition("apt install ")[2] for line in done.stderr.splitlines()] == debian_packages
+    assert re.findall(r"scripts/setup (\S+)", done.stderr) == needs
     assert not (root / "build").exists()
 
 
