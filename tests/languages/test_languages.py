@@ -224,7 +224,7 @@ def test_the_starter_works_with_the_oldest_spring_boot(variant: str, postgres: P
     """tests/scenes/test_other_versions.py has the oldest frameworks of the other languages."""
     java = Language("java", variant)
     run_suite(java, "spring", DATABASE_URL=postgres.url(new_database()))
-    assert "/spring-boot-3.2." in (java.build / "tests/classpath").read_text(encoding="utf-8")
+    assert "/spring-boot-3.4." in (java.build / "tests/classpath").read_text(encoding="utf-8")
 
 
 @pytest.mark.sampled("script")

@@ -4,7 +4,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>4.2.0</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>concordat</groupId>
@@ -14,10 +14,9 @@
   <properties>
     <tests.target>${project.basedir}/target</tests.target>
     <library.tests>${project.basedir}/../../../participant-sdk/java/tests</library.tests>
-    <java.version>17</java.version>
+    <java.version>25</java.version>
     <liquibase.version>4.33.0</liquibase.version> <!-- the last one with an open-source licence -->
-    <resilience4j.version>2.3.0</resilience4j.version>
-    <spring-cloud.version>5.0.1</spring-cloud.version>
+    <resilience4j.version>2.4.0</resilience4j.version>
   </properties>
 
   <dependencies>
@@ -88,7 +87,7 @@
     <dependency>
       <groupId>io.github.openfeign</groupId>
       <artifactId>feign-core</artifactId>
-      <version>13.17</version>
+      <version>13.20</version>
     </dependency>
     <dependency>
       <groupId>io.github.resilience4j</groupId>
@@ -140,7 +139,7 @@
     <dependency>
       <groupId>com.baomidou</groupId>
       <artifactId>dynamic-datasource-spring</artifactId>
-      <version>4.3.1</version>
+      <version>4.6.0</version>
     </dependency>
   </dependencies>
 
@@ -188,12 +187,12 @@
                 <artifactItem>
                   <groupId>org.springframework.cloud</groupId>
                   <artifactId>spring-cloud-commons</artifactId>
-                  <version>${spring-cloud.version}</version>
+                  <version>5.1.1</version>
                 </artifactItem>
                 <artifactItem>
                   <groupId>org.springframework.cloud</groupId>
                   <artifactId>spring-cloud-circuitbreaker-resilience4j</artifactId>
-                  <version>${spring-cloud.version}</version>
+                  <version>5.1.0</version>
                 </artifactItem>
               </artifactItems>
               <includes>**/circuitbreaker/**/*.class</includes>

@@ -1,8 +1,7 @@
-# Turns the tests and the examples into applications for Spring Boot 3.2, whose modules and packages have other names.
-/spring-boot-starter-parent/{n;s|>[0-9.]+<|>3.2.12<|}
+# Turns the tests and the examples into applications for Spring Boot 3.4, whose modules and packages have other names.
+/spring-boot-starter-parent/{n;s|>[0-9.]+<|>3.4.13<|}
 />mybatis-spring</{n;s|>[0-9.]+<|>3.0.5<|}
 /<groupId>org.springframework.boot</{N;s/boot(<.*)spring-boot-starter-kafka/kafka\1spring-kafka/;P;D}
-s/setKafkaAwareTransactionManager/setTransactionManager/
 s/spring-boot-starter-webmvc/spring-boot-starter-web/
 s/spring-boot-starter-flyway/spring-boot-starter-jdbc/
 s/spring-boot-restclient/spring-boot-starter-web/
@@ -12,9 +11,5 @@ s/boot\.(tomcat\.autoconfigure\.servlet|webmvc\.autoconfigure)/boot.autoconfigur
 s/boot\.restclient\.autoconfigure/boot.autoconfigure.web.client/
 s/boot\.restclient/boot.web.client/
 s/TomcatServletWebServerAutoConfiguration/ServletWebServerFactoryAutoConfiguration/
-# Flyway 9 has PostgreSQL built in.
-s/flyway-database-postgresql/flyway-core/
-# Only for the compiler: the suite does not run this bean.
-s/@Bean\(defaultCandidate = false\)/@Bean(autowireCandidate = false)/
 # There only Spring Data offers an EntityManager as a bean, and Liquibase runs if it is on the class path.
 s/^spring.data.jpa.repositories.enabled=false/spring.liquibase.enabled=false/

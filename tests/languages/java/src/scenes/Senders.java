@@ -8,7 +8,7 @@ import feign.Feign;
 import feign.Headers;
 import feign.Request;
 import feign.RequestLine;
-import feign.Retryer;
+import feign.RetryPolicy;
 import feign.Target;
 
 import org.springframework.http.MediaType;
@@ -68,7 +68,7 @@ final class Senders {
         Api api =
                 Feign.builder()
                         .addCapability(new JoiningCapability(Callees.of("peer")))
-                        .retryer(Retryer.NEVER_RETRY)
+                        .retryPolicy(RetryPolicy.never())
                         .options(new Request.Options(TIMEOUT, TIMEOUT, true))
                         .target(Target.EmptyTarget.create(Api.class, "peer"));
         return (url, body) -> body == null ? api.get(url) : api.post(url, body);

@@ -41,7 +41,6 @@ class BootVersionTest {
                 .hasAtLeastOneElementOfType(BootVersionCheck.class);
     }
 
-    /** The Spring Kafka of Boot 3.2 has other getters. */
     @Test
     void aListenerGetsItsErrorHandlerInEachVersion() {
         var container =
@@ -66,18 +65,20 @@ class BootVersionTest {
 
     @Test
     void anApplicationThatCannotWorkLearnsWhy() {
-        assertThatThrownBy(() -> start("2.7.18", SERVLET, STARTER))
-                .hasMessageContainingAll("2.7.18", "3.2 or later", "Boot 2, Java 8 and Dubbo");
+        for (String version : List.of("2.7.18", "3.2.12", "3.3.13", "3.4.3")) {
+            assertThatThrownBy(() -> start(version, SERVLET, STARTER))
+                    .hasMessageContainingAll(version, "3.4.4 or later");
+        }
         assertThatThrownBy(() -> start("2.3.12.RELEASE", JOINING, List.of()))
                 .hasMessageContaining("2.3.12.RELEASE");
     }
 
     @Test
-    void whatWorkedWithAReleaseStillStarts() {
-        start("2.7.18", JOINING, STARTER);
-        start("2.7.18", SERVLET, List.of(ClientAutoConfiguration.class.getName()));
+    void anApplicationThatCanWorkStarts() {
         start("2.6.15", SERVLET, List.of());
-        start("3.1.12", SERVLET, STARTER);
+        start("3.3.13", SERVLET, List.of());
+        start("3.4.4", SERVLET, STARTER);
+        start("3.4.13", JOINING, STARTER);
         start(null, SERVLET, STARTER);
         start(SpringBootVersion.getVersion(), SERVLET, STARTER);
     }

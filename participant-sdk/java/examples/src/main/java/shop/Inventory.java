@@ -22,9 +22,6 @@ public class Inventory {
     record Goods(String sku, long quantity) {}
 
     public static void main(String[] args) throws Exception {
-        System.setProperty(
-                "sun.net.httpserver.nodelay",
-                "true"); // or each answer takes 40 ms longer, up to Java 20
         int port = Integer.parseInt(System.getenv("PORT"));
         String authorities = System.getenv("CONCORDAT_CA_FILE");
         String secret = System.getenv("CONCORDAT_SECRET_FILE");

@@ -4,7 +4,6 @@ import concordat.Callees;
 import concordat.internal.shared.Guards;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
-import concordat.internal.shared.Threads;
 
 import feign.InvocationHandlerFactory;
 import feign.Target;
@@ -24,7 +23,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * another thread, or let a fallback answer without sending it. Thread-safe.
  */
 final class Invocations {
-    private static final ThreadLocal<Invocation> CURRENT = new ThreadLocal<>();
+    private static final ScopedValue<Invocation> CURRENT = ScopedValue.newInstance();
 
     private record Invocation(Scopes.Scope scope, AtomicBoolean hasEnded) {}
 
@@ -40,8 +39,7 @@ final class Invocations {
 
     /** Returns the flag to set when this thread's request has been answered, or has failed. */
     static AtomicBoolean ending() {
-        Invocation invocation = CURRENT.get();
-        return invocation == null ? new AtomicBoolean() : invocation.hasEnded;
+        return CURRENT.isBound() ? CURRENT.get().hasEnded : new AtomicBoolean();
     }
 
     InvocationHandlerFactory watch(InvocationHandlerFactory factory) {
@@ -103,11 +101,9 @@ final class Invocations {
             return handler.invoke(arguments);
         }
         Scopes.Scope outerScope = Scopes.enter(invocation.scope);
-        Invocation outer = Threads.swap(CURRENT, invocation);
         try {
-            return handler.invoke(arguments);
+            return ScopedValue.where(CURRENT, invocation).call(() -> handler.invoke(arguments));
         } finally {
-            Threads.swap(CURRENT, outer);
             Scopes.enter(outerScope);
         }
     }

@@ -13,21 +13,13 @@ import org.springframework.core.env.Environment;
 
 import java.lang.System.Logger.Level;
 import java.util.List;
-import java.util.Set;
 
 /**
- * Names an old Spring Boot before the starter's classes are loaded. It stops an application that
- * cannot work, and warns the others, which may have worked with an earlier release. It uses only
+ * Names an old Spring Boot, which cannot read the class files of Java 25, before it tries those of
+ * the starter. It stops an application that uses the starter, and warns the others. It uses only
  * what Spring Boot 2.0 has.
  */
 final class BootVersionCheck implements AutoConfigurationImportListener, EnvironmentAware {
-    private static final Set<String> SERVLET_ENVIRONMENT =
-            Set.of("org.springframework.web.context.support.StandardServletEnvironment");
-    private static final Set<String> NEED_JAKARTA =
-            Set.of(
-                    "concordat.spring.JoiningAutoConfiguration",
-                    "concordat.spring.RoutesAutoConfiguration");
-
     /** The library needs it, and Spring Boot 2 brings an older Jackson by default. */
     private static final String SINCE_JACKSON_2_14 =
             "com.fasterxml.jackson.databind.cfg.DatatypeFeature";
@@ -46,28 +38,24 @@ final class BootVersionCheck implements AutoConfigurationImportListener, Environ
 
     /** `version` is null in some repackaged applications. */
     void check(String version, List<String> configurations) {
-        if (version == null || !version.matches("(2|3\\.[01])\\..*")) {
+        if (version == null || !version.matches("(2|3\\.[0-3])\\..*|3\\.4\\.[0-3]")) {
             return;
         }
         String problem =
                 "This application has Spring Boot "
                         + version
-                        + ", but Concordat needs Spring Boot 3.2 or later: "
-                        + "Boot 2, Java 8 and Dubbo are not supported";
-        if (version.startsWith("2.") && cannotWork(version, configurations)) {
+                        + ", but Concordat needs Spring Boot 3.4.4 or later";
+        if (cannotWork(configurations)) {
             throw new IllegalStateException(problem);
         }
         Log.LOG.log(Level.WARNING, problem);
     }
 
-    private boolean cannotWork(String version, List<String> configurations) {
-        if (!Reflection.isPresent(SINCE_JACKSON_2_14) && hasSettings("concordat")) {
-            return true;
-        } else if (!version.startsWith("2.7.")) { // it ignores the starter, so no call would join
-            return hasSettings("concordat.joining");
-        }
-        return Reflection.isInstance(environment, SERVLET_ENVIRONMENT)
-                && configurations.stream().anyMatch(NEED_JAKARTA::contains);
+    private boolean cannotWork(List<String> configurations) {
+        // Before 2.7, Spring Boot ignores the starter, so no call would join.
+        return configurations.stream().anyMatch(name -> name.startsWith("concordat."))
+                || hasSettings("concordat.joining")
+                || !Reflection.isPresent(SINCE_JACKSON_2_14) && hasSettings("concordat");
     }
 
     private boolean hasSettings(String prefix) {

@@ -15,12 +15,10 @@ import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.beans.factory.BeanCreationException;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
-import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.restclient.RestClientCustomizer;
@@ -99,9 +97,7 @@ public class JoiningAutoConfiguration {
     }
 
     private static int serverThreads(Environment environment) {
-        if (Runtime.version().feature() >= 21
-                && environment.getProperty(
-                        "spring.threads.virtual.enabled", Boolean.class, false)) {
+        if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)) {
             return Integer.MAX_VALUE;
         }
         return Stream.of("tomcat.threads.max", "jetty.threads.max", "undertow.threads.worker")
@@ -191,12 +187,6 @@ public class JoiningAutoConfiguration {
         @Fallback
         JoiningInterceptor concordatJoiningInterceptor(RestClientHooks hooks) {
             return hooks.interceptor();
-        }
-
-        @Bean
-        @ConditionalOnMissingClass("org.springframework.context.annotation.Fallback")
-        static BeanFactoryPostProcessor concordatInterceptorFallback() {
-            return RestClientHooks::preferOwnInterceptor;
         }
     }
 

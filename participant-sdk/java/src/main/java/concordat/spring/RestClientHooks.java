@@ -3,7 +3,6 @@ package concordat.spring;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.config.BeanPostProcessor;
-import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.env.Environment;
 import org.springframework.http.client.ClientHttpRequestInterceptor;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
@@ -32,19 +31,6 @@ final class RestClientHooks implements BeanPostProcessor {
     RestClientHooks(Environment environment) {
         interceptor = new JoiningInterceptor(JoiningProperties.callees(environment));
         isEnabled = !JoiningProperties.of(environment).clients().isEmpty();
-    }
-
-    /** Does what `@Fallback` does from Spring Boot 3.4 on. */
-    static void preferOwnInterceptor(ConfigurableListableBeanFactory beans) {
-        List<String> names =
-                new ArrayList<>(
-                        List.of(
-                                beans.getBeanNamesForType(
-                                        ClientHttpRequestInterceptor.class, true, false)));
-        names.remove("concordatJoiningInterceptor");
-        if (names.size() == 1 && beans.containsBeanDefinition(names.get(0))) {
-            beans.getBeanDefinition(names.get(0)).setPrimary(true);
-        }
     }
 
     JoiningInterceptor interceptor() {

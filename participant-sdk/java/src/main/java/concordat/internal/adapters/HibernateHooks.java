@@ -11,7 +11,7 @@ import java.util.List;
 
 /** All that {@link HibernateSession} needs beyond Hibernate's public API. */
 final class HibernateHooks {
-    private static final PrivateHooks HOOKS = new PrivateHooks("Hibernate", "6.4 or 7.4");
+    private static final PrivateHooks HOOKS = new PrivateHooks("Hibernate", "6.6 or 7.4");
     private static final Method GET_CALLBACKS;
     private static final Method SET_CALLBACKS;
     private static final Field CONNECTION;

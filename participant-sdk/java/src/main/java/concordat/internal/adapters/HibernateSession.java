@@ -17,7 +17,7 @@ import java.sql.SQLException;
 import java.util.Objects;
 
 /**
- * The Hibernate session of a branch, for Hibernate 6.4 to 7. This class is loaded only with
+ * The Hibernate session of a branch, for Hibernate 6.6 to 7. This class is loaded only with
  * Hibernate.
  *
  * <p>After a prepare Hibernate must not hear of the rollback that frees the connection: it would

@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 
 /** Asks PostgreSQL's JDBC driver for what JDBC does not tell. */
 public final class Pgjdbc {
-    private static final PrivateHooks HOOKS = new PrivateHooks("pgjdbc", "42.6 or 42.7");
+    private static final PrivateHooks HOOKS = new PrivateHooks("pgjdbc", "42.7");
 
     /** The interface of pgjdbc that knows the state of a transaction, or null. */
     private static final Class<?> DRIVER_CONNECTION;

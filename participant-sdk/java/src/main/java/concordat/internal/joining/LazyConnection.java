@@ -10,8 +10,6 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.concurrent.locks.Lock;
-import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * A connection that is taken at its first use. A framework can begin and end a transaction on it
@@ -21,7 +19,6 @@ final class LazyConnection implements InvocationHandler {
     private final Lending.Source source;
     private final Database.Use<?> first;
     private final Connection proxy;
-    private final Lock connecting = new ReentrantLock();
     private volatile Connection target; // null until the first use
     private volatile boolean autoCommit;
     private volatile boolean isReadOnly;
@@ -48,18 +45,13 @@ final class LazyConnection implements InvocationHandler {
         return target == null;
     }
 
-    Connection connect() throws SQLException {
-        connecting.lock();
-        try {
-            if (target == null && isClosed) {
-                throw new SQLException("the connection is closed", "08003");
-            } else if (target == null) {
-                target = configure(source.get());
-            }
-            return target;
-        } finally {
-            connecting.unlock();
+    synchronized Connection connect() throws SQLException {
+        if (target == null && isClosed) {
+            throw new SQLException("the connection is closed", "08003");
+        } else if (target == null) {
+            target = configure(source.get());
         }
+        return target;
     }
 
     private Connection configure(Connection taken) throws SQLException {

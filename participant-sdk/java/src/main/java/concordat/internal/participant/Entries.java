@@ -8,8 +8,6 @@ import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.locks.Lock;
-import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * Lets the prepares that wait for a place share one statement and one commit for their records.
@@ -47,7 +45,6 @@ public final class Entries {
     /** One statement for several prepares. Its first member to get a place sends it. */
     private static final class Group {
         private final List<Entry> members;
-        private final Lock lock = new ReentrantLock(); // a monitor would pin a virtual thread
         private Set<Integer> entered; // positions of members; null before the statement
         private TryLater outage; // or null
 
@@ -56,19 +53,14 @@ public final class Entries {
             this.entered = members.size() == 1 ? Set.of() : null;
         }
 
-        boolean enter(Dialect database, Entry member) {
-            lock.lock();
-            try {
-                if (entered == null) {
-                    enterAll(database);
-                }
-                if (outage != null) {
-                    throw outage;
-                }
-                return entered.contains(members.indexOf(member));
-            } finally {
-                lock.unlock();
+        synchronized boolean enter(Dialect database, Entry member) {
+            if (entered == null) {
+                enterAll(database);
             }
+            if (outage != null) {
+                throw outage;
+            }
+            return entered.contains(members.indexOf(member));
         }
 
         private void enterAll(Dialect database) {

@@ -8,7 +8,7 @@ import java.util.function.Supplier;
  * bulkhead. It can skip a call or hide its failure, and the hook of the HTTP client sees neither.
  */
 public final class Guards {
-    private static final ThreadLocal<Boolean> IS_WATCHED = new ThreadLocal<>();
+    private static final ScopedValue<Boolean> IS_WATCHED = ScopedValue.newInstance();
 
     /** Code that a guard runs, or that runs a guard. */
     public interface Block<T, E extends Throwable> {
@@ -19,12 +19,12 @@ public final class Guards {
 
     /** Runs a guard whose result the caller checks, so that its events are no further doubts. */
     public static <T, E extends Throwable> T watching(Block<T, E> guard) throws E {
-        return with(true, guard);
+        return ScopedValue.where(IS_WATCHED, true).call(guard::run);
     }
 
     /** Runs the application's code inside such a guard. Its own guards count again. */
     public static <T> T unwatched(Supplier<T> code) {
-        return with(null, code::get);
+        return ScopedValue.where(IS_WATCHED, false).call(code::get);
     }
 
     /** Returns code that has this thread's scope on the guard's thread. */
@@ -54,17 +54,8 @@ public final class Guards {
     }
 
     private static Optional<Part> part() {
-        return IS_WATCHED.get() == null && Scopes.current() instanceof Part part
+        return !IS_WATCHED.orElse(false) && Scopes.current() instanceof Part part
                 ? Optional.of(part)
                 : Optional.empty();
-    }
-
-    private static <T, E extends Throwable> T with(Boolean isWatched, Block<T, E> block) throws E {
-        Boolean outer = Threads.swap(IS_WATCHED, isWatched);
-        try {
-            return block.run();
-        } finally {
-            Threads.swap(IS_WATCHED, outer);
-        }
     }
 }
