@@ -70,13 +70,13 @@ install_gcc() {
     ln -sf g++ "$links/c++"
 }
 
-# Debian's clang would take the older standard library of Debian's g++.
+# Debian's clang would take the older standard library of Debian's g++. With -B it still takes Debian's linker.
 install_clang() {
     local name runtime options
     install_gcc
     runtime="$(dirname "$(realpath "$("$links/g++" -print-file-name=libstdc++.so.6)")")"
     options="--start-no-unused-arguments --gcc-install-dir='$(dirname "$("$links/g++" -print-libgcc-file-name)")'"
-    options+=" -Wl,--disable-new-dtags,-rpath,'$runtime' --end-no-unused-arguments"
+    options+=" -B/usr/bin -Wl,--disable-new-dtags,-rpath,'$runtime' --end-no-unused-arguments"
     for name in clang-19 clang++-19; do
         write_script "$links/$name" "/usr/bin/$name $options"
     done

@@ -143,7 +143,7 @@ OrError<Results> MysqlConnection::run(std::vector<std::string> statements) {
 }
 
 OrError<std::vector<Cells>> MysqlConnection::select(std::string statement) {
-    return run({std::move(statement)}).transform([](Results& results) {
+    return run({std::move(statement)}).transform([](Results results) {
         return std::move(results.front().rows);
     });
 }

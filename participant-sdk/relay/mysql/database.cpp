@@ -38,7 +38,7 @@ public:
 
     OrError<std::unique_ptr<AdminTables>> open_admin() const override {
         return MysqlConnection::open(options_.database, &lease_server_)
-            .transform([](MysqlConnection& connection) {
+            .transform([](MysqlConnection&& connection) {
                 return make_mysql_admin(std::move(connection));
             });
     }

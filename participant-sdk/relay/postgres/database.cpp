@@ -63,7 +63,7 @@ public:
 
     OrError<std::unique_ptr<AdminTables>> open_admin() const override {
         return connect().transform(
-            [](Connection& connection) { return make_postgres_admin(std::move(connection)); });
+            [](Connection&& connection) { return make_postgres_admin(std::move(connection)); });
     }
 
 private:
