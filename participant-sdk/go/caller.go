@@ -132,7 +132,7 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 // open fails with ErrNotBegun even if the request had an effect, because a transaction without work changes nothing.
 func (c caller) open(ctx context.Context, xid string, options TransactionOptions) error {
 	found, err := c.groups.joinedOwner(xid).openSaga(ctx, xid, options, true)
-	if failure := (*TransactionError)(nil); errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*TransactionError](err); ok {
 		failure.kind = ErrNotBegun
 		return failure
 	}

@@ -1,3 +1,3 @@
 module example.org/concordat.git/participant-sdk/go
 
-go 1.24
+go 1.27

@@ -177,12 +177,10 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 			}
 			p.logProblem(ctx)
 			p.repeat(recovery.Interval, p.cleanUp.RunIfDue)
-			p.loops.Add(1)
-			go func() { // it may wait for the application's pool
-				defer p.loops.Done()
+			p.loops.Go(func() { // it may wait for the application's pool
 				p.warnOfPooler(ctx)
 				p.warnOfLevel(ctx)
-			}()
+			})
 		}
 		branches.Register(ctx, p.identity, p.registrations)
 		branches.RecoverPrepared(ctx)
@@ -205,9 +203,7 @@ func (p *Participants[Tx]) newRecovery() *recovery.Recovery {
 
 // repeat calls the function at once, and then at each interval until Stop.
 func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Context)) {
-	p.loops.Add(1)
-	go func() {
-		defer p.loops.Done()
+	p.loops.Go(func() {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		for p.background.Err() == nil {
@@ -217,7 +213,7 @@ func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Con
 			case <-p.background.Done():
 			}
 		}
-	}()
+	})
 }
 
 // Stop puts new work off. It waits up to Options.StopTimeout for the branches that this process has prepared or keeps

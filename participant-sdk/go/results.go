@@ -42,7 +42,7 @@ type TransactionError struct {
 
 // asksToWait is true if a consumer's record must wait after this error of its handler.
 func asksToWait(err error) bool {
-	if cut := (*CutError)(nil); errors.As(err, &cut) && cut.isOutage {
+	if cut, ok := errors.AsType[*CutError](err); ok && cut.isOutage {
 		return true
 	}
 	isOwnNotBegun := errors.Is(err, ErrNotBegun) && !errors.As(err, new(*TransactionError)) // the handler has made it

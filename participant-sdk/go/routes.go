@@ -118,7 +118,7 @@ func (p *Participants[Tx]) CarryOut(
 	_ = json.Unmarshal(c.Body["headers"], &c.Header)
 	answer, err := p.protocol.Answer(p.options.Propagator.extract(ctx, c.Header), c)
 	p.protocol.tracker.AwaitHooks(ctx)
-	if failure := (participant.HTTPError{}); errors.As(err, &failure) && failure.RetryAfterMS > 0 {
+	if failure, ok := errors.AsType[participant.HTTPError](err); ok && failure.RetryAfterMS > 0 {
 		err = fmt.Errorf("%s: %w", failure.Reason, TryLater(time.Duration(failure.RetryAfterMS)*time.Millisecond))
 	}
 	return json.RawMessage(answer), err

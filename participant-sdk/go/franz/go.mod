@@ -1,6 +1,6 @@
 module example.org/concordat.git/participant-sdk/go/franz
 
-go 1.25.0
+go 1.27
 
 replace example.org/concordat.git/participant-sdk/go => ../
 

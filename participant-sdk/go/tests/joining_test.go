@@ -11,7 +11,7 @@ import (
 
 	concordat "example.org/concordat.git/participant-sdk/go"
 	"example.org/concordat.git/participant-sdk/go/concordattest"
-	"github.com/labstack/echo/v4"
+	"github.com/labstack/echo/v5"
 )
 
 var (
@@ -97,7 +97,7 @@ func TestARedirectToALoginPassesWithoutAReceipt(t *testing.T) {
 func TestTheMiddlewareInsideEchoNamesTheRemedy(t *testing.T) {
 	router := echo.New()
 	router.Use(echo.WrapMiddleware(newJoiner(t).Join(everything)))
-	router.POST("/", func(echo.Context) error { return errOwn })
+	router.POST("/", func(*echo.Context) error { return errOwn })
 	contains(t, errors.New(post(router, "Concordat-Transaction", "x").Body.String()), "wrap the whole router")
 }
 

@@ -3,12 +3,12 @@ package events
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
+	"uuid"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -58,7 +58,7 @@ func (e Event) Check(maxPayloadBytes int) error {
 
 // Values returns the parameters of the INSERT: id, topic, key, type, headers and payload.
 func (e Event) Values() []any {
-	id := cmp.Or(strings.ToLower(e.ID), randomUUID())
+	id := cmp.Or(strings.ToLower(e.ID), uuid.NewV4().String())
 	return []any{id, e.Topic, BytesOf(e.Key), e.Type, shared.NilIfEmpty(e.headersJSON()), Nullable(e.Payload)}
 }
 
@@ -86,12 +86,4 @@ func Nullable(value []byte) any {
 		return nil
 	}
 	return value
-}
-
-// randomUUID returns a UUID of version 4.
-func randomUUID() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }

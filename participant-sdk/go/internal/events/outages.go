@@ -20,8 +20,7 @@ var (
 
 // IsOutage is true if the code of the error blames the database, and not the statement.
 func IsOutage(err error) bool {
-	var server shared.ServerError
-	if errors.As(err, &server) {
+	if server, ok := errors.AsType[shared.ServerError](err); ok {
 		return outageStates.MatchString(server.SQLState()) || shared.IsStalePlan(server)
 	}
 	found := shared.MySQLErrorOf(err)

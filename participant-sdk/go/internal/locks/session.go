@@ -44,17 +44,9 @@ func OpenSession(ctx context.Context, nodes *client.Nodes, ttl time.Duration, bo
 	}
 	s.ID = opened.Session
 	s.Ctx, s.cancel = context.WithCancelCause(context.Background())
-	s.start(s.watch)
-	s.start(s.keepRenewing)
+	s.loops.Go(s.watch)
+	s.loops.Go(s.keepRenewing)
 	return s, nil
-}
-
-func (s *Session) start(task func()) {
-	s.loops.Add(1)
-	go func() {
-		defer s.loops.Done()
-		task()
-	}()
 }
 
 func (s *Session) Path() string { return "/v1/sessions/" + s.ID }
@@ -97,7 +89,7 @@ func (s *Session) renew() {
 		listed = append(listed, one.Claim)
 	}
 	for _, claim := range s.Lease.Renewed(renewal, listed) {
-		s.start(func() { s.free(claim) })
+		s.loops.Go(func() { s.free(claim) })
 	}
 }
 

@@ -89,11 +89,9 @@ func (f *Facts) probe(ctx context.Context, urls []string) map[string]string {
 	responses := make([]shared.HTTPResponse, len(urls))
 	var probes sync.WaitGroup
 	for index, url := range urls {
-		probes.Add(1)
-		go func() {
-			defer probes.Done()
+		probes.Go(func() {
 			responses[index] = f.Client.Request(ctx, http.MethodGet, url, http.Header{}, nil)
-		}()
+		})
 	}
 	probes.Wait()
 	for index, response := range responses {

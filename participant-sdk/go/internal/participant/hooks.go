@@ -178,7 +178,7 @@ func (t *Tracker) AwaitHooks(ctx context.Context) {
 
 func LogFailure(ctx context.Context, log *slog.Logger, message string, key BranchKey, err error) {
 	level, attributes := slog.LevelWarn, []any{"xid", key.XID, "branch", key.Branch, "error", err}
-	if panicked := (*shared.PanicError)(nil); errors.As(err, &panicked) {
+	if panicked, ok := errors.AsType[*shared.PanicError](err); ok {
 		level, attributes = slog.LevelError, append(attributes, "stack", string(panicked.Stack))
 	}
 	log.Log(ctx, level, "concordat: "+message, attributes...)

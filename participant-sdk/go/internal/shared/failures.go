@@ -29,8 +29,7 @@ type ServerError interface {
 
 // SQLState returns PostgreSQL's code for an error, or "" if the error does not come from the server.
 func SQLState(err error) string {
-	var server ServerError
-	if errors.As(err, &server) {
+	if server, ok := errors.AsType[ServerError](err); ok {
 		return server.SQLState()
 	}
 	return ""

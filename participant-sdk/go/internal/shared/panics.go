@@ -29,7 +29,7 @@ func Recovering(function func() error) (err error) {
 
 // ResumePanic continues a panic that recovering has stopped. It logs the original stack, which the new panic lacks.
 func ResumePanic(ctx context.Context, log *slog.Logger, err error) {
-	if panicked := (*PanicError)(nil); errors.As(err, &panicked) {
+	if panicked, ok := errors.AsType[*PanicError](err); ok {
 		if panicked.value != http.ErrAbortHandler {
 			log.ErrorContext(ctx, "concordat: the work has failed", "error", err, "stack", string(panicked.Stack))
 		}

@@ -15,7 +15,7 @@ import (
 
 	concordat "example.org/concordat.git/participant-sdk/go"
 	"github.com/go-chi/chi/v5"
-	"github.com/labstack/echo/v4"
+	"github.com/labstack/echo/v5"
 )
 
 func endpointsOf(settings settings) concordat.Endpoints {
