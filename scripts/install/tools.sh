@@ -33,9 +33,9 @@ install_helm() {
 # For scripts/reference. Doxygen comes from Debian, Javadoc from Maven, and `go doc` with Go.
 install_reference_tools() {
     install_once pdoc-16.0.0 from_pypi pdoc==16.0.0
-    install_once typedoc-0.28.20 from_npm 'typedoc@0.28.20 typescript@5.9.3 @types/node@20.19.0'
+    install_once typedoc-0.28.20-node-26 from_npm 'typedoc@0.28.20 typescript@6.0.3 @types/node@26.6.13' # it cannot use TypeScript 7
     ln -sfn "$cache/pdoc-16.0.0" "$root/build/tools/pdoc"
-    ln -sfn "$cache/typedoc-0.28.20/node_modules" "$root/build/tools/typedoc"
+    ln -sfn "$cache/typedoc-0.28.20-node-26/node_modules" "$root/build/tools/typedoc"
 }
 
 # For scripts/manual. The site bundles Mermaid's small build. The full package brings the licences of the libraries in it.

@@ -10,7 +10,6 @@ import { PgStore } from "concordat-sdk/pg";
 import { startDevNode } from "concordat-sdk/testing";
 import { nobody, pool, recorder } from "./database.js";
 
-// The Kafka client needs a newer Node.js than these tests.
 const { checkSpelling } = createRequire(import.meta.resolve("concordat-sdk/pg"))("../shared/options.cjs");
 const store = new PgStore(pool);
 const pairsIn = (lines: string[]) => lines.map((line) => line.match(/(?<=`)\w+(?=`)/g)?.join(" "));

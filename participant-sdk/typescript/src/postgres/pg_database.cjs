@@ -111,6 +111,7 @@ class PgDatabase {
       if (!(error instanceof Unavailable) || explain(this.store, error)?.sqlstate !== "53300") throw error;
       if (this.#info?.confirm && traitsOf(this.store).hidesWarnings) throw error;
       const result = this.store.query(sql, values);
+      // eslint-disable-next-line preserve-caught-error -- explain() would find the SQLSTATE of the cause
       if (!(await this.waits.wait(result))) throw new Error(error.message);
       return result;
     }

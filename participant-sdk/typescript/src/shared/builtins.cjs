@@ -1,26 +1,22 @@
-// What the package uses of Node.js. A bundle that is an ES module has no `require`, and Node.js before 20.16 has no
-// getBuiltinModule(). Bundlers need the names as literals.
-const { AsyncLocalStorage, AsyncResource } =
-  process.getBuiltinModule?.("node:async_hooks") ?? require("node:async_hooks");
-const { createHash, createHmac, randomUUID, timingSafeEqual } =
-  process.getBuiltinModule?.("node:crypto") ?? require("node:crypto");
-const { EventEmitter } = process.getBuiltinModule?.("node:events") ?? require("node:events");
-const { readFileSync } = process.getBuiltinModule?.("node:fs") ?? require("node:fs");
-const { readFile } = process.getBuiltinModule?.("node:fs/promises") ?? require("node:fs/promises");
-const http = process.getBuiltinModule?.("node:http") ?? require("node:http");
-const https = process.getBuiltinModule?.("node:https") ?? require("node:https");
-const { isIP } = process.getBuiltinModule?.("node:net") ?? require("node:net");
-const { join } = process.getBuiltinModule?.("node:path") ?? require("node:path");
-const tls = process.getBuiltinModule?.("node:tls") ?? require("node:tls");
-const { promisify } = process.getBuiltinModule?.("node:util") ?? require("node:util");
+// What the package uses of Node.js. A bundle that is an ES module has no `require`.
+const { AsyncLocalStorage, AsyncResource } = process.getBuiltinModule("node:async_hooks");
+const { createHash, createHmac, randomUUID, timingSafeEqual } = process.getBuiltinModule("node:crypto");
+const { EventEmitter } = process.getBuiltinModule("node:events");
+const { readFileSync } = process.getBuiltinModule("node:fs");
+const { readFile } = process.getBuiltinModule("node:fs/promises");
+const http = process.getBuiltinModule("node:http");
+const https = process.getBuiltinModule("node:https");
+const { isIP } = process.getBuiltinModule("node:net");
+const { join } = process.getBuiltinModule("node:path");
+const tls = process.getBuiltinModule("node:tls");
+const { promisify } = process.getBuiltinModule("node:util");
 
 /** Loads its module late, because some runtimes lack it. @returns {boolean} */
-const isClusterWorker = () =>
-  /** @type {any} */ (process.getBuiltinModule?.("node:cluster") ?? require("node:cluster")).isWorker;
+const isClusterWorker = () => /** @type {any} */ (process.getBuiltinModule("node:cluster")).isWorker;
 
 /** Hears each request to a server of node:http. Loads its module late too. @param {(message: any) => void} listener */
 function subscribeToRequests(listener) {
-  const channels = process.getBuiltinModule?.("node:diagnostics_channel") ?? require("node:diagnostics_channel");
+  const channels = process.getBuiltinModule("node:diagnostics_channel");
   channels.subscribe("http.server.request.start", listener);
 }
 

@@ -1,7 +1,5 @@
 // Integers in JSON that a number would round.
-const { randomUUID } = require("./builtins.cjs");
 
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const BEYOND_IDS = 2 ** 64;
 const DIGITS_OF_TIME = 13; // of Date.now()
 
@@ -20,21 +18,16 @@ const mayHaveLongInteger = (text) => /\d{16}/.test(text);
 
 /** Parses JSON, with a BigInt for each integer that a number would round. @param {string} text @returns {any} */
 function parseExactly(text) {
-  const rounded = JSON.parse(text); // TOKEN needs valid JSON
-  if (!mayHaveLongInteger(text)) return rounded;
-  const mark = randomUUID();
-  const marked = text.replace(TOKEN, (token) => (wouldRound(token) ? `"${mark}${token}"` : token));
-  return JSON.parse(marked, (_key, one) =>
-    typeof one === "string" && one.startsWith(mark) ? BigInt(one.slice(mark.length)) : one,
+  if (!mayHaveLongInteger(text)) return JSON.parse(text);
+  return JSON.parse(text, (_key, one, /** @type {any} */ { source } = {}) =>
+    typeof one === "number" && wouldRound(source) ? BigInt(source) : one,
   );
 }
 
 /** Writes a result of parseExactly() as it came. @param {unknown} value @returns {string | undefined} */
 function stringifyExactly(value) {
   if (!hasBigInt(value)) return JSON.stringify(value);
-  const mark = randomUUID();
-  const marked = JSON.stringify(value, (_key, one) => (typeof one === "bigint" ? `${mark}${one}${mark}` : one));
-  return marked.replaceAll(`"${mark}`, "").replaceAll(`${mark}"`, "");
+  return JSON.stringify(value, (_key, one) => (typeof one === "bigint" ? JSON.rawJSON(String(one)) : one));
 }
 
 /** @param {unknown} value @param {(leaf: unknown) => boolean} test @returns {boolean} */

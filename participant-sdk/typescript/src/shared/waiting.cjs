@@ -2,16 +2,8 @@
 
 const ignore = () => {};
 
-/** Promise.withResolvers(), which Node.js 20 lacks. @template [T=void] */
-function deferred() {
-  /** @type {(value: T) => void} */
-  let resolve = ignore;
-  /** @type {(error: unknown) => void} */
-  let reject = ignore;
-  /** @type {Promise<T>} */
-  const promise = new Promise((fulfil, fail) => ([resolve, reject] = [fulfil, fail]));
-  return { promise, resolve, reject };
-}
+/** Promise.withResolvers(), whose value is void by default. @type {<T = void>() => PromiseWithResolvers<T>} */
+const deferred = () => Promise.withResolvers();
 
 /**
  * Waits until the promise settles, and tells whether it did so in time. Never rejects.

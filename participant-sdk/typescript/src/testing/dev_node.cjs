@@ -4,9 +4,9 @@ const { randomUUID } = require("../shared/builtins.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
 
 // These are not in builtins.cjs, because only tests need them.
-const { spawn } = process.getBuiltinModule?.("node:child_process") ?? require("node:child_process");
-const fs = process.getBuiltinModule?.("node:fs") ?? require("node:fs");
-const { tmpdir } = process.getBuiltinModule?.("node:os") ?? require("node:os");
+const { spawn } = process.getBuiltinModule("node:child_process");
+const fs = process.getBuiltinModule("node:fs");
+const { tmpdir } = process.getBuiltinModule("node:os");
 
 /** @import { DevNode as Declared, DevNodeOptions } from "./testing.cjs" */
 
