@@ -5,8 +5,8 @@ from pathlib import Path
 
 SPECIFICATION = Path(__file__).resolve().parents[2] / "openapi.yaml"
 OGEN = "github.com/ogen-go/ogen"
-OGEN_VERSION = "v1.25.0"
-OPENAPI_GENERATOR = "openapi-generator-cli==7.17.0"
+OGEN_VERSION = "v1.27.0"
+OPENAPI_GENERATOR = "openapi-generator-cli==7.29.0"
 
 
 def make_ogen(run, folder):

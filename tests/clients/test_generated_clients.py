@@ -14,7 +14,7 @@ from library_build import Build, files_of_tree
 HERE = Path(__file__).resolve().parent
 SPECIFICATION = HERE.parents[1] / "openapi.yaml"
 OAPI_CODEGEN = "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0"
-OAPI_RUNTIME = "github.com/oapi-codegen/runtime@v1.10.0"
+OAPI_RUNTIME = "github.com/oapi-codegen/runtime@v1.11.1"
 OPENAPI_PYTHON_CLIENT = "openapi-python-client==0.29.1"
 VERSIONS = {"go": ("go", "version"), "ogen": ("go", "version"), "typescript": ("node", "--version"), "java": ("java", "--full-version")}
 
