@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	testedPgx  = "github.com/jackc/pgx/v5 v5.13"
+	testedPgx  = "github.com/jackc/pgx/v5 v5.14"
 	testedGORM = "gorm.io/gorm v1.31"
 )
 

@@ -24,7 +24,10 @@ var cancelledWaits sync.Map
 // noticeHandlerOf returns a pointer to the handler of a *pgx.Conn or of a connection of lib/pq, or the zero Value.
 // Each connection has its own. pgx exports no way to change it later, and lib/pq's way needs an import.
 func noticeHandlerOf(conn reflect.Value) reflect.Value {
-	handler := shared.Field(conn, "pgConn", "config", "OnNotice")
+	handler := shared.Field(conn, "pgConn", "runtime", "OnNotice")
+	if !handler.IsValid() {
+		handler = shared.Field(conn, "pgConn", "config", "OnNotice") // before pgx 5.14
+	}
 	if !handler.IsValid() {
 		handler = shared.Field(conn, "noticeHandler")
 	}
