@@ -61,10 +61,13 @@ test("a caller that keeps its connection busy does not keep the bank from closin
     const socket = connect(server.address().port, "127.0.0.1").setEncoding("utf8");
     socket.write("GET /slow HTTP/1.1\r\nHost: bank\r\n\r\n");
     const slow = await arrived;
+    // NestJS 12 itself closes the connection of a response that begins during the shutdown.
+    slow.setHeader("Content-Length", 1).flushHeaders();
+    assert.match((await once(socket, "data"))[0], /^Connection: keep-alive/m);
     const closed = app.close();
     try {
       await until(() => !server.listening);
-      slow.end();
+      slow.end(".");
       await once(socket, "data");
       socket.write("GET /next HTTP/1.1\r\nHost: bank\r\n\r\n");
       assert.match((await once(socket, "data"))[0], /^Connection: close/m);

@@ -17,7 +17,7 @@ const { beginOn, handleOn, hidden, watchClient } = require("./postgres_handles.c
 /** @import { Connection, Store, Value } from "../index.cjs" */
 
 const HOOKS = {
-  tested: "postgres 3.4 and 4.3",
+  tested: "postgres 3.4 and 4.4",
   members: {
     sql: ["options.shared"],
     query: ["handler()", "resolve()", "reject()", "handle()", "strings", "args"],
