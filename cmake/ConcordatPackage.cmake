@@ -36,11 +36,12 @@ endfunction()
 
 # Debian's libstdc++ is older than the compiler's, so each package has a copy that only its own programs load.
 function(concordat_package_standard_library package component)
-    execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-file-name=libstdc++.so.6 OUTPUT_VARIABLE library
+    execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-file-name=libstdc++.so OUTPUT_VARIABLE library
                     OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
     file(REAL_PATH "${library}" library)
     install(FILES "${library}" DESTINATION "lib/${package}" RENAME libstdc++.so.6 COMPONENT ${component})
     set_property(TARGET ${ARGN} APPEND PROPERTY INSTALL_RPATH "$ORIGIN/../lib/${package}")
+    set_property(TARGET ${ARGN} PROPERTY INSTALL_REMOVE_ENVIRONMENT_RPATH ON) # the compiler may add its own folder
 endfunction()
 
 concordat_package_standard_library(concordatd daemon concordatd concordat)

@@ -48,12 +48,14 @@ write_script() { # file command
     if cmp --quiet "$1.new" "$1"; then rm "$1.new"; else mv "$1.new" "$1"; fi # ccache compares the date
 }
 
-# By itself this compiler would use the C library of conda-forge, and find none of Debian's libraries.
+# By itself this compiler would use the C library and zlib of conda-forge, and find none of Debian's libraries.
 adapt_conda_gcc() { # folder
-    local name debian="$HOSTTYPE-linux-gnu"
+    local name runtime options debian="$HOSTTYPE-linux-gnu" prefix="$1/bin/$HOSTTYPE-conda-linux-gnu"
+    runtime="$(dirname "$("$prefix-gcc" -print-libgcc-file-name)")"
+    rm -f "$runtime/specs"
+    options="--sysroot=/ -B/usr/lib/$debian -idirafter /usr/include/$debian -Wl,--disable-new-dtags,-rpath,'$runtime'"
     for name in gcc g++; do
-        write_script "$1/bin/$name" \
-            "'$1/bin/$HOSTTYPE-conda-linux-gnu-$name' --sysroot=/ -B/usr/lib/$debian -idirafter /usr/include/$debian"
+        write_script "$1/bin/$name" "'$prefix-$name' $options"
     done
 }
 
@@ -74,7 +76,7 @@ install_gcc() {
 install_clang() {
     local name runtime options
     install_gcc
-    runtime="$(dirname "$(realpath "$("$links/g++" -print-file-name=libstdc++.so.6)")")"
+    runtime="$(dirname "$(realpath "$("$links/g++" -print-file-name=libstdc++.so)")")"
     options="--start-no-unused-arguments --gcc-install-dir='$(dirname "$("$links/g++" -print-libgcc-file-name)")'"
     options+=" -B/usr/bin -Wl,--disable-new-dtags,-rpath,'$runtime' --end-no-unused-arguments"
     for name in clang-19 clang++-19; do
