@@ -110,7 +110,7 @@ def test_work_goes_on_after_a_deadlock(play):
         server, name = store.dialect.server, store.dialect.name
         with ThreadPoolExecutor() as pool, server.connect(name) as connection, connection.cursor() as rival:
             connection.begin()
-            rival.executemany("INSERT INTO item (id) VALUES (%s)", [f"{xid}r{number}" for number in range(100)])
+            rival.executemany("INSERT INTO item (id) VALUES (%s)", [(f"{xid}r{number}",) for number in range(100)])
             answer = pool.submit(step_around, store, xid, f"UPDATE item SET quantity = 1 WHERE id = '{xid}r0'")
             wait_until(lambda: store.lock_waits() or answer.done(), "the work waits for the rival")
             rival.execute(f"INSERT INTO item (id) VALUES ('{xid}a')")

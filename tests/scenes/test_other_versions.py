@@ -114,7 +114,8 @@ class TestMixedReplicas:
     """The seed sends each call to one of two replicas. These scenes need nothing that only one process remembers."""
 
     @pytest.fixture(scope="class")
-    def replicas(self, versions, node, tmp_path_factory):
+    @classmethod
+    def replicas(cls, versions, node, tmp_path_factory):
         """Maps each released store to today's."""
         logs, found = tmp_path_factory.mktemp("replicas"), {}
         with contextlib.ExitStack() as running:
