@@ -44,7 +44,7 @@ def run(folder, *command, **variables):
 
 
 def with_usr_local(folder):
-    """Goes before a command, which then sees this folder's headers and libraries in /usr/local. The compiler may live there."""
+    """Goes before a command, which then sees this folder's headers and libraries as those of /usr/local."""
     needs.namespaces()
     script = 'mount --bind "$0/include" /usr/local/include && mount --bind "$0/lib" /usr/local/lib && exec "$@"'
     return "unshare", "--map-root-user", "--mount", "sh", "-c", script, folder

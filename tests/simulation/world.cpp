@@ -75,16 +75,12 @@ void World::follow(Course course) {
         course == Course::old_leader_disk ? set_back_the_leader() : set_back_the_only_voter();
         break;
     case Course::returned_disk:
-        return_a_missing_disk();
-        break;
     case Course::slow_leader:
-        slow_down_leaders();
+        course == Course::returned_disk ? return_a_missing_disk() : slow_down_leaders();
         break;
     case Course::restored_everywhere:
-        restore_everywhere();
-        break;
     case Course::founded_beside_old_disks:
-        found_beside_old_disks();
+        course == Course::restored_everywhere ? restore_everywhere() : found_beside_old_disks();
         break;
     case Course::cuts:
     case Course::cuts_restored:
@@ -98,10 +94,8 @@ void World::follow(Course course) {
         repeat_lost_commits();
         break;
     case Course::moved_participants:
-        move_participants();
-        break;
     case Course::isolated_services:
-        isolate_services();
+        course == Course::moved_participants ? move_participants() : isolate_services();
         break;
     case Course::second_database:
     case Course::copied_database:
