@@ -33,7 +33,7 @@ func hookOfConn(conn driver.Conn) string {
 	// The default is a function too, and its name depends on what the compiler has inlined.
 	if reset := shared.Field(value, "resetSessionFunc"); reset.Kind() == reflect.Func && !reset.IsNil() {
 		file, _ := runtime.FuncForPC(reset.Pointer()).FileLine(reset.Pointer())
-		if !strings.HasSuffix(file, "/stdlib/sql.go") {
+		if !strings.HasSuffix(file, "/stdlib/sql.go") && !strings.HasSuffix(file, "/stdlib/connect2.go") {
 			return "OptionResetSession"
 		}
 	}

@@ -99,6 +99,10 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		_ = tx.Rollback(ctx)
 		return errPgxState
 	}
+	if !noticeHandlerOf(conn).IsValid() {
+		_ = tx.Rollback(ctx)
+		return errPgxNotices
+	}
 	defer s.probe.Do(func() {
 		if offersBare(s.pool, conn) {
 			bare := s.transactBare(tx, hasTracer(s.pool))

@@ -20,6 +20,7 @@ var (
 	errPgxRow      = MissingHook{"pgx.Row as an interface with only Scan", testedPgx}
 	errPgxState    = MissingHook{"pgx.Tx.Conn().PgConn() with TxStatus and IsBusy", testedPgx}
 	errPgxHijack   = MissingHook{"pgxpool.Conn.Hijack() with Exec, QueryRow and Close", testedPgx}
+	errPgxNotices  = MissingHook{"the private OnNotice of pgconn.PgConn", testedPgx}
 	errStdlibState = MissingHook{"stdlib.Conn.Conn().PgConn() with TxStatus and IsBusy", testedPgx}
 	errGORMPool    = MissingHook{"gorm.DB.Statement.ConnPool as an interface with the methods of sql.Tx", testedGORM}
 	errGORMCopy    = MissingHook{"gorm.DB.WithContext() with its own copy of Statement", testedGORM}

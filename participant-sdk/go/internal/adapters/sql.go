@@ -173,6 +173,8 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 		}
 		if t.state == nil && mustShowState(driverConn) {
 			err = errStdlibState
+		} else if mustShowState(driverConn) && !noticeHandlerOf(t.pgx).IsValid() {
+			err = errPgxNotices
 		}
 	})
 	if err != nil {

@@ -24,12 +24,14 @@ var cancelledWaits sync.Map
 // noticeHandlerOf returns a pointer to the handler of a *pgx.Conn or of a connection of lib/pq, or the zero Value.
 // Each connection has its own. pgx exports no way to change it later, and lib/pq's way needs an import.
 func noticeHandlerOf(conn reflect.Value) reflect.Value {
-	handler := shared.Field(conn, "pgConn", "runtime", "OnNotice")
-	if !handler.IsValid() {
-		handler = shared.Field(conn, "pgConn", "config", "OnNotice") // before pgx 5.14
-	}
-	if !handler.IsValid() {
-		handler = shared.Field(conn, "noticeHandler")
+	handler := shared.Field(conn, "noticeHandler")
+	if pgConn := shared.Field(conn, "pgConn"); pgConn.IsValid() {
+		// pgx 5.14 added this method. It still has the handler in config, but no longer calls that one.
+		holder := "config"
+		if _, isRecent := pgConn.Type().MethodByName("ConnectionInfo"); isRecent {
+			holder = "runtime"
+		}
+		handler = shared.Field(pgConn, holder, "OnNotice")
 	}
 	if handler.Kind() != reflect.Func || !handler.CanAddr() || handler.Type().NumIn() == 0 || handler.Type().NumOut() > 0 {
 		return reflect.Value{}
