@@ -8,7 +8,7 @@ import uuid
 from dataclasses import dataclass, field
 from decimal import Decimal
 from types import SimpleNamespace
-from typing import Literal
+from typing import Annotated, Literal
 
 import concordat_sdk.prometheus
 import prometheus_client
@@ -139,12 +139,19 @@ def test_payloads_and_results_keep_their_types(url):
 type Tree[Leaf] = list[Tree[Leaf]] | Leaf
 type Lines = Tree[Line]
 type Json = dict[str, Json] | list[Json] | str
+type Noted = Annotated[list[list[Line]], "a note"]
+type Id = int
 type Unknown = OnlyForTypeCheckers  # noqa: F821
 
 
 @pytest.mark.parametrize(
     ("kind", "expected"),
-    [(Lines, [[Line(Decimal(1))]]), (Json, [[{"price": 1}]]), (Unknown, [[{"price": 1}]])],
+    [
+        (Lines, [[Line(Decimal(1))]]),
+        (Noted, [[Line(Decimal(1))]]),
+        (Json, [[{"price": 1}]]),
+        (Unknown, [[{"price": 1}]]),
+    ],
 )
 def test_a_type_statement_names_the_payload(url, kind, expected):
     service, seen = Participants(PsycopgStore(lambda: psycopg.connect(url))), []
@@ -155,6 +162,10 @@ def test_a_type_statement_names_the_payload(url, kind, expected):
 
     Rehearsal(service).step("lines", [[{"price": 1}]])
     assert seen == [expected]
+
+
+def test_a_type_statement_names_the_keys():
+    assert codec.decode({"1": {"price": 2}}, dict[Id, Line], "payload") == {1: Line(Decimal(2))}
 
 
 @pytest.mark.parametrize(

@@ -71,6 +71,8 @@ def decode(value: Any, kind: Any, path: str) -> Any:
         return decode(value, kind.__supertype__, path)
     if isinstance(origin, typing.TypeAliasType):
         return decode(value, _aliased(origin, arguments), path)
+    if origin is typing.Annotated:
+        return decode(value, arguments[0], path)
     if origin is typing.Union:
         return _decode_union(value, arguments, path)
     if origin is typing.Literal and value not in arguments:
@@ -147,6 +149,8 @@ def _decode_items(items: list[Any], origin: Any, kinds: tuple[Any, ...], path: s
 
 
 def _decode_key(key: str, kind: Any, path: str) -> Any:
+    while isinstance(kind, typing.TypeAliasType):
+        kind = kind.__value__
     return int(key) if kind is int and key.removeprefix("-").isdecimal() else decode(key, kind, f"{path}.*")
 
 
