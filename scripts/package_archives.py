@@ -3,7 +3,7 @@
     package_archives.py wheel LIBRARY FOLDER
     package_archives.py go LIBRARY ARCHIVE MODULE@VERSION
 
-It uses only the standard library, because Debian's python3 comes without pip and venv.
+It uses only the standard library, so packaging needs no download.
 """
 
 from __future__ import annotations

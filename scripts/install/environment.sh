@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 export PATH_OF_USER="${PATH_OF_USER:-$PATH}" # toolchains.sh looks there for compilers and runtimes
-export PATH_OF_TOOLS="${PATH_OF_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/concordat/bin}"
+export PATH_OF_TOOLS="${PATH_OF_TOOLS:-${XDG_CACHE_HOME:-${HOME:-$PWD/build}/.cache}/concordat/bin}"
 export PATH="$PATH_OF_TOOLS:/usr/sbin:/usr/bin:$PATH"
 
 unset CC CXX CPP AR LD LDSHARED CFLAGS CXXFLAGS CPPFLAGS LDFLAGS GCC_EXEC_PREFIX COMPILER_PATH NINJA_STATUS

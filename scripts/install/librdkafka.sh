@@ -8,6 +8,7 @@
 
 install_librdkafka() {
     [[ "$codename" == bookworm ]] || return 0
+    install_python # its configure script needs it
     install_once librdkafka-trixie compile_librdkafka librdkafka
     ln -sfn "$cache/librdkafka-trixie" "$root/build/tools/librdkafka"
 }

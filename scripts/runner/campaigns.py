@@ -77,6 +77,7 @@ _PARTS = (
         check("lint.py", "--thorough"),
         shell(
             "build/venv/bin/run-clang-tidy.py -extra-arg=-DFMT_CONSTEVAL= "  # as scripts/lint.py does, for fmt 10
+            '-extra-arg=--gcc-install-dir="$(dirname "$(g++ -print-libgcc-file-name)")" '
             "-clang-tidy-binary build/venv/bin/clang-tidy -quiet -p build/dev "
             r"'/(coordinator|participant-sdk)/.*\.cpp$'"
         ),

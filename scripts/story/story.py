@@ -163,7 +163,7 @@ class Story:
         self.committed |= self.events.play(self.termination.server)
 
     def play(self, compiles: bool) -> None:
-        install = (SOURCE / "scripts/setup", "--debian", "mariadb", "kafka")
+        install = (SOURCE / "scripts/setup", "mariadb", "kafka")
         installation = in_background("the installation of MariaDB and Java", *install, may_stop=False)
         with nullcontext(lambda: None) if self.conda else installation as wait_for_servers:
             later = nullcontext(lambda: None)

@@ -120,7 +120,7 @@ COMMANDS = {
         venv/bin/pip install --no-index --find-links "$RELEASE" concordat-sdk
         venv/bin/python -I main.py python""",
     "typescript": """npm init --yes
-        npm install --no-audit --no-fund "$RELEASE/concordat-sdk-$VERSION.tgz" typescript@5.9.3 @types/node@20.19.0
+        npm install --no-audit --no-fund "$RELEASE/concordat-sdk-$VERSION.tgz" typescript@6.0.3 @types/node@26.6.13
         npx tsc --strict --module nodenext main.mts
         node main.mjs typescript""",
 }
