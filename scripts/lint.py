@@ -102,9 +102,11 @@ def linter() -> str:
 
 
 @functools.cache
-def standard_library() -> str:
-    """Without this option, clang-tidy would read the older one of Debian."""
-    return f"--gcc-install-dir={Path(output_of('g++', '-print-libgcc-file-name').strip()).parent}"
+def system_headers() -> tuple[str, str]:
+    """Otherwise clang-tidy would read Debian's older standard library, and might read g++'s intrinsics."""
+    gcc = Path(output_of("g++", "-print-libgcc-file-name").strip()).parent
+    (own,) = TIDY.parents[1].glob("lib/python*/site-packages/clang_tidy/data/lib/clang/*/include")
+    return f"--gcc-install-dir={gcc}", f"-isystem{own}"
 
 
 @functools.cache
@@ -148,7 +150,7 @@ def lint_group(files: Sequence[Path], flags: str, options: Sequence[str], looked
         return True
     found = subprocess.run(
         [TIDY, "--quiet", "--warnings-as-errors=*", "--header-filter=.*", f"--line-filter={looked_at}", *options, file, "--",
-         *compiled, standard_library(), "-Wno-pragma-once-outside-header", WITHOUT_FORMAT_CHECKS],
+         *compiled, *system_headers(), "-Wno-pragma-once-outside-header", WITHOUT_FORMAT_CHECKS],
         cwd=COMMANDS, check=False, text=True, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     if found.returncode == 0:
         stamp.touch()
