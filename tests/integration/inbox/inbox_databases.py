@@ -114,7 +114,7 @@ class OnMysql(Inbox):
 
     def call(self, name, *values, on=None):
         name = self.newest.get(f"concordat_{name}", f"concordat_{name}")
-        marks = ", ".join("_binary%s" if isinstance(value, bytes) else "%s" for value in values)
+        marks = ", ".join("_binary %s" if isinstance(value, bytes) else "%s" for value in values)
         return self.run(f"CALL {name}({marks})", *values, on=on)[0][0]
 
     def receive_released(self, record, consumer="shipping"):
