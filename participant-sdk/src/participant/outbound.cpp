@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/transport/io_threads.hpp"
+#include "participant-sdk/base/transport/latch.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <latch>
@@ -64,7 +65,7 @@ public:
                              open.count_down();
                          });
         }
-        open.wait();
+        transport::wait_for(open);
         return replies;
     }
 

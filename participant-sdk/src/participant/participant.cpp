@@ -1,5 +1,6 @@
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
+#include "participant-sdk/base/transport/latch.hpp"
 #include "participant-sdk/base/transport/other_site.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
@@ -520,7 +521,7 @@ HttpResponse Participant::handle(const HttpRequest& request) {
         result = std::move(response);
         answered.count_down();
     });
-    answered.wait();
+    transport::wait_for(answered);
     return result;
 }
 

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/tracing/span.hpp"
+#include "participant-sdk/base/transport/latch.hpp"
 #include "tests/unit/client/scripted_node.hpp"
 
 #include <concordat/log.hpp>
@@ -162,7 +163,7 @@ TEST(SubmitAsync, a_callback_may_call_the_client) {
         EXPECT_TRUE(client.submit(submission()));
         client.submit_async(submission(), last);
     });
-    ended.wait();
+    transport::wait_for(ended);
 }
 
 // Purpose: an exception of one callback is logged, and other callbacks still run.

@@ -1,3 +1,4 @@
+#include "participant-sdk/base/transport/latch.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "tests/unit/participant/called_participant.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
@@ -438,7 +439,7 @@ TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_wa
     options.service = [&](const HttpRequest& request) {
         if (request.target == "/slow") {
             busy.count_down();
-            released.wait();
+            transport::wait_for(released);
         }
         return HttpResponse{};
     };
@@ -449,7 +450,7 @@ TEST(ParticipantServer, is_ready_while_its_routes_are_busy_and_drops_what_has_wa
         }
     };
     const std::array slow{std::jthread(occupy), std::jthread(occupy)};
-    busy.wait();
+    transport::wait_for(busy);
     // The queue takes one of these. When the other is rejected, the first is known to wait.
     std::promise<void> answered;
     std::once_flag first;

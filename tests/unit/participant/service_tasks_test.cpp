@@ -1,3 +1,5 @@
+#include "participant-sdk/base/transport/latch.hpp"
+
 #include <concordat/log.hpp>
 #include <concordat/service.hpp>
 
@@ -28,7 +30,7 @@ TEST(ServiceTasks, a_service_without_work_ends_with_its_tasks) {
         first.count_down();
     });
     job.beside([&](const std::stop_token& stop) {
-        first.wait();
+        transport::wait_for(first);
         ended += stop.stop_requested() ? 0 : 1;
     });
     EXPECT_EQ(exit_status_of(job), 0);
@@ -45,7 +47,7 @@ TEST(ServiceTasks, a_task_that_throws_ends_the_service_in_order) {
     service.beside([](const std::stop_token& stop) {
         std::latch stopped(1);
         const std::stop_callback wake(stop, [&stopped] { stopped.count_down(); });
-        stopped.wait();
+        transport::wait_for(stopped);
     });
     service.beside([](const std::stop_token&) { throw std::runtime_error("no broker is named"); });
     EXPECT_EQ(exit_status_of(service), 1);

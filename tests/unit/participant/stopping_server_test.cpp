@@ -1,3 +1,4 @@
+#include "participant-sdk/base/transport/latch.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "tests/unit/participant/memory_resource.hpp"
 
@@ -24,7 +25,7 @@ TEST(StoppingServer, answers_queued_requests_and_does_not_run_them) {
     options.service = [&](const HttpRequest& request) {
         if (request.target == "/slow") {
             busy.count_down();
-            released.wait();
+            transport::wait_for(released);
         } else {
             ++writes;
         }
@@ -43,7 +44,7 @@ TEST(StoppingServer, answers_queued_requests_and_does_not_run_them) {
         }
     };
     const std::array slow{std::jthread(occupy), std::jthread(occupy)};
-    busy.wait();
+    transport::wait_for(busy);
     // The queue takes one of these. When the other is rejected, the first is known to wait.
     std::promise<void> answered;
     std::once_flag first;

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/transport/keep_alive.hpp"
+#include "participant-sdk/base/transport/latch.hpp"
 #include "participant-sdk/base/transport/server.hpp"
 #include "tests/unit/transport/client_fixture.hpp"
 
@@ -231,10 +232,10 @@ TEST_F(ClientTest, reads_the_answer_behind_a_broken_upload) {
         for (const std::size_t thread : {0UL, 1UL}) { // both ends happen before the client looks
             threads_.post(thread, [&stands_still, has_ended] {
                 stands_still.count_down();
-                has_ended->wait();
+                transport::wait_for(*has_ended);
             });
         }
-        stands_still.wait();
+        transport::wait_for(stands_still);
         socket.send("HTTP/1.1 413 Content Too Large\r\nContent-Length: 0\r\n\r\n");
         socket.close();
         has_ended->count_down();

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/transport/io_threads.hpp"
+#include "participant-sdk/base/transport/latch.hpp"
 
 #include <gtest/gtest.h>
 
@@ -26,11 +27,11 @@ TEST(IoThreadsTest, tasks_of_a_burst_run_behind_its_end_in_order) {
         }
         std::latch other_has_run(1); // loops run meanwhile, for other threads
         std::jthread([&] { threads.post(1, [&] { other_has_run.count_down(); }); }).join();
-        other_has_run.wait();
+        transport::wait_for(other_has_run);
         has_ended = true;
     }
     threads.post(0, [&] { all_have_run.count_down(); });
-    all_have_run.wait();
+    transport::wait_for(all_have_run);
     EXPECT_EQ(seen, (std::vector{1, 2}));
 }
 
