@@ -154,11 +154,10 @@ def test_full_disk_of_the_broker_loses_nothing(outbox, small_disk):
             outbox.wait_empty()
             broker.watch.expect_exit()
             ballast = small_disk / "ballast"
-            with open(ballast, "wb") as file:
+            with open(ballast, "wb", buffering=0) as file:  # a buffer would fail again when the file is closed
                 try:
                     while True:
                         file.write(b"x" * 65536)
-                        file.flush()
                 except OSError:
                     pass  # the disk is full
             outbox.publish_many(topic, 3000, start=100, size=2000)
