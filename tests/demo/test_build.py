@@ -97,7 +97,8 @@ def test_a_build_by_hand_takes_the_users_libraries(tmp_path):
 def test_only_objects_of_another_configuration_are_made_again(tmp_path):
     for name in ("scripts", "cmake", "CMakePresets.json"):
         (tmp_path / name).symlink_to(SOURCE / name)
-    project = "project(small NONE)\nadd_custom_command(OUTPUT made COMMAND touch made)\n"
+    project = "cmake_minimum_required(VERSION 4.4)\nproject(small NONE)\n"
+    project += "add_custom_command(OUTPUT made COMMAND touch made)\n"
     write(tmp_path / "CMakeLists.txt", project + "add_custom_target(everything ALL DEPENDS made)")
     was_made = []
     for configure in (["cmake", "--preset"], ["scripts/configure"], ["scripts/configure"]):
