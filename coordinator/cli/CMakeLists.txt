@@ -89,3 +89,8 @@ concordat_add_executable(
     PRIVATE concordat_cli concordat_dep::fmt
     INSTALL daemon)
 target_compile_definitions(concordat PRIVATE CONCORDAT_VERSION="${PROJECT_VERSION}")
+
+# The commands wait for the network, and their code is a large part of the archive and the image.
+foreach(target concordat concordat_cli concordat_certificates concordat_command_line)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-Os>)
+endforeach()

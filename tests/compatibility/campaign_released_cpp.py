@@ -13,7 +13,7 @@ from stack import SOURCE
 
 EXAMPLES = "participant-sdk/examples"
 COMPONENTS = ("service", "mysql", "mysql_inbox", "outbox", "inbox")
-PROJECT = f"""cmake_minimum_required(VERSION 4.4)
+PROJECT = f"""cmake_minimum_required(VERSION 3.25)
 project(examples CXX)
 find_package(concordat CONFIG REQUIRED COMPONENTS {" ".join(COMPONENTS)})
 include_directories(.)

@@ -1,7 +1,7 @@
 #include <concordat/inbox.hpp>
+#include <concordat/pqxx.hpp>
 
 #include <nlohmann/json.hpp>
-#include <pqxx/pqxx>
 
 #include <csignal>
 #include <cstdlib>

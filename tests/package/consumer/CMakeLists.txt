@@ -5,6 +5,7 @@ project(consumer CXX)
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 find_package(concordat 0.1 CONFIG REQUIRED COMPONENTS participant client postgres mysql mysql_inbox outbox inbox service opentelemetry)
 

@@ -3,6 +3,7 @@
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
     cmake_minimum_required(VERSION 4.4)
     project(services CXX)
+    set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
     include(FetchContent)
     FetchContent_Declare(concordat SOURCE_DIR "${CMAKE_CURRENT_SOURCE_DIR}/../../..")
     set(CONCORDAT_COMPONENTS service outbox inbox)
