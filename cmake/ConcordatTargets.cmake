@@ -146,6 +146,8 @@ function(concordat_add_library target)
     if(ARG_INSTALL)
         set_property(GLOBAL APPEND PROPERTY CONCORDAT_INSTALLED_LIBRARIES ${target})
         set_target_properties(${target} PROPERTIES CONCORDAT_COMPONENT "${ARG_INSTALL}")
+        # A program uses only a part of the SDK, and with this the linker can drop the rest.
+        target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-ffunction-sections>)
         # For <concordat/component.hpp>. The project's own targets link what they need.
         string(TOUPPER "CONCORDAT_LINKED_${ARG_INSTALL}" linked)
         if(PROJECT_IS_TOP_LEVEL)
