@@ -33,12 +33,26 @@ def libraries() -> list[str]:
     return [word for word in words if word.endswith("-dev")]
 
 
+def with_standard_library_of_gcc(root: Path) -> list[str]:
+    """Debian's is too old, and the clang on the PATH is tied to that of x86-64."""
+    environment = subprocess.check_output([SOURCE / "scripts/setup", "--conda", "arm64"], text=True).strip()
+    (gcc,) = Path(environment).glob("lib/gcc/aarch64-*/*.*")
+    (atomic,) = root.glob("usr/lib/gcc/aarch64-*/*/libatomic.so")
+    return [
+        f"-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld -Wl,-L{atomic.parent}",
+        *("-DCMAKE_C_COMPILER=/usr/bin/clang-19", "-DCMAKE_CXX_COMPILER=/usr/bin/clang++-19"),
+        *(f"-DCMAKE_{language}_FLAGS=--gcc-install-dir={gcc}" for language in ("C", "CXX")),
+        f"-DCMAKE_BUILD_RPATH={gcc}",
+    ]
+
+
 @pytest.fixture(scope="module")
 def emulator() -> list[str]:
     """Configures the build, and returns the words that go before an arm64 program."""
     assert platform.machine() == "x86_64", "this campaign starts from x86-64; on arm64, run scripts/test"
     root = unpacked_root("arm64", libraries())
     options = [f"--toolchain={Path(__file__).with_name('arm64.cmake')}", f"-DCMAKE_SYSROOT={root}"]
+    options += with_standard_library_of_gcc(root)
     subprocess.run(["cmake", "--preset=quick", "--fresh", f"-B{BUILD}", *options], cwd=SOURCE, check=True)
     # The default processor has pointer authentication, which is slow to emulate.
     return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", str(root)]
