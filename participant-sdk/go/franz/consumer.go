@@ -41,6 +41,7 @@ type consumer[Tx any] struct {
 	handle  func(context.Context, Tx, *kgo.Record) error
 
 	rebalances    atomic.Int32 // callbacks that wait for the mutex
+	isMemberStale atomic.Bool  // the member knows a topic by the id that it had before it was recreated
 	mutex         sync.Mutex
 	reader        *kgo.Client
 	isReaderStale bool // it may know the id of a deleted topic
@@ -294,6 +295,9 @@ func (c *consumer[Tx]) commit(ctx context.Context, member *kgo.Client) {
 	}
 	if err != nil && ctx.Err() == nil {
 		c.Log.Warn("concordat: Kafka has not stored the offsets", "error", err)
+		if errors.Is(err, kerr.UnknownTopicID) {
+			c.isMemberStale.Store(true)
+		}
 		clear(moved)
 	}
 	for place, position := range moved {

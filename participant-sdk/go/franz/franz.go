@@ -67,6 +67,11 @@ func Consume[Tx any](
 	for ctx.Err() == nil {
 		c.turn(ctx, member)
 		c.maintain(ctx)
+		if c.isMemberStale.Swap(false) { // franz-go refuses the offsets of such a topic until it has forgotten it
+			member.PurgeTopicsFromClient(options.Topics...)
+			member.AddConsumeTopics(options.Topics...)
+			member.PauseFetchTopics(options.Topics...)
+		}
 	}
 	return nil
 }
