@@ -148,6 +148,8 @@ def lint_group(files: Sequence[Path], flags: str, options: Sequence[str], looked
     last_read.write_text(read, encoding="utf-8")
     if stamp.exists():
         return True
+    # The limits.h of g++ would keep clang's from reaching that of the C library.
+    compiled = [flag for flag in compiled if not re.fullmatch(r"-idirafter.*/gcc/.*/include(-fixed)?", flag)]
     found = subprocess.run(
         [TIDY, "--quiet", "--warnings-as-errors=*", "--header-filter=.*", f"--line-filter={looked_at}", *options, file, "--",
          *compiled, *system_headers(), "-Wno-pragma-once-outside-header", WITHOUT_FORMAT_CHECKS],
