@@ -4462,6 +4462,8 @@ paths:
       operationId: removeMember
       summary: Remove a node from the cluster
       description: A leader that is to be removed hands over first, and returns the answer of the new leader.
+        The request lapses unless a majority of the remaining voters answers the leader within two seconds.
+        So repeat it until GET /v1/cluster no longer lists the node.
       tags:
       - cluster
       x-roles:

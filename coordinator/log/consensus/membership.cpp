@@ -104,19 +104,21 @@ bool Membership::is_alive(Peer member, Milliseconds now) const {
 }
 
 /// A new leader takes nobody's presence on trust when others depend on it.
-bool Membership::was_heard(Peer member, Milliseconds now) const {
+bool Membership::was_heard(Peer member, Milliseconds since, Milliseconds now) const {
     const auto found = heard_.find(member);
-    return member == self_ || (found != heard_.end() && now < found->second + member_is_alive_for);
+    return member == self_ || (found != heard_.end() && found->second >= since &&
+                               now < found->second + member_is_alive_for);
 }
 
-/// A majority of the voters that remain is there.
-bool Membership::can_go_on_without(Peer member, const Members& members, Milliseconds now) const {
+/// A majority of the voters that remain is there, and has answered at `since` or later.
+bool Membership::can_go_on_without(Peer member, const Members& members, Milliseconds now,
+                                   Milliseconds since) const {
     std::size_t voters = 0;
     std::size_t alive = 0;
     for (const VotingMember& one : members) {
         if (one.votes && one.id != member) {
             ++voters;
-            alive += was_heard(one.id, now) ? 1U : 0U;
+            alive += was_heard(one.id, since, now) ? 1U : 0U;
         }
     }
     return alive > voters / 2;
@@ -165,13 +167,14 @@ std::expected<void, std::string> Membership::remove(NodeName node, const Members
     // predecessor.
     const bool is_checked = member->id == predecessor_ && now < leads_since_ + member_is_alive_for;
     if (member->votes && !is_checked && !can_go_on_without(member->id, members, now)) {
+        unwanted_.erase(node);
         return std::unexpected(
             fmt::format("without node {} too few members would be left that can be reached: start "
                         "the missing ones, which concordat cluster status names",
                         node));
     }
     if (member->id != self_) {
-        unwanted_.insert(node);
+        unwanted_.try_emplace(node, now);
         wanted_.erase(node);
     }
     return {};
@@ -241,13 +244,18 @@ std::optional<Peer> Membership::heir_among(const Members& members,
 std::optional<Members> Membership::let_go(const Members& members, Milliseconds now) {
     for (const VotingMember& member : members) {
         const NodeName node = node_of(member.id);
-        const bool goes =
-            unwanted_.contains(node) || (is_surplus(node) && !is_alive(member.id, now));
-        if (goes && (!member.votes || can_go_on_without(member.id, members, now))) {
+        // A voter that died just before the request would still count as alive.
+        const auto request = unwanted_.find(node);
+        const Milliseconds since = request == unwanted_.end() ? 0 : request->second + 1;
+        const bool goes = since != 0 || (is_surplus(node) && !is_alive(member.id, now));
+        if (goes && (!member.votes || can_go_on_without(member.id, members, now, since))) {
             return without(members, member.id);
         }
     }
-    std::erase_if(unwanted_, [&members](NodeName node) { return named(members, node) == nullptr; });
+    std::erase_if(unwanted_, [&](const auto& request) {
+        return named(members, request.first) == nullptr ||
+               now >= request.second + member_is_alive_for;
+    });
     return std::nullopt;
 }
 

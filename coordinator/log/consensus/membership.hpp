@@ -76,7 +76,8 @@ public:
     void left(Peer member);
 
     /// Asks for it; next() does it. The error is a sentence, and nothing has happened. For the
-    /// leader itself remove() only checks, because its heir has to be asked.
+    /// leader itself remove() only checks, because its heir has to be asked. A removal waits until
+    /// enough other voters have answered since the request, and lapses if they do not.
     [[nodiscard]] std::expected<void, std::string> admit(NodeName node, const Members& members,
                                                          Milliseconds now);
     [[nodiscard]] std::expected<void, std::string> remove(NodeName node, const Members& members,
@@ -106,9 +107,9 @@ private:
         Milliseconds heard_at = 0;
     };
     [[nodiscard]] Milliseconds silence_of(Peer member, Milliseconds now) const;
-    [[nodiscard]] bool was_heard(Peer member, Milliseconds now) const;
-    [[nodiscard]] bool can_go_on_without(Peer member, const Members& members,
-                                         Milliseconds now) const;
+    [[nodiscard]] bool was_heard(Peer member, Milliseconds since, Milliseconds now) const;
+    [[nodiscard]] bool can_go_on_without(Peer member, const Members& members, Milliseconds now,
+                                         Milliseconds since = 0) const;
     [[nodiscard]] std::optional<Members> let_go(const Members& members, Milliseconds now);
     [[nodiscard]] std::optional<Members> take_in(const Members& members, Milliseconds now);
 
@@ -119,7 +120,7 @@ private:
     std::map<Peer, Milliseconds> heard_;
     std::map<NodeName, Waiting> waiting_;
     std::set<NodeName> wanted_;
-    std::set<NodeName> unwanted_;
+    std::map<NodeName, Milliseconds> unwanted_; ///< with the time of the request
     std::set<NodeName> expected_;
 };
 

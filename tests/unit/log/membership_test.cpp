@@ -164,8 +164,29 @@ TEST_F(Leader, refuses_what_would_stop_the_group) {
     EXPECT_FALSE(membership.admit(2, members, now)) << "node 2 is there";
     EXPECT_FALSE(change());
     ASSERT_TRUE(membership.remove(3, members, now)) << "the silent one may go";
+    pass(1, {3});
     ASSERT_TRUE(change());
     EXPECT_EQ(votes(), "1 2 ");
+}
+
+TEST_F(Leader, removes_nobody_beside_a_voter_that_has_just_died) {
+    pass(1);
+    pass(500, {3});
+    for (int request = 0; request < 2; ++request) {
+        ASSERT_TRUE(membership.remove(2, members, now));
+        pass(100, {3});
+        EXPECT_FALSE(change());
+    }
+    pass(2'000, {3});
+    EXPECT_FALSE(change());
+    pass(100);
+    EXPECT_FALSE(change()) << "the request has lapsed";
+    // A repeated request must not make the leader wait anew.
+    ASSERT_TRUE(membership.remove(2, members, now));
+    pass(100);
+    ASSERT_TRUE(membership.remove(2, members, now));
+    ASSERT_TRUE(change());
+    EXPECT_EQ(votes(), "1 3 ");
 }
 
 TEST_F(Leader, relies_only_on_members_that_it_has_heard) {
@@ -217,6 +238,7 @@ TEST_F(Leader, does_not_take_in_again_one_that_leaves_as_soon_as_it_votes) {
     pass(100);
     ASSERT_TRUE(change());
     ASSERT_TRUE(membership.remove(4, members, now));
+    pass(1);
     ASSERT_TRUE(change());
     EXPECT_FALSE(change());
     EXPECT_EQ(votes(), "1 2 3 ");
