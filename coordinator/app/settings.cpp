@@ -168,7 +168,7 @@ constexpr Setting api_settings[] = {
      size<1024, &Configuration::server, &ServerOptions::body_limit_bytes>, OnReload::taken},
     {"api.max_buffered_size", "40MiB",
      "Memory for the bodies of requests and responses in progress; bodies up to 4KiB do not count. "
-     "Beyond it the node answers 503.",
+     "Beyond it the node answers 503, except that callers with few bodies share an eighth more.",
      size<1024, &Configuration::server, &ServerOptions::buffered_bytes>, OnReload::taken},
     {"api.header_timeout", "5s", "Time limit for a request's headers, from their first byte.",
      duration<&Configuration::server, &ServerOptions::header_timeout>, OnReload::taken},

@@ -143,6 +143,7 @@ std::optional<transport::Response> Api::refusal_of(transport::Request& head) {
     Identity caller;
     auto problem = objection(*match.route, head, caller);
     if (!problem) {
+        head.caller = caller.listed_name();
         return std::nullopt;
     }
     note_refusal(problem->code, *match.route, head, caller);

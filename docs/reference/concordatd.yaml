@@ -39,7 +39,7 @@ api:
   header_limit: "8KiB"
   # Maximum size of a request's body. (a reload takes it)
   body_limit: "256KiB"
-  # Memory for the bodies of requests and responses in progress; bodies up to 4KiB do not count. Beyond it the node answers 503. (a reload takes it)
+  # Memory for the bodies of requests and responses in progress; bodies up to 4KiB do not count. Beyond it the node answers 503, except that callers with few bodies share an eighth more. (a reload takes it)
   max_buffered_size: "40MiB"
   # Time limit for a request's headers, from their first byte. (a reload takes it)
   header_timeout: "5s"

@@ -104,6 +104,7 @@ struct Request {
     std::string peer_identity;  // name in the verified client certificate; empty without TLS
     std::shared_ptr<const PeerCertificate> peer_certificate{}; // null without a verified one
     bool is_head = false; // to be answered as GET is: the server leaves the body out
+    std::string caller{}; // a HeadCheck may name it, for ServerOptions::buffered_bytes
 
     // The target up to '?', undecoded.
     [[nodiscard]] std::string_view path() const noexcept;

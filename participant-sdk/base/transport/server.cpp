@@ -33,6 +33,18 @@ bool ServerShared::admit(const std::string& address) {
     return true;
 }
 
+std::size_t ServerShared::count_for(const std::string& caller, std::size_t before,
+                                    std::size_t after) {
+    const std::lock_guard lock(callers_mutex);
+    const auto place = buffered_by_caller.try_emplace(caller).first;
+    const std::size_t others = place->second - before;
+    place->second = others + after;
+    if (place->second == 0) {
+        buffered_by_caller.erase(place);
+    }
+    return others;
+}
+
 void ServerShared::depart(const std::string& address) {
     // Notified under the lock: the waiter may destroy this object as soon as it gets the lock.
     const std::lock_guard lock(mutex);

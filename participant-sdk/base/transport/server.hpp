@@ -60,7 +60,8 @@ struct ServerOptions {
     std::size_t stream_buffer_bytes = 64 * 1024; // unsent bytes of one event stream
     // Bodies of requests until they are answered, and of answers until they are sent; beyond it
     // 503. Those up to 4 KiB do not count: they cost less than their connection. One body alone may
-    // always be as large as it may be.
+    // always be as large as it may be. A Request::caller that has less than a sixteenth may exceed
+    // the limit by an eighth, so that one caller cannot shut out the others.
     std::size_t buffered_bytes = std::size_t{64} << 20;
 
     std::shared_ptr<TlsContext> tls; // with a certificate; null: plain
@@ -141,8 +142,8 @@ private:
 
 using Handler = std::function<void(Request&&, Responder)>;
 // Looks at a request whose body is still to come, before "100 Continue" and before memory is spent
-// on it; an answer refuses it and ends the connection. What comes in one piece goes straight to the
-// handler, which has to look as well. On the connection's io thread. Must not throw.
+// on it; an answer refuses it and ends the connection. Up to 4 KiB in one piece go straight to
+// the handler, which has to look as well. On the connection's io thread. Must not throw.
 using HeadCheck = std::function<std::optional<Response>(Request& head)>;
 
 struct ServerStatistics {

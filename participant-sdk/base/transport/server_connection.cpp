@@ -259,11 +259,14 @@ bool ServerConnection::accept_head(std::string_view head) {
 }
 
 bool ServerConnection::is_refused_unread() {
-    const bool is_here = !framing_.chunked && framing_.content_length <= unread().size();
+    const bool is_here =
+        !framing_.chunked &&
+        framing_.content_length <= std::min(unread().size(), largest_copied_body_bytes);
     if (is_here || !shared_->check) {
         return false; // the handler sees it in a moment
     }
     auto refusal = shared_->check(request_);
+    held_for_ = request_.caller;
     if (refusal) {
         refusal->close = true;
         begin_answer(std::move(*refusal));
@@ -319,12 +322,18 @@ bool ServerConnection::hold(std::size_t bytes) noexcept {
     if (bytes == held_bytes_) {
         return true;
     }
-    const std::size_t limit = shared_->limits.buffered_bytes.load(std::memory_order_relaxed);
+    std::size_t limit = shared_->limits.buffered_bytes.load(std::memory_order_relaxed);
+    if (!held_for_.empty() && shared_->count_for(held_for_, held_bytes_, bytes) < limit / 16) {
+        limit += limit / 8;
+    }
     const std::size_t others =
         shared_->buffered.fetch_add(bytes - held_bytes_, std::memory_order_relaxed) - held_bytes_;
     if (bytes > held_bytes_ && others > 0 && others + bytes > limit) {
         shared_->buffered.fetch_sub(bytes - held_bytes_, std::memory_order_relaxed);
         shared_->over_budget.fetch_add(1, std::memory_order_relaxed);
+        if (!held_for_.empty()) {
+            shared_->count_for(held_for_, bytes, held_bytes_);
+        }
         return false;
     }
     held_bytes_ = bytes;

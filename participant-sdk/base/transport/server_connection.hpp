@@ -93,7 +93,10 @@ private:
     // Counts so many bytes of bodies for this connection, instead of those before; false: that
     // would be too many.
     [[nodiscard]] bool hold(std::size_t bytes) noexcept;
-    void let_go() noexcept { static_cast<void>(hold(0)); }
+    void let_go() noexcept {
+        static_cast<void>(hold(0));
+        held_for_.clear();
+    }
     void flush();
     bool flush_at_once();
     void on_written(std::size_t bytes);
@@ -130,6 +133,7 @@ private:
     std::size_t in_begin_ = 0;
     std::size_t in_end_ = 0;
     std::size_t held_bytes_ = 0; // of bodies
+    std::string held_for_;       // see Request::caller
     Time linger_end_;
 
     HeadScanner scanner_;

@@ -55,6 +55,8 @@ struct ServerShared {
     // Counts a connection in, unless a cap forbids it.
     [[nodiscard]] bool admit(const std::string& address);
     void depart(const std::string& address);
+    // One of the caller's bodies changes its size. Returns what its other bodies take.
+    std::size_t count_for(const std::string& caller, std::size_t before, std::size_t after);
     // False when the grace was over first.
     [[nodiscard]] bool wait_until_empty(std::chrono::steady_clock::time_point limit);
     void wait_until_empty();
@@ -75,6 +77,8 @@ struct ServerShared {
     std::atomic<std::uint64_t> timeouts{0};
     std::atomic<std::size_t> buffered{0}; // bytes, of all connections
     std::atomic<std::uint64_t> over_budget{0};
+    std::mutex callers_mutex;
+    std::map<std::string, std::size_t> buffered_by_caller;
 
     // One registry per loop, touched only on that loop.
     using Registry = std::unordered_map<const Exchange*, std::shared_ptr<StoppableConnection>>;

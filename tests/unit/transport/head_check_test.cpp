@@ -94,6 +94,40 @@ TEST_F(HeadCheckTest, refuses_large_bodies_beyond_the_budget) {
     EXPECT_EQ(body_of(second.receive_response()), "taken");
 }
 
+// The caller that has filled the budget gets no more, and the reserve of the others has an end.
+TEST_F(HeadCheckTest, keeps_a_reserve_of_the_budget_for_other_callers) {
+    test::Inbox<std::shared_ptr<Responder>> kept;
+    serve(
+        {.buffered_bytes = 100'000},
+        [&](Request&&, Responder respond) {
+            kept.put(std::make_shared<Responder>(std::move(respond)));
+        },
+        [](Request& head) -> std::optional<Response> {
+            head.caller = head.target;
+            return std::nullopt;
+        });
+    std::vector<RawSocket> sockets;
+    const auto send = [&](const char* caller, std::size_t bytes) -> RawSocket& {
+        sockets.push_back(connect());
+        sockets.back().send(request(caller, "", std::string(bytes, 'b')));
+        return sockets.back();
+    };
+    send("/job", 99'000);
+    const auto job = kept.take();
+    ASSERT_TRUE(job.has_value());
+    EXPECT_TRUE(send("/job", 5'000).receive_to_end().starts_with("HTTP/1.1 503 "));
+    for (int round = 0; round < 3; ++round) {
+        RawSocket& socket = send("/shop", 10'000);
+        const auto shop = kept.take();
+        ASSERT_TRUE(shop.has_value()) << round;
+        RawSocket third = connect();
+        third.send(request("/third", "", std::string(5'000, 'b')));
+        EXPECT_TRUE(third.receive_to_end().starts_with("HTTP/1.1 503 "));
+        (**shop)(text("done"));
+        EXPECT_EQ(body_of(socket.receive_response()), "done");
+    }
+}
+
 // A request that is still worked on keeps its place when its client has gone.
 TEST_F(HeadCheckTest, counts_requests_whose_clients_went_away) {
     test::Inbox<std::shared_ptr<Responder>> kept;
