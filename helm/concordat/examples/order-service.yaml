@@ -9,8 +9,6 @@ access:
   generate: true
   services:
     order: order.shop.svc
-config:
-  transactions: {prepare_in_order: true}
 
 migrations:
   - name: orders

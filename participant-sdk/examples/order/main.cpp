@@ -6,6 +6,7 @@
 //   POST /orders {"customer", "sku", "quantity", "amount", "protocol"?: "2pc"|"3pc"}
 //        For a cart, "lines": [{"sku", "quantity"}, …] replaces "sku" and "quantity".
 //        With the header Idempotency-Key, a caller can retry without ordering twice.
+//        Without a key, "Prefer: wait=5" aborts an order that is undecided after five seconds.
 //   GET  /orders/{id}
 //   GET  /balances/{customer}      PUT /balances/{customer} {"balance"}
 
@@ -121,6 +122,22 @@ concordat::Protocol protocol_of(const Json& body) {
     return name[0] == '3' ? concordat::Protocol::three_phase : concordat::Protocol::two_phase;
 }
 
+// An order goes on when its caller leaves. If it had more time than the caller waits, a backlog
+// would keep the services busy with orders whose callers have given up and ordered again.
+std::optional<std::chrono::milliseconds> time_allowed_by(const HttpRequest& request) {
+    const std::string preferences{request.header("Prefer").value_or("")};
+    const std::size_t wait = preferences.find("wait=");
+    if (wait == std::string::npos) {
+        return std::nullopt;
+    }
+    unsigned seconds = 0;
+    std::from_chars(&preferences[wait + 5], preferences.data() + preferences.size(), seconds);
+    if (seconds == 0) {
+        throw std::invalid_argument("Prefer needs whole seconds from 1, such as wait=5");
+    }
+    return std::chrono::seconds(std::min(seconds, 30U));
+}
+
 HttpResponse committed(const std::string& id) {
     return answer(201, {{"order", id}, {"outcome", "committed"}});
 }
@@ -160,6 +177,8 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
         throw std::invalid_argument("quantity or amount is too small");
     }
     const concordat::Protocol protocol = protocol_of(Json::parse(request.body));
+    // A caller with a key comes back for the outcome, and its retry must have the same timeout.
+    const auto timeout = key ? std::nullopt : time_allowed_by(request);
     // The table remembers an order for ever, and the coordinator only for a while.
     if (const auto earlier = key ? find_order(service, order.id) : std::nullopt) {
         respond(*earlier == order ? committed(order.id) : key_reused());
@@ -174,7 +193,9 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
             // Each branch has a service's name, and a struct as its payload.
             .branches = {concordat::branch(names.orders, order),
                          concordat::branch(names.inventory, order.cart)},
-            .conflict_retries = 3, // another order may hold the same rows
+            .timeout = timeout,
+            // Another order may hold the same rows. But each attempt would get the whole timeout.
+            .conflict_retries = timeout ? 0U : 3U,
         },
         [=](const concordat::ClientResult<concordat::TransactionStatus>& done) {
             respond(answer_to(done, order.id, has_key));

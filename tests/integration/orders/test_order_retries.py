@@ -3,6 +3,7 @@
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+import psycopg
 import pytest
 from stack import call
 
@@ -51,6 +52,24 @@ def test_an_order_keeps_its_id_after_a_conflict(shop):
     assert answer.json == {"order": "order-contested", "outcome": "committed"}
     assert call("GET", f"{shop.cluster.urls[0]}/v1/transactions/order-contested.2").member("outcome") == "committed"
     assert call("GET", f"{shop.orders_url}/orders/order-contested").json == ORDER | {"order": "order-contested"}
+
+
+def test_an_order_gets_no_more_time_than_its_caller_waits(shop):
+    def place(preference):
+        return call("POST", f"{shop.orders_url}/orders", ORDER, 120, {"Prefer": preference})
+
+    with psycopg.connect(shop.postgres.url(shop.INVENTORY)) as other:
+        other.execute("SELECT FROM stock WHERE sku = 'lamp' FOR UPDATE")
+        late = place("wait=1")  # The inventory's lock timeout is longer.
+    assert late.status == 409
+    assert (
+        call("GET", f"{shop.cluster.urls[0]}/v1/transactions/{late.json['order']}").json["reason"] == "deadline_passed"
+    )
+    assert [place(one).status for one in ("wait=600", "respond-async, wait=20", "wait=soon")] == [201, 201, 400]
+    headers = ({"Idempotency-Key": "sold-out", "Prefer": f"wait={seconds}"} for seconds in (5, 3))
+    answers = [call("POST", f"{shop.orders_url}/orders", ORDER | {"sku": "none"}, 120, one) for one in headers]
+    assert [one.status for one in answers] == [409, 409], "a retry may have less time left"
+    shop.wait_until_settled()
 
 
 @pytest.mark.parametrize("key", ["", "a.2", "a b", "k" * 51])
