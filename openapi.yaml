@@ -8023,8 +8023,8 @@ components:
           description: True while this step of a saga waits for its delay. Only the leader knows that.
         waits_for_room:
           type: boolean
-          description: True while the transaction's first prepare waits because this branch's participant owes too many
-            answers (transactions.prepare_in_order). Otherwise absent. Only the leader knows that.
+          description: True while the transaction's first call waits because this branch's participant owes too many
+            answers. Otherwise absent. Only the leader knows that.
         after:
           type: array
           items:
@@ -8958,8 +8958,8 @@ components:
             $ref: '#/components/schemas/Flow'
     Flow:
       type: object
-      description: The transactions of one caller with the same participants and a similar timeout. Flows
-        take turns at a busy participant.
+      description: The transactions of one caller with the same participants and a similar timeout. Callers
+        take turns at a busy participant, and then each caller's flows do.
       required:
       - participants
       - protocol

@@ -8,8 +8,10 @@
 
 namespace concordat::core {
 
-std::optional<Rejected> MemoryBudget::check(std::size_t bytes, std::size_t of_flow) const {
-    if (has_room(bytes + (of_flow < reserve() / 4 ? 0 : reserve()))) {
+std::optional<Rejected> MemoryBudget::check(std::size_t bytes, std::size_t of_flow,
+                                            std::size_t of_caller) const {
+    if (has_room(bytes + reserve() -
+                 usable_reserve(reserve(), reserve() / 4, of_flow, of_caller))) {
         return std::nullopt;
     }
     return overloaded(Limit::payloads,

@@ -24,8 +24,9 @@ public:
         return used() + bytes <= options_.max_pending_bytes;
     }
     /// The refusal of a request that needs these bytes; nothing if they fit.
-    /// `of_flow` is what the request's flow has already. Only a small flow may use the reserve.
-    [[nodiscard]] std::optional<Rejected> check(std::size_t bytes, std::size_t of_flow = 0) const;
+    /// The other arguments are for usable_reserve().
+    [[nodiscard]] std::optional<Rejected> check(std::size_t bytes, std::size_t of_flow = 0,
+                                                std::size_t of_caller = 0) const;
     /// The last part of the limit, so that one flow cannot shut out all others.
     [[nodiscard]] std::size_t reserve() const noexcept { return options_.max_pending_bytes / 64; }
 

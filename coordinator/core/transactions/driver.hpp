@@ -54,8 +54,8 @@ public:
     virtual void deadline_passed(VolatileTransaction& transaction) = 0;
     /// See Lifecycle::wake_at.
     virtual void woken(VolatileTransaction& /*transaction*/) {}
-    /// The WaitingRoom lets it send its first prepare now.
-    virtual void admitted(VolatileTransaction& /*transaction*/) {}
+    /// The WaitingRoom lets it send its first call now.
+    virtual void admitted(VolatileTransaction& transaction) = 0;
     /// Calls that wait for a person; the others are repeated already.
     virtual void retry(VolatileTransaction& /*transaction*/) {}
     /// Of one that an earlier leader has left unfinished.

@@ -147,7 +147,7 @@ void LiveTransactions::decided(VolatileTransaction& transaction) {
         }
     }
     budget_.remove(transaction.payload_bytes);
-    transaction.flow->bytes -= transaction.payload_bytes;
+    transaction.flow->remove_bytes(transaction.payload_bytes);
     transaction.payload_bytes = 0;
 }
 

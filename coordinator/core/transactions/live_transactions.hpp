@@ -79,7 +79,7 @@ private:
     void add_bytes(VolatileTransaction& transaction, std::size_t bytes) noexcept {
         budget_.add(bytes);
         if (transaction.flow != nullptr) { // Flows::add() counts the earlier ones.
-            transaction.flow->bytes += bytes;
+            transaction.flow->add_bytes(bytes);
         }
     }
     /// Counts what the event adds to the timeline. False: the budget has no room for it.

@@ -107,7 +107,8 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
     }
     auto refusal = check_branch(request.branch);
     if (!refusal) {
-        refusal = budget_.check(weight::of(request.branch), transaction->flow->bytes);
+        refusal = budget_.check(weight::of(request.branch), transaction->flow->usage.bytes,
+                                transaction->flow->caller->usage.bytes);
     }
     if (refusal) {
         refusal->xid = request.xid;

@@ -44,7 +44,8 @@ enum class Stage : std::uint8_t {
     case preparing:
         return has_not_started || from == open || from == sealing;
     case sealing:
-        return from == queued || from == open || from == preparing || from == one_phase;
+        return from == queued || from == open || from == preparing || from == one_phase ||
+               from == sealing;
     case precommitting:
         return has_not_started || from == preparing;
     case delivering:

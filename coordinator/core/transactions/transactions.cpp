@@ -22,11 +22,18 @@ void note_deadline(const VolatileTransaction& transaction, Instant now) {
     const auto has_failed = [&](const VolatileBranch& branch) {
         return branch.has_failed || branch.lane->room.is_failing(now - timeout / 4);
     };
-    if (transaction.is_paced && !transaction.decision &&
+    if (transaction.is_paced && !transaction.decision && transaction.stage != Stage::sealing &&
         std::ranges::none_of(transaction.branches, has_failed)) {
         transaction.flow->pace.note_missed_deadline(now - transaction.first_call_at.value_or(now),
                                                     timeout, now);
     }
+}
+
+/// Rule 2 for the queue of a lock, which serves the oldest first.
+bool is_too_late(const VolatileTransaction& transaction, Instant now) {
+    const Duration needed =
+        std::min(transaction.flow->pace.time_needed(now), transaction.begin.timeout / 2);
+    return transaction.is_paced && transaction.deadline < now + needed;
 }
 
 } // namespace
@@ -103,7 +110,7 @@ std::optional<Instant> Transactions::next_timer() const {
     std::optional<Instant> earliest = timers_.next();
     for (const std::optional<Instant> at :
          {life_.next_timer(), sagas_.next_timer(), live_.next_mark(), cuts_.next_timer(),
-          rechecks_.next_timer(), calls_.room().next_timer(),
+          rechecks_.next_timer(), calls_.room().next_timer(), calls_.scheduler().next_timer(),
           lists_.empty() && !census_.is_counting() ? std::nullopt : std::optional{turn_.now()}}) {
         if (at && (!earliest || *at < *earliest)) {
             earliest = at;
@@ -153,7 +160,13 @@ void Transactions::has_locks(const Xid& xid) {
         return;
     }
     live_.note(*transaction, EventKind::locked);
-    transaction->driver->start(*transaction);
+    if (is_too_late(*transaction, turn_.now()) && state_.locks().keeps_others_waiting(xid)) {
+        note_deadline(*transaction, turn_.now());
+        transaction->driver->abort(*transaction, DecisionReason::deadline_passed,
+                                   "it got its locks too late to finish, and others wait for them");
+    } else {
+        transaction->driver->start(*transaction);
+    }
     clients_.settle_later(*transaction);
 }
 

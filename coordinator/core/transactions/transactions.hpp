@@ -119,9 +119,9 @@ private:
     [[nodiscard]] std::optional<Rejected> check_begin(const BeginRequest& request);
     [[nodiscard]] std::optional<Rejected> check_branch(const BranchSpec& branch) const;
     /// The limit that refuses a flow with this many transactions, or by default a large flow.
-    [[nodiscard]] std::optional<Rejected>
-    reached_limit(std::optional<std::size_t> of_flow = {}) const;
-    [[nodiscard]] const Flow* find_flow(const BeginRequest& request, Duration timeout);
+    [[nodiscard]] std::optional<Rejected> reached_limit(std::size_t of_flow = SIZE_MAX,
+                                                        std::size_t of_caller = SIZE_MAX) const;
+    [[nodiscard]] Usage usage_of_flow(const BeginRequest& request, Duration timeout);
     [[nodiscard]] std::optional<Rejected> check_size(std::size_t bytes) const;
     [[nodiscard]] std::optional<Rejected> check_locks(const std::vector<LockWish>& locks) const;
     [[nodiscard]] bool answer_known_key(RequestToken token, const BeginRequest& request);

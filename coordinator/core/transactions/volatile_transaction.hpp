@@ -80,7 +80,7 @@ using TransactionTimers = TimerQueue<TransactionTimer>;
 /// How a transaction stands to the WaitingRoom.
 enum class Room : std::uint8_t {
     not_counted, ///< It neither waits there nor makes others wait.
-    wanted,      ///< It will ask before its first prepare.
+    wanted,      ///< It will ask before its first call.
     resumed,     ///< The same, but an earlier leader may have let it pass already.
     awaited,
     taken ///< Its branches count towards LaneRoom::owed.
@@ -166,9 +166,7 @@ struct VolatileTransaction : FlowQueue<VolatileTransaction>::Entry {
     bool keeps_payloads = false; ///< they are needed after the decision
     bool may_overdraw = false;   ///< see LiveTransactions::may_get_result
     Room room = Room::not_counted;
-    bool is_owed = false; ///< it is part of Flow::admitted
-    bool is_backlog =
-        false; ///< it has waited in a large flow, so no earlier leader seems to have run it
+    bool is_owed = false;                 ///< it is part of Flow::admitted
     bool is_paced = false;                ///< its flow's Pace applies to it, and learns from it
     Flow* flow = nullptr;                 ///< null once it has finished
     std::optional<Instant> first_call_at; ///< by this leader
@@ -211,8 +209,10 @@ struct VolatileTransaction : FlowQueue<VolatileTransaction>::Entry {
     [[nodiscard]] bool is_live() const noexcept { return stage != Stage::finished; }
 };
 
-/// The transaction's first prepare waits because of this branch's participant.
+/// The transaction's first call waits because of this branch's participant.
 [[nodiscard]] bool waits_for_room(const VolatileBranch& branch) noexcept;
+/// For the detail of an abort, if that is so at the deadline.
+[[nodiscard]] std::string why_no_room(const VolatileBranch& branch);
 
 /// For the detail of an abort: why the branch has not answered. It is empty if that is not known.
 [[nodiscard]] inline std::string why_unanswered(const VolatileBranch& branch) {

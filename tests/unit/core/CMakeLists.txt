@@ -14,6 +14,7 @@ concordat_add_test(
         history_test.cpp
         ids_test.cpp
         inquiry_rule_test.cpp
+        late_retries_test.cpp
         lock_history.cpp
         lock_table_test.cpp
         locks_test.cpp
@@ -42,6 +43,7 @@ concordat_add_test(
         urgency_test.cpp
         voting_order_test.cpp
         flows_test.cpp
+        saga_flows_test.cpp
         waiting_room_test.cpp
         wait_census_test.cpp
     PRIVATE concordat::core concordat::log

@@ -21,7 +21,10 @@ protected:
     struct Service {
         std::size_t workers = 1'000;
         Duration work = tick;
+        std::size_t commits_per_tick = 1'000; ///< and other calls that end a branch
         bool is_dead = false;
+        std::size_t commits_left = 1'000;
+        std::list<ParticipantCall> endings{};
         std::list<ParticipantCall> queue{};
         std::multimap<Instant, ParticipantCall> running{};
         std::set<Xid> prepared{};
@@ -36,6 +39,10 @@ protected:
         std::string put_off_by{}; ///< the participant that always answers "later"
         std::string row_at{};     ///< the participant at which all its work wants one row
         std::vector<LockWish> locks{};
+        std::string caller{};   ///< if it is not the team's name
+        std::string holds_at{}; ///< sagas: the participants whose steps are on hold
+        bool has_pivot = false; ///< the second step is one
+        Duration delay{};       ///< of the last step
         double due = 0;
         std::size_t sent = 0;
         std::size_t committed = 0;
@@ -66,6 +73,7 @@ protected:
         calls.clear();
         for (auto& [name, service] : services) {
             service.queue.clear();
+            service.endings.clear();
         }
         core.became_leader({.draws_group_id = true});
         turn();
@@ -75,18 +83,15 @@ protected:
         for (Team& team = teams.at(caller); count > 0; --count) {
             BeginRequest request;
             request.xid = Xid{caller + "-" + std::to_string(++team.sent)};
-            request.digest = request.caller = caller;
+            request.digest = caller;
+            request.caller = team.caller.empty() ? caller : team.caller;
             request.timeout = team.timeout;
             request.protocol = team.protocol;
             request.locks = team.locks;
             for (const char name : team.participants) {
                 request.branches.push_back({ParticipantName{{name}}, nullptr, std::nullopt});
                 if (team.protocol == Protocol::saga) {
-                    Step step;
-                    step.name = {name};
-                    step.after = step_bit(request.branches.size() - 1) - 1;
-                    step.undo.emplace();
-                    request.branches.back().step = std::make_shared<const Step>(std::move(step));
+                    request.branches.back().step = step_of(team, request.branches.size() - 1);
                 }
             }
             core.request(next_token(), std::move(request));
@@ -104,10 +109,15 @@ protected:
             }
             for (auto& [name, service] : services) {
                 finish_work(service);
+                service.commits_left = service.commits_per_tick;
             }
-            for (turn(); !calls.empty(); turn()) {
+            do {
                 std::ranges::for_each(std::exchange(calls, {}), [this](auto& call) { take(call); });
-            }
+                for (auto& [name, service] : services) {
+                    end_branches(service);
+                }
+                turn();
+            } while (!calls.empty());
             for (auto& [name, service] : services) {
                 start_work(service);
             }
@@ -125,10 +135,44 @@ protected:
         EXPECT_EQ(team.committed, team.sent) << team.last_abort;
     }
 
+    /// The service can do eight calls a second.
+    void slow_down(const char* name, Duration work = 1s) {
+        services[name].workers = 8;
+        services[name].work = work;
+    }
+    /// The commits of all teams in each second, after the queues have had time to fill.
+    double steady_rate() {
+        const auto commits = [this] {
+            std::size_t all = 0;
+            for (const auto& [caller, team] : teams) {
+                all += team.committed;
+            }
+            return static_cast<double>(all);
+        };
+        run_for(2min);
+        const double before = commits();
+        run_for(1min);
+        return (commits() - before) / 60;
+    }
+
     std::map<std::string, Service> services;
     std::map<std::string, Team> teams; ///< by caller
 
 private:
+    static std::shared_ptr<const Step> step_of(const Team& team, std::size_t index) {
+        const bool is_last = index + 1 == team.participants.size();
+        Step step;
+        step.name = std::to_string(index);
+        step.after = step_bit(index) - 1;
+        step.pivot = index == 1 && team.has_pivot;
+        step.delay = is_last ? team.delay : Duration::zero();
+        step.hold = team.holds_at.contains(team.participants[index]) &&
+                    team.participants.find(team.participants[index]) == index;
+        if (!step.hold && !(team.has_pivot && index >= 1)) {
+            step.undo.emplace();
+        }
+        return std::make_shared<const Step>(std::move(step));
+    }
     Team& team_of(const Xid& xid) { return teams.at(xid.value().substr(0, xid.value().find('-'))); }
 
     void take(const ParticipantCall& call) {
@@ -140,13 +184,19 @@ private:
         } else if (operation == Operation::pre_commit) {
             core.call_result({call.key, CallResult::Done{}});
         } else if (operation != Operation::prepare && operation != Operation::commit_one_phase) {
-            end(service, call);
+            service.endings.push_back(call);
         } else if (team_of(xid).put_off_by == call.participant.value()) {
             core.call_result({call.key, CallResult::Later{}});
-        } else if (service.prepared.contains(xid)) {
+        } else if (operation == Operation::prepare && service.prepared.contains(xid)) {
             core.call_result({call.key, CallResult::Voted{Vote::yes, {}}});
         } else {
             service.queue.push_back(call);
+        }
+    }
+    void end_branches(Service& service) {
+        for (; service.commits_left > 0 && !service.endings.empty(); --service.commits_left) {
+            end(service, service.endings.front());
+            service.endings.pop_front();
         }
     }
     void end(Service& service, const ParticipantCall& call) {
@@ -169,7 +219,7 @@ private:
              call != service.queue.end() && service.running.size() + blocked < service.workers;) {
             const Xid xid = call->key.xid;
             const bool wants_row = team_of(xid).row_at == call->participant.value();
-            if (ended_.contains(xid)) {
+            if (ended_.contains(xid) && !std::holds_alternative<UndoInput>(call->input)) {
                 core.call_result({call->key, CallResult::Voted{Vote::no, {}}});
             } else if (wants_row && service.row_holder.value_or(xid) != xid) {
                 ++blocked;

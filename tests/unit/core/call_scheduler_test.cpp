@@ -19,11 +19,15 @@ protected:
         other.lane = &scheduler.lane(b);
         other.share = &at_b;
         at_a.flow = at_b.flow = &flow;
+        at_a.caller = &caller_at_a;
+        at_b.caller = &caller_at_b;
     }
     const ParticipantName a{"a"};
     const ParticipantName b{"b"};
     CallScheduler scheduler;
     Flow flow;
+    CallerShare caller_at_a;
+    CallerShare caller_at_b;
     Share at_a;
     Share at_b;
     std::array<QueuedCall, 4> calls;

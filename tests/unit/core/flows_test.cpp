@@ -10,25 +10,6 @@ namespace {
 
 class SharedServices : public BusyServices {
 protected:
-    /// The service can do eight calls a second.
-    void slow_down(const char* name, Duration work = 1s) {
-        services[name].workers = 8;
-        services[name].work = work;
-    }
-    /// The commits of all teams in each second, after the queues have had time to fill.
-    double steady_rate() {
-        const auto commits = [this] {
-            std::size_t all = 0;
-            for (const auto& [caller, team] : teams) {
-                all += team.committed;
-            }
-            return static_cast<double>(all);
-        };
-        run_for(2min);
-        const double before = commits();
-        run_for(1min);
-        return (commits() - before) / 60;
-    }
     [[nodiscard]] std::uint64_t decided(Outcome outcome) const {
         return core.figures().decided[0][std::to_underlying(outcome)];
     }
@@ -82,6 +63,94 @@ TEST_F(SharedServices, two_batches_get_similar_shares) {
     EXPECT_GT(2 * teams["first"].committed, teams["second"].committed);
 }
 
+// Purpose: rule 1 goes by callers first. The job would otherwise get 22 turns to the shop's one.
+TEST_F(SharedServices, a_job_with_many_flows_gets_one_turn) {
+    slow_down("a");
+    for (char store = 'e'; store <= 'z'; ++store) {
+        limit({store}, 64);
+        teams[{store}] = {.participants = {'a', store}, .timeout = 1h, .caller = "job"};
+        submit({store}, 100);
+    }
+    const Team& shop = teams["shop"] = {.participants = "ab", .per_second = 3};
+    run_for(2min);
+    EXPECT_EQ(shop.aborted, 0U) << shop.last_abort;
+    EXPECT_GE(shop.committed, 310U);
+    EXPECT_GE(teams["z"].committed, 15U);
+}
+
+// Purpose: the same in the queue of calls.
+TEST_F(SharedServices, so_does_a_job_with_many_flows_of_sagas) {
+    slow_down("a");
+    for (char store = 'e'; store <= 'z'; ++store) {
+        limit({store}, 64);
+        teams[{store}] = {.participants = {'a', store},
+                          .timeout = 1h,
+                          .protocol = Protocol::saga,
+                          .caller = "job"};
+        submit({store}, 100);
+    }
+    const Team& shop = teams["shop"] = {.participants = "ab", .per_second = 3};
+    run_for(1min);
+    EXPECT_GE(shop.committed, 140U);
+    EXPECT_GE(teams["z"].committed, 5U);
+}
+
+// Purpose: rule 3 goes by callers first too, or these flows would use up the reserve.
+TEST_F(SharedServices, the_stuck_flows_of_one_caller_leave_a_reserve) {
+    for (char store = 'e'; store <= 'z'; ++store) {
+        limit({store}, 64);
+        teams[{store}] = {
+            .participants = {'a', store}, .timeout = 1h, .put_off_by = "a", .caller = "job"};
+        submit({store}, 10);
+    }
+    run_for(5s);
+    EXPECT_GT(core.figures().waiting_for_room, 100U);
+    expect_commits("shop", {.participants = "ab"}, 1s);
+}
+
+// Purpose: a service that commits more slowly than it prepares must not collect prepared branches.
+TEST_F(SharedServices, the_decisions_of_a_flow_go_before_its_work) {
+    services["a"].commits_per_tick = 4;
+    services["a"].workers = 8;
+    teams["job"] = {.participants = "ab",
+                    .timeout = 1h,
+                    .protocol = Protocol::saga,
+                    .holds_at = "a",
+                    .delay = 1ms};
+    submit("job", 2'000);
+    run_for(40s);
+    EXPECT_EQ(teams["job"].committed, 2'000U);
+    EXPECT_LE(services["a"].most_prepared, 160U);
+}
+
+// Purpose: the queue of a lock serves the oldest first, so each would start just before its end.
+TEST_F(SharedServices, the_queue_of_a_lock_keeps_the_rate_of_its_row) {
+    services["a"].work = 200ms; // With b, an order takes 250 ms.
+    const Team& sale = teams["sale"] = {.participants = "ab", .per_second = 10, .locks = {{"sku"}}};
+    EXPECT_GE(steady_rate(), 3.8);
+    EXPECT_EQ(sale.last_abort, "it got its locks too late to finish, and others wait for them");
+}
+
+TEST_F(SharedServices, so_does_a_queue_of_sagas) {
+    services["a"].work = 200ms;
+    teams["sale"] = {.participants = "ba",
+                     .per_second = 10,
+                     .protocol = Protocol::saga,
+                     .locks = {{"sku"}},
+                     .holds_at = "b",
+                     .has_pivot = true};
+    EXPECT_GE(steady_rate(), 3.8);
+}
+
+// Purpose: no abort may come early while the flow keeps its deadlines.
+TEST_F(SharedServices, a_queue_of_a_lock_that_drains_in_time_commits_whole) {
+    services["a"].work = 950ms;
+    const Team& sale = teams["sale"] = {.participants = "ab", .locks = {{"sku"}}};
+    submit("sale", 29);
+    run_for(30s);
+    EXPECT_EQ(sale.committed, 29U) << sale.last_abort;
+}
+
 // Purpose: two participants whose reserves are full too never have room at the same moment.
 TEST_F(SharedServices, a_flow_that_needs_two_full_participants_does_not_starve) {
     for (const char* name : {"a", "b"}) {
@@ -94,7 +163,8 @@ TEST_F(SharedServices, a_flow_that_needs_two_full_participants_does_not_starve) 
         }
         run_for(2 * tick); // So the two never answer together.
     }
-    expect_commits("shop", {.participants = "ab"}, 5s);
+    expect_commits("shop", {.participants = "ab"}); // It is one of 31 callers at each.
+    EXPECT_GT(core.figures().waiting_for_room, 500U);
 }
 
 // Purpose: rule 2 in the waiting room.
@@ -294,6 +364,37 @@ TEST_F(SharedServices, a_new_leader_keeps_the_bound_and_the_turns) {
     EXPECT_EQ(decided(Outcome::committed), 700 + teams["shop"].sent);
 }
 
+// Purpose: the prepares that a new leader takes over take their turn, although they may hold rows.
+TEST_F(SharedServices, orders_pass_the_prepares_that_a_new_leader_takes_over) {
+    slow_down("a");
+    teams["batch"] = {.participants = "ab", .timeout = 1h};
+    submit("batch", 700);
+    run_for(1s);
+    hand_over();
+    services["a"].running.clear();
+    const Team& shop = teams["shop"] = {.participants = "ac"};
+    run_for(tick);
+    submit("shop");
+    run_for(15s);
+    EXPECT_EQ(shop.committed, 1U);
+}
+
+// Purpose: one of them may hold the row for which all calls in flight wait.
+TEST_F(SharedServices, a_holder_that_a_new_leader_takes_over_passes_its_waiters) {
+    services["c"].work = 3s;
+    teams["holder"] = {.participants = "abc", .row_at = "b"};
+    submit("holder");
+    run_for(1s);
+    teams["waiters"] = {.participants = "bd", .timeout = 1h, .row_at = "b"};
+    submit("waiters", 100);
+    run_for(2 * tick);
+    hand_over();
+    run_for(tick);
+    EXPECT_LE(core.next_timer(), now + 250ms);
+    run_for(4s);
+    EXPECT_EQ(core.state().find(Xid{"holder-1"})->state, TransactionState::committed);
+}
+
 // Purpose: "no answer" would send the operator to a service that has done nothing wrong.
 TEST_F(SharedServices, an_abort_says_where_the_time_has_gone) {
     services["a"].work = services["b"].work = 18s;
@@ -354,6 +455,21 @@ TEST_P(SharedNode, keeps_a_reserve_for_small_flows) {
     run_for(tick);
     EXPECT_EQ(teams["99"].rejected, 1U) << "the reserve has a limit too";
     EXPECT_LE(core.figures().pending_bytes, limited().max_pending_bytes);
+}
+
+// Purpose: the reserve goes to callers first, however many small flows one of them has.
+TEST_P(SharedNode, keeps_a_reserve_for_small_callers) {
+    services["d"].is_dead = true;
+    teams["stuck"] = {.participants = "cd", .per_second = 40, .timeout = 1h};
+    run_for(10s);
+    for (char store = 'e'; store <= 'z'; ++store) {
+        limit({store}, 64);
+        teams[{store}] = {.participants = {'d', store}, .timeout = 1h, .caller = "stuck"};
+        submit({store});
+    }
+    run_for(tick);
+    EXPECT_EQ(teams["e"].rejected, 0U);
+    expect_commits("shop", {.participants = "ab"}, 1s);
 }
 
 INSTANTIATE_TEST_SUITE_P(

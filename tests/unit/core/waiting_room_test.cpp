@@ -149,6 +149,12 @@ TEST_F(RoomOfParticipants, the_oldest_resumed_transactions_need_none_and_keep_th
     calls.clear();
     core.became_leader({});
     turn();
+    EXPECT_EQ(open(), "1a ");
+    pass(250ms); // That call may be waiting for the row of another.
+    EXPECT_EQ(open(), "1a 3a ");
+    pass(499ms);
+    EXPECT_EQ(open(), "1a 3a ");
+    pass(1ms);
     EXPECT_EQ(open(), "1a 3a 4a ");
     EXPECT_EQ(core.figures().waiting_for_room, 1U);
     submit("5", "ac");

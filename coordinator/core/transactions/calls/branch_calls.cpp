@@ -55,9 +55,9 @@ CallKind call_kind_of(const VolatileBranch& branch) {
     if (!branch.plain && !runs_work(branch, branch.operation)) {
         return CallKind::ending;
     }
-    const bool may_have_run = transaction.is_taken_over && !transaction.is_backlog;
-    if (!branch.plain && ((may_have_run && branch.operation == Operation::prepare) ||
-                          std::ranges::any_of(transaction.branches, holds_rows))) {
+    // After the decision, ending calls free the rows.
+    if (!branch.plain && !transaction.decision &&
+        std::ranges::any_of(transaction.branches, holds_rows)) {
         return CallKind::holding;
     }
     return branch.begins ? CallKind::ordinary : CallKind::urgent;
@@ -101,23 +101,6 @@ std::string why_held(const ParticipantName& name, const ParticipantDefinition& d
 bool must_park(const VolatileBranch& branch) {
     return (branch.lane->is_cut || branch.lane->is_paused) && branch.transaction->saga &&
            runs_work(branch, branch.operation);
-}
-
-/// A step on hold would keep its locks for as long as the decision waits for a paused participant.
-/// Returns that participant's step, or null.
-const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
-    const VolatileTransaction& transaction = *hold.transaction;
-    if (hold.step != StepState::reserving || transaction.begin.joined) {
-        return nullptr;
-    }
-    for (const VolatileBranch& other : transaction.branches) {
-        if (other.lane->is_paused && !undoes(other) &&
-            (transaction.saga->plan.open(progress_of(transaction)) & step_bit(step_of(other))) !=
-                0) {
-            return &other;
-        }
-    }
-    return nullptr;
 }
 
 /// With these words a service answers without waiting for slow work. They affect what operators
@@ -250,6 +233,10 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
     }
     const SharedBytes& payload = branch.spec.payload;
     branch.payload_bytes = payload ? static_cast<std::uint32_t>(payload->size()) : 0;
+    branch.is_resumed = branch.transaction->is_taken_over && branch.operation == Operation::prepare;
+    branch.frees_rows =
+        branch.operation == Operation::commit ||
+        std::ranges::any_of(branch.transaction->branches, &VolatileBranch::may_hold_rows);
     const CallLane& to = *branch.lane;
     const bool must_wait = to.in_flight + to.queued >= to.max_concurrent_calls;
     scheduler_.enqueue(branch, call_kind_of(branch),
@@ -258,6 +245,7 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
 
 std::vector<ParticipantCall> BranchCalls::take() {
     room_.admit();
+    scheduler_.end_standstills(turn_.now());
     std::vector<ParticipantCall> calls;
     calls.reserve(logged_.size() + scheduler_.ready());
     for (VolatileBranch* branch : std::exchange(logged_, {})) {
@@ -286,6 +274,7 @@ std::vector<ParticipantCall> BranchCalls::take() {
             put_off(branch, {});
         } else if (const VolatileBranch* paused = paused_step_beside(branch)) {
             put_off(branch, "participant '" + paused->spec.participant.value() + "' is paused");
+            room_.recount(*branch.transaction);
         } else if (brings_result && !live_.may_get_result(*branch.transaction)) {
             put_off(branch, "the results of other sagas fill transactions.max_pending_size");
         } else {

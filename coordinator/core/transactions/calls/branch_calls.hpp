@@ -31,7 +31,7 @@ public:
         flows_.clear();
     }
 
-    /// Whether the transaction may send prepares. Otherwise it waits for Driver::admitted().
+    /// Whether the transaction may send work. Otherwise it waits for Driver::admitted().
     [[nodiscard]] bool may_prepare(VolatileTransaction& transaction);
     /// Instead of the branch's present operation, whose answer is late from now on.
     void start(VolatileBranch& branch, Operation operation) {
@@ -79,6 +79,7 @@ public:
     [[nodiscard]] Flows& flows() noexcept { return flows_; }
     [[nodiscard]] WaitingRoom& room() noexcept { return room_; }
     [[nodiscard]] const WaitingRoom& room() const noexcept { return room_; }
+    [[nodiscard]] const CallScheduler& scheduler() const noexcept { return scheduler_; }
     [[nodiscard]] std::size_t queued() const noexcept { return scheduler_.queued(); }
     [[nodiscard]] ParticipantsHealth health() const;
     [[nodiscard]] WorkCounts recent_work(const ParticipantName& name) const {

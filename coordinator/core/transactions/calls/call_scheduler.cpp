@@ -11,19 +11,16 @@ namespace {
 /// With the default cap, work fills at most the 256 connections that a node opens for it.
 constexpr std::uint64_t holding_factor = 4;
 
-bool waits_in_flow(const QueuedCall& call) noexcept {
-    return call.kind == CallKind::ordinary && !call.is_parked && !call.is_throttled;
-}
-
-CallQueue& queue_of(const QueuedCall& call) noexcept {
+/// Null if the call waits in a queue of its flow.
+CallQueue* lane_queue_of(const QueuedCall& call) noexcept {
     CallLane& lane = *call.lane;
-    if (call.is_parked) {
-        return lane.parked;
+    if (call.is_parked || call.is_throttled) {
+        return call.is_parked ? &lane.parked : &lane.throttled;
     }
-    return call.is_throttled ? lane.throttled : lane.queues[std::to_underlying(call.kind)];
+    return call.kind == CallKind::holding ? &lane.holding : nullptr;
 }
 
-/// Each call in flight has a copy of its payload, and after an election all prepares are holders.
+/// Each call in flight has a copy of its payload.
 std::uint64_t cap_of_holder(const CallLane& lane, const QueuedCall& call) noexcept {
     constexpr std::uint64_t extra_bytes = 1U << 20;
     const std::uint64_t cap = lane.max_concurrent_calls;
@@ -31,38 +28,70 @@ std::uint64_t cap_of_holder(const CallLane& lane, const QueuedCall& call) noexce
     return std::min(holding_factor * cap, cap + std::max<std::uint64_t>(fitting, 1));
 }
 
-/// The call that goes before those of the flows. Null when none may leave.
-QueuedCall* preferred_of(const CallLane& lane) noexcept {
+/// Holding calls leave half of the cap to other work, which a wave of them would otherwise stop.
+std::uint32_t kept_for_others(const CallLane& lane) noexcept {
+    return lane.max_concurrent_calls / 2;
+}
+
+bool may_send_ending(const CallLane& lane) noexcept {
+    return !lane.endings.empty() && lane.endings_in_flight < lane.max_concurrent_calls;
+}
+
+bool may_send_holding(const CallLane& lane) noexcept {
+    if (lane.holding.empty()) {
+        return false;
+    }
+    const std::uint64_t cap = cap_of_holder(lane, *lane.holding.first());
+    return lane.in_flight < cap && lane.holding_in_flight + kept_for_others(lane) < cap;
+}
+
+bool has_slot(const CallLane& lane) noexcept {
+    return lane.in_flight < lane.max_concurrent_calls ||
+           lane.in_flight - lane.holding_in_flight < kept_for_others(lane);
+}
+
+bool may_send_throttled(const CallLane& lane) noexcept {
     constexpr std::uint32_t throttled_share = 16;
-    const auto& [ending, holding, urgent] = lane.queues;
-    if (!ending.empty() && lane.endings_in_flight < lane.max_concurrent_calls) {
-        return ending.first();
-    }
-    if (!holding.empty() && lane.in_flight < cap_of_holder(lane, *holding.first())) {
-        return holding.first();
-    }
-    if (lane.in_flight >= lane.max_concurrent_calls) {
-        return nullptr;
-    }
-    if (!urgent.empty()) {
-        return urgent.first();
-    }
-    const bool has_room = lane.throttled_in_flight * throttled_share < lane.max_concurrent_calls;
-    return has_room ? lane.throttled.first() : nullptr;
+    return !lane.throttled.empty() && has_slot(lane) &&
+           lane.throttled_in_flight * throttled_share < lane.max_concurrent_calls;
 }
 
-bool may_serve_flow(const CallLane& lane) noexcept {
-    return !lane.turns.empty() && lane.in_flight < lane.max_concurrent_calls;
+bool may_send_work(const CallLane& lane) noexcept {
+    return !lane.work.empty() && (has_slot(lane) || lane.standstill.extra_calls > 0);
 }
 
-/// Null when no call may leave. A flow that is served goes behind the others.
+/// Null when no call may leave.
 QueuedCall* choose_call(CallLane& lane, Instant now) noexcept {
-    if (QueuedCall* preferred = preferred_of(lane); preferred != nullptr || !may_serve_flow(lane)) {
-        return preferred;
+    if (may_send_ending(lane)) {
+        const Endings& endings = lane.endings.next();
+        return (endings.decisions.empty() ? endings.others : endings.decisions).first();
     }
-    Share& share = *lane.turns.first();
-    lane.turns.push_back(share);
-    return &share.calls.next(now, share.flow->pace);
+    if (may_send_holding(lane)) {
+        return lane.holding.first();
+    }
+    if (may_send_throttled(lane)) {
+        return lane.throttled.first();
+    }
+    while (may_send_work(lane)) {
+        Share& share = lane.work.next();
+        // A flow's decisions go before its work. Otherwise a service that prepares faster than it
+        // commits would collect prepared branches without a limit.
+        if (!share.endings.decisions.empty()) {
+            Turns<Share>::remove(share.caller->work, share);
+            continue;
+        }
+        QueuedCall& call = share.work.next(now, share.flow->pace);
+        if (std::uint32_t& extra = lane.standstill.extra_calls; !has_slot(lane)) {
+            extra = lane.in_flight + 1 < cap_of_holder(lane, call) ? extra - 1 : 0;
+        }
+        return &call;
+    }
+    return nullptr;
+}
+
+/// Its calls in flight may be waiting for a queued one.
+bool may_stand_still(const CallLane& lane) noexcept {
+    return lane.standstill.resumed > 0 && !has_slot(lane);
 }
 
 } // namespace
@@ -87,35 +116,79 @@ void CallScheduler::enqueue(QueuedCall& call, CallKind kind, std::optional<Insta
     CONCORDAT_ASSERT(!call.queued && call.lane != nullptr);
     call.queued = true;
     call.kind = kind;
-    if (waits_in_flow(call)) {
-        if (call.share->calls.empty()) {
-            call.lane->turns.push_back(*call.share);
-        }
-        call.share->calls.push(call, deadline);
+    CallLane& lane = *call.lane;
+    if (CallQueue* queue = lane_queue_of(call)) {
+        queue->push_back(call);
+    } else if (Share& share = *call.share; kind == CallKind::ending) {
+        (call.frees_rows ? share.endings.decisions : share.endings.others).push_back(call);
+        lane.endings.add(share.caller->endings, share.endings);
     } else {
-        queue_of(call).push_back(call);
+        kind == CallKind::urgent ? share.work.push_urgent(call) : share.work.push(call, deadline);
+        lane.work.add(share.caller->work, share);
+        lane.standstill.resumed += call.is_resumed ? 1 : 0;
+        if (call.is_resumed && !std::exchange(lane.standstill.is_watched, true)) {
+            watched_.push_back(&lane);
+        }
     }
     ++queued_;
-    ++call.lane->queued;
-    make_ready_if_possible(*call.lane);
+    ++lane.queued;
+    make_ready_if_possible(lane);
 }
 
 void CallScheduler::cancel(QueuedCall& call) noexcept {
     if (!call.queued) {
         return;
     }
-    if (waits_in_flow(call)) {
-        call.share->calls.erase(call);
-        if (call.share->calls.empty()) {
-            call.share->unlink();
+    CallLane& lane = *call.lane;
+    if (lane_queue_of(call) != nullptr) {
+        call.unlink();
+    } else if (Share& share = *call.share; call.kind == CallKind::ending) {
+        call.unlink();
+        if (share.endings.decisions.empty() && share.endings.others.empty()) {
+            Turns<Endings>::remove(share.caller->endings, share.endings);
+        }
+        if (share.endings.decisions.empty() && !share.work.empty()) {
+            lane.work.add(share.caller->work, share);
+            make_ready_if_possible(lane);
         }
     } else {
-        call.unlink();
+        share.work.erase(call);
+        lane.standstill.resumed -= call.is_resumed ? 1 : 0;
+        if (share.work.empty()) {
+            Turns<Share>::remove(share.caller->work, share);
+        }
     }
     call.queued = false;
     call.is_parked = false;
     --queued_;
-    --call.lane->queued;
+    --lane.queued;
+}
+
+void CallScheduler::end_standstills(Instant now) {
+    std::erase_if(watched_, [](CallLane* lane) {
+        lane->standstill.is_watched = lane->standstill.resumed > 0;
+        lane->standstill.extra_calls = 0;
+        return !lane->standstill.is_watched;
+    });
+    for (CallLane* lane : watched_) {
+        Standstill& standstill = lane->standstill;
+        if (may_stand_still(*lane) && now >= standstill.from) {
+            standstill.extra_calls = std::max(1U, lane->max_concurrent_calls / 2);
+            standstill.patience *= 2;
+            standstill.from = now + standstill.patience;
+            make_ready_if_possible(*lane);
+        }
+    }
+}
+
+std::optional<Instant> CallScheduler::next_timer() const noexcept {
+    std::optional<Instant> earliest;
+    for (const CallLane* lane : watched_) {
+        if (may_stand_still(*lane)) {
+            earliest = std::min(earliest.value_or(Instant::max()), lane->standstill.from);
+        }
+    }
+    return earliest;
 }
 
 QueuedCall* CallScheduler::take(Instant now) noexcept {
@@ -131,6 +204,13 @@ QueuedCall* CallScheduler::take(Instant now) noexcept {
         const bool is_ending = call->kind == CallKind::ending;
         ++(is_ending ? lane.endings_in_flight : lane.in_flight);
         ++(is_ending ? call->endings_in_flight : call->works_in_flight);
+        if (call->kind == CallKind::holding) {
+            ++lane.holding_in_flight;
+            ++call->holding_in_flight;
+        }
+        if (!is_ending) {
+            lane.standstill.from = now + lane.standstill.patience;
+        }
         if (call->is_throttled && !std::exchange(call->left_throttled, true)) {
             ++lane.throttled_in_flight;
         }
@@ -146,7 +226,7 @@ std::size_t CallScheduler::ready() const noexcept {
         const auto left = [lane](std::uint32_t used) -> std::size_t {
             return lane->max_concurrent_calls - std::min(used, lane->max_concurrent_calls);
         };
-        const bool has_endings = !lane->queues.front().empty();
+        const bool has_endings = !lane->endings.empty();
         const std::size_t room =
             left(lane->in_flight) + (has_endings ? left(lane->endings_in_flight) : 0);
         count += std::min(lane->queued, room);
@@ -164,6 +244,10 @@ void CallScheduler::finished(QueuedCall& call, bool is_ending) noexcept {
         return;
     }
     --call.works_in_flight;
+    if (call.holding_in_flight > 0) {
+        --call.holding_in_flight;
+        --lane.holding_in_flight;
+    }
     if (std::exchange(call.left_throttled, false)) {
         --lane.throttled_in_flight;
     }
@@ -193,11 +277,14 @@ void CallScheduler::clear() noexcept {
         lane->in_flight = 0;
         lane->queued = 0;
         lane->room = {};
-        lane->turns = {};
+        lane->work = {};
+        lane->standstill = {};
         lane->health = {};
         lane->recent_work = {};
         lane->endings_in_flight = 0;
-        lane->queues = {};
+        lane->holding_in_flight = 0;
+        lane->endings = {};
+        lane->holding = {};
         lane->throttled = {};
         lane->parked = {};
         lane->is_cut = false;
@@ -205,6 +292,7 @@ void CallScheduler::clear() noexcept {
         lane->throttled_in_flight = 0;
         lane->unlink();
     }
+    watched_.clear();
     queued_ = 0;
 }
 
@@ -225,7 +313,8 @@ WorkCounts CallScheduler::recent_work(const ParticipantName& name, Instant now) 
 }
 
 void CallScheduler::make_ready_if_possible(CallLane& lane) noexcept {
-    if (!lane.is_linked() && (may_serve_flow(lane) || preferred_of(lane) != nullptr)) {
+    if (!lane.is_linked() && (may_send_work(lane) || may_send_ending(lane) ||
+                              may_send_holding(lane) || may_send_throttled(lane))) {
         ready_.push_back(lane);
     }
 }

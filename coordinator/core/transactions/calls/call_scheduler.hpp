@@ -6,25 +6,27 @@
 // docs/internals/places.md. Throttled calls repeat one that timed out. They get a sixteenth of the
 // cap, so that they do not keep a slow service slow.
 //
-// Ordinary calls wait in their flow's queue, and the flows take turns.
+// All calls but holding and throttled ones wait in their flow's queues, which take Turns.
 
 #include "coordinator/core/ids.hpp"
 #include "coordinator/core/participant_health.hpp"
 #include "coordinator/core/transactions/calls/lane_room.hpp"
 
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <unordered_map>
+#include <vector>
 
 namespace concordat::core {
 
 /// In the order in which calls leave.
 enum class CallKind : std::uint8_t {
     ending,  ///< waits for no row, and has a cap of its own
-    holding, ///< work of a transaction that may hold rows there; it may exceed the cap
-    urgent,  ///< work that others wait for, such as an undo
+    holding, ///< work of a transaction that holds rows there; it may exceed the cap
+    urgent,  ///< work that goes first within its flow, such as an undo
     ordinary
 };
 
@@ -37,10 +39,13 @@ struct QueuedCall : FlowQueue<QueuedCall>::Entry {
     bool queued = false;
     CallKind kind = CallKind::ordinary;
     bool is_throttled = false;   ///< must not change while it is queued
+    bool is_resumed = false;     ///< nor must this: an earlier leader may have prepared it
+    bool frees_rows = false;     ///< nor this: if it is ending, prepared branches wait for it
     bool left_throttled = false; ///< and that call is in flight
     bool is_parked = false;      ///< see CallLane::parked
     std::uint16_t endings_in_flight = 0;
     std::uint16_t works_in_flight = 0;
+    std::uint16_t holding_in_flight = 0; ///< part of `works_in_flight`
     std::uint32_t payload_bytes = 0;
 };
 
@@ -53,14 +58,28 @@ struct RecentCommits {
     std::optional<Instant> last_at;
 };
 
+/// A new leader cannot tell which prepares hold rows, so they take their turns like other work. If
+/// no work leaves a full lane meanwhile, the calls in flight may be waiting for a queued one. The
+/// lane then lets some more calls leave.
+struct Standstill {
+    std::size_t resumed = 0; ///< queued calls with QueuedCall::is_resumed
+    /// It doubles each time, so that slow handlers get only a few calls more.
+    Duration patience = std::chrono::milliseconds{250};
+    Instant from{};
+    std::uint32_t extra_calls = 0; ///< that may still leave above the cap
+    bool is_watched = false;
+};
+
 /// One participant: its queues and its calls in flight.
 struct CallLane : LinkedList<CallLane>::Link {
     ParticipantName participant;
     std::uint32_t max_concurrent_calls = 1;
     std::uint32_t endings_in_flight = 0;
-    std::uint32_t in_flight = 0;     ///< of all other kinds
-    std::array<CallQueue, 3> queues; ///< by kind, except the ordinary calls
-    LinkedList<Share> turns;         ///< the flows with ordinary calls
+    std::uint32_t in_flight = 0;         ///< of all other kinds
+    std::uint32_t holding_in_flight = 0; ///< part of `in_flight`
+    Turns<Endings> endings;
+    Turns<Share> work;
+    CallQueue holding;
     CallQueue throttled;
     CallQueue parked; ///< steps that wait for the end of a cut or a pause
     bool is_cut = false;
@@ -81,6 +100,7 @@ struct CallLane : LinkedList<CallLane>::Link {
     std::size_t held_bytes = 0;
     RecentCommits recent_commits;
     LaneRoom room;
+    Standstill standstill;
 };
 
 class CallScheduler {
@@ -101,6 +121,9 @@ public:
     void enqueue(QueuedCall& call, CallKind kind, std::optional<Instant> deadline = {});
     /// Takes the call out of its queue; nothing happens when it is not queued.
     void cancel(QueuedCall& call) noexcept;
+    /// Call it before take(), at the latest at next_timer(): see Standstill.
+    void end_standstills(Instant now);
+    [[nodiscard]] std::optional<Instant> next_timer() const noexcept;
     /// The next call that may leave, counted as in flight from now on; lanes take turns.
     [[nodiscard]] QueuedCall* take(Instant now) noexcept;
     /// A call that take() gave does not leave.
@@ -125,7 +148,8 @@ private:
     void make_ready_if_possible(CallLane& lane) noexcept;
 
     std::unordered_map<ParticipantName, std::unique_ptr<CallLane>> lanes_;
-    LinkedList<CallLane> ready_; ///< the lanes from which a call may leave
+    LinkedList<CallLane> ready_;     ///< the lanes from which a call may leave
+    std::vector<CallLane*> watched_; ///< the lanes with resumed calls
     std::size_t queued_ = 0;
 };
 

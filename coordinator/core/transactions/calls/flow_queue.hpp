@@ -69,6 +69,11 @@ public:
         }
         ++size_;
     }
+    /// Goes before all that push() has added.
+    void push_urgent(Item& item) noexcept {
+        urgent_.push_back(item);
+        ++size_;
+    }
     void erase(Item& item) noexcept {
         if (item.is_linked()) {
             item.unlink();
@@ -81,6 +86,9 @@ public:
     /// Rule 2: the oldest that can still finish, or else the youngest. Work that its deadline has
     /// not ended must run, so it is not skipped. The queue must not be empty.
     [[nodiscard]] Item& next(Instant now, const Pace& pace) const noexcept {
+        if (!urgent_.empty()) {
+            return *urgent_.first();
+        }
         if (!begun_.empty()) {
             return *begun_.first();
         }
@@ -97,6 +105,7 @@ public:
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
 
 private:
+    LinkedList<Item> urgent_;
     LinkedList<Item> begun_;
     ByDeadline skippable_;
     std::size_t size_ = 0;

@@ -1,5 +1,6 @@
 #include "coordinator/core/transactions/calls/flows.hpp"
 
+#include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/volatile_transaction.hpp"
 
 #include <algorithm>
@@ -19,13 +20,28 @@ void make_combination(std::vector<CallLane*>& lanes) {
     lanes.erase(std::ranges::unique(lanes).begin(), lanes.end());
 }
 
-/// The time of other transactions depends on their client, on a delay, or on an external API.
+/// Other transactions wait for their client, a delay or an external API before they are decided.
 bool has_regular_pace(const VolatileTransaction& transaction) {
     return transaction.begin.mode == Mode::submit &&
            std::ranges::none_of(transaction.branches, [](const VolatileBranch& branch) {
                const auto& step = branch.spec.step;
-               return step && (branch.plain || step->delay != Duration::zero());
+               return step && (branch.plain || step->delay != Duration::zero()) &&
+                      (branch.transaction->saga->plan.decisive() & step_bit(step_of(branch))) != 0;
            });
+}
+
+Share& share_at(Flow& flow, CallLane& lane) {
+    const auto known = std::ranges::find(flow.shares, &lane, &Share::lane);
+    if (known != flow.shares.end()) {
+        return *known;
+    }
+    Share& share = flow.shares.emplace_front();
+    share.flow = &flow;
+    share.lane = &lane;
+    share.caller = &flow.caller->shares[&lane];
+    share.caller->small_turn.caller = share.caller;
+    ++share.caller->flows;
+    return share;
 }
 
 FlowHealth health_of(const Share& share, Instant now) {
@@ -37,7 +53,7 @@ FlowHealth health_of(const Share& share, Instant now) {
     }
     health.protocol = flow.protocol;
     health.timeout = flow.timeout;
-    health.waiting = std::min(share.transactions, flow.waiting.size() + share.calls.size());
+    health.waiting = std::min(share.transactions, flow.waiting.size() + share.work.size());
     health.running = share.transactions - health.waiting;
     health.recent = share.recent_work.total(now);
     return health;
@@ -48,7 +64,7 @@ FlowHealth health_of(const Share& share, Instant now) {
 void FlowKey::set(const std::string& new_caller, Mode new_mode, Duration timeout) {
     caller = new_caller;
     mode = new_mode;
-    has_steps = has_delay = false;
+    has_steps = has_delay = has_hold = false;
     timeout_class = std::bit_floor(static_cast<std::size_t>(timeout / std::chrono::minutes{1}));
 }
 
@@ -56,6 +72,7 @@ void FlowKey::add(const BranchSpec& branch) noexcept {
     if (const auto& step = branch.step) {
         has_steps = true;
         has_delay |= step->delay != Duration::zero();
+        has_hold |= step->hold;
     }
 }
 
@@ -77,8 +94,9 @@ void Flows::add(VolatileTransaction& transaction) {
     }
     flow.timeout = begin.timeout;
     flow.protocol = begin.protocol;
-    ++flow.transactions;
-    flow.bytes += transaction.kept_bytes + transaction.payload_bytes;
+    ++flow.usage.transactions;
+    ++flow.caller->usage.transactions;
+    flow.add_bytes(transaction.kept_bytes + transaction.payload_bytes);
     transaction.flow = &flow;
     transaction.is_paced = has_regular_pace(transaction);
     for (VolatileBranch& branch : transaction.branches) {
@@ -87,11 +105,7 @@ void Flows::add(VolatileTransaction& transaction) {
 }
 
 void Flows::add(VolatileBranch& branch) {
-    Flow& flow = *branch.transaction->flow;
-    const auto known = std::ranges::find(flow.shares, branch.lane, &Share::lane);
-    Share& share = known != flow.shares.end() ? *known : flow.shares.emplace_front();
-    share.flow = &flow;
-    share.lane = branch.lane;
+    Share& share = share_at(*branch.transaction->flow, *branch.lane);
     branch.share = &share;
     branch.is_first_in_lane = &*std::ranges::find(branch.transaction->branches, &share,
                                                   &VolatileBranch::share) == &branch;
@@ -102,12 +116,17 @@ Flow& Flows::find_or_create() {
     Combination& combination = combinations_[lanes_];
     if (combination.flows.empty()) {
         combination.lanes = lanes_;
-        combination.small.combination = combination.large.combination = &combination;
-        combination.small.is_small = true;
     }
     auto& [key, flow] = *combination.flows.try_emplace(key_).first;
-    flow.key = &key;
-    flow.combination = &combination;
+    if (flow.key == nullptr) {
+        flow.key = &key;
+        flow.combination = &combination;
+        flow.caller = &callers_[key.caller];
+        ++flow.caller->flows;
+        for (CallLane* lane : lanes_) {
+            flow.named.push_back(&share_at(flow, *lane));
+        }
+    }
     return flow;
 }
 
@@ -116,8 +135,9 @@ void Flows::remove(VolatileTransaction& transaction) {
     for (VolatileBranch& branch : transaction.branches) {
         std::exchange(branch.share, nullptr)->transactions -= branch.is_first_in_lane ? 1 : 0;
     }
-    flow.bytes -= transaction.kept_bytes + transaction.payload_bytes;
-    if (--flow.transactions > 0) {
+    flow.remove_bytes(transaction.kept_bytes + transaction.payload_bytes);
+    --flow.caller->usage.transactions;
+    if (--flow.usage.transactions > 0) {
         return;
     }
     idle_.push_back(flow);
@@ -129,21 +149,35 @@ void Flows::remove(VolatileTransaction& transaction) {
 void Flows::forget(Flow& flow) {
     flow.unlink();
     --idle_count_;
+    for (const Share& share : flow.shares) {
+        if (--share.caller->flows == 0) {
+            flow.caller->shares.erase(share.lane);
+        }
+    }
+    if (--flow.caller->flows == 0) {
+        callers_.erase(flow.key->caller);
+    }
     Combination& combination = *flow.combination;
     combination.flows.erase(combination.flows.find(*flow.key));
     if (combination.flows.empty()) {
+        combination.unlink();
         combinations_.erase(combinations_.find(combination.lanes));
     }
 }
 
-const Flow* Flows::find(std::vector<CallLane*> lanes, const FlowKey& key) const {
+Usage Flows::usage_of(std::vector<CallLane*> lanes, const FlowKey& key) const {
     make_combination(lanes);
     const auto combination = combinations_.find(lanes);
     if (combination == combinations_.end()) {
-        return nullptr;
+        return {};
     }
     const auto flow = combination->second.flows.find(key);
-    return flow == combination->second.flows.end() ? nullptr : &flow->second;
+    return flow == combination->second.flows.end() ? Usage{} : flow->second.usage;
+}
+
+Usage Flows::usage_of(const std::string& caller) const {
+    const auto known = callers_.find(caller);
+    return known == callers_.end() ? Usage{} : known->second.usage;
 }
 
 void Flows::describe(ParticipantsHealth& health, Instant now) const {
@@ -174,6 +208,7 @@ void Flows::describe(ParticipantsHealth& health, Instant now) const {
 
 void Flows::clear() {
     combinations_.clear();
+    callers_.clear();
     idle_ = {};
     idle_count_ = 0;
 }

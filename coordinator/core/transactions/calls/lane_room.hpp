@@ -14,11 +14,13 @@ struct LaneRoom : LinkedList<LaneRoom>::Link {
     std::size_t places = 1;   ///< its max_concurrent_calls. The reserve has as many.
     std::size_t owed = 0;     ///< answers
     std::size_t reserved = 0; ///< places of the reserve that are used or booked
-    LinkedList<Line> small;   ///< the lines that wait for it
-    LinkedList<Line> large;
+    // The callers whose flows wait for it, in the order of their turns.
+    LinkedList<CallerShare> callers;
+    LinkedList<CallerShare::SmallTurn> with_small_flows;
+    std::size_t flows = 0; ///< that wait for it
 
     // An admitted transaction counts here only when its call is due. So one free place would admit
-    // all waiting lines that call another participant first. For a second after several lines have
+    // all waiting flows that call another participant first. For a second after several flows have
     // found it full, it therefore admits only one transaction for each answer.
     Instant rationed_until{};
     std::size_t ration = 0;
@@ -30,9 +32,9 @@ struct LaneRoom : LinkedList<LaneRoom>::Link {
     [[nodiscard]] bool has_place(Instant now) const noexcept {
         return owed < places && (ration > 0 || now >= rationed_until);
     }
-    /// Rule 3: a small flow may enter a full participant.
-    [[nodiscard]] bool has_room(bool is_small, Instant now) const noexcept {
-        return has_place(now) || (is_small && reserved < places);
+    /// Rule 3: a caller gets a place of the reserve while it has fewer than are free.
+    [[nodiscard]] bool has_reserve_for(const CallerShare& caller) const noexcept {
+        return caller.reserved + reserved < places;
     }
     [[nodiscard]] bool is_failing(Instant now) const noexcept {
         return fails_from <= now && now < fails_until;
@@ -40,7 +42,7 @@ struct LaneRoom : LinkedList<LaneRoom>::Link {
 
     void note_answer(Instant now) noexcept {
         ration = owed >= places ? 1 : ration + 1;
-        if (owed == places && (small.has_several() || large.has_several())) {
+        if (owed == places && flows > 1) {
             rationed_until = now + std::chrono::seconds{1};
         }
         --owed;

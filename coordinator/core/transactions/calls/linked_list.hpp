@@ -32,7 +32,6 @@ public:
     };
 
     [[nodiscard]] bool empty() const noexcept { return first_ == nullptr; }
-    [[nodiscard]] bool has_several() const noexcept { return first_ != last_; }
     /// Null if the list is empty.
     [[nodiscard]] Item* first() const noexcept { return static_cast<Item*>(first_); }
     /// Moves the item here from any list, also from this one.

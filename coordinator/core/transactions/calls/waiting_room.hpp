@@ -1,11 +1,11 @@
 #pragma once
 
-// Keeps a transaction from its first prepare until all its participants have room. A transaction
+// Keeps a transaction from its first call until all its participants have room. A transaction
 // that waits here costs memory. In a database it would cost row locks and a prepared transaction.
 // docs/internals/places.md has the rules, and derives the bound on prepared branches.
 //
-// A transaction waits in its flow, the flow in a line, and the line at one participant that has no
-// room for it. Each takes turns with its neighbours. An answer wakes only the first lines of its
+// A transaction waits in its flow, and the flow at one participant that has no room for it. There
+// the callers take turns, and then a caller's flows. An answer wakes only the first flows of its
 // own participant, so an admission costs the same however many wait.
 
 #include "coordinator/core/transactions/volatile_transaction.hpp"
@@ -19,11 +19,13 @@ class WaitingRoom {
 public:
     explicit WaitingRoom(const Turn& turn) : turn_(&turn) {}
 
-    /// Whether the transaction may send prepares. If not, it must wait().
+    /// Whether the transaction may start. If not, it must wait().
     [[nodiscard]] bool lets_pass(VolatileTransaction& transaction);
     /// Keeps it until admit(). See FlowQueue::push() for the deadline.
     void wait(VolatileTransaction& transaction, std::optional<Instant> deadline);
-    /// Counts the answers that its participants owe, after any change of its votes or its stage.
+    /// It waits no longer, but may ask again.
+    void leave(VolatileTransaction& transaction);
+    /// Counts the answers that its participants owe, after any change of its branches or its stage.
     void recount(VolatileTransaction& transaction);
     /// Wakes the drivers of the transactions that can go now.
     void admit();
@@ -38,24 +40,28 @@ public:
 
 private:
     [[nodiscard]] const CallLane* what_holds(const Flow& flow) const;
-    [[nodiscard]] LaneRoom* what_blocks(const Line& line) const;
+    [[nodiscard]] Share* what_blocks(const Flow& flow) const;
+    [[nodiscard]] Flow* next_at(const LaneRoom& room) const;
     void line_up(Flow& flow);
+    void enter(Flow& flow, Flow::Size size);
+    void withdraw(Flow& flow);
     void serve(LaneRoom& room);
-    void serve(Line& line, LaneRoom* from);
+    void serve(Flow& flow);
+    void end_turn(Flow& flow, Share* from);
     void take_room(VolatileTransaction& transaction) const;
     void recount(VolatileBranch& branch);
-    void cancel_bookings(Line& line);
+    void cancel_bookings(Flow& flow);
     void wake(LaneRoom& room);
     void review();
     void review_by(Instant at) noexcept;
 
     const Turn* turn_;
-    LinkedList<LaneRoom> woken_; ///< participants that may have room for their lines
-    LinkedList<Line> due_;       ///< lines that may be able to go
+    LinkedList<LaneRoom> woken_; ///< participants that may have room for their flows
+    LinkedList<Flow> due_;       ///< flows that may be able to go
     // review() looks at these again, because time or a new limit can end their waits.
-    LinkedList<Flow> held_;         ///< flows that rule 4 or 5 stops
-    LinkedList<Line> at_bound_;     ///< lines whose combination has reached its bound
-    LinkedList<LaneRoom> rationed_; ///< participants whose lines wait although places are free
+    LinkedList<Flow> held_; ///< flows that rule 4 or 5 stops
+    LinkedList<Combination> at_bound_;
+    LinkedList<LaneRoom> rationed_; ///< participants whose flows wait although places are free
     std::optional<Instant> review_at_;
     std::size_t size_ = 0;
 };

@@ -5,6 +5,10 @@
 //   one has committed this request      commit
 //   all are prepared or committed       they vote, which compares the payloads and does no work
 //   otherwise                           it waits for the silent ones, or for an operator
+//
+// A group that has only forgotten old xids cannot wait like that, because every ordinary abort
+// would then need an answer. But when it prepares in order, one participant that is down keeps the
+// others from being asked. So it seals those at the deadline, and aborts after a second at most.
 
 #include "coordinator/core/transactions/two_phase/driver.hpp"
 
@@ -12,6 +16,11 @@
 #include <utility>
 
 namespace concordat::core {
+namespace {
+
+constexpr Duration time_for_the_others = std::chrono::seconds{1};
+
+} // namespace
 
 /// A vote without a use counts as proof, although it may be for repeated work. Otherwise one silent
 /// participant would block the rows of all others for a month after each restore.
@@ -57,6 +66,44 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
     calls_.room().recount(transaction);
 }
 
+bool TwoPhaseDriver::others_may_know(const VolatileTransaction& transaction) const {
+    return transaction.stage == Stage::preparing && transaction.begun &&
+           state_.transactions().names().is_full() && transaction.earlier_uses.are_possible() &&
+           transaction.earlier_uses.need_proof(true) &&
+           std::ranges::contains(transaction.branches, VoteState::enlisted, &VolatileBranch::vote);
+}
+
+void TwoPhaseDriver::ask_the_others(VolatileTransaction& transaction, std::string detail) {
+    transaction.wanted_abort = std::make_unique<TurnedBack>(TurnedBack{
+        DecisionReason::deadline_passed, std::move(detail), {}, turn_.now() + time_for_the_others});
+    transaction.wanted_abort->because_of = because_of(transaction, DecisionReason::deadline_passed);
+    transaction.move_to(Stage::sealing);
+    life_.set_deadline(transaction, time_for_the_others);
+    for (VolatileBranch& branch : transaction.branches) {
+        if (branch.vote == VoteState::enlisted) {
+            branch.vote = VoteState::asked;
+            calls_.start(branch, Operation::seal);
+        } else {
+            calls_.stop(branch);
+            branch.in_flight = false;
+        }
+    }
+    calls_.room().recount(transaction);
+}
+
+/// If they have shown the work of an earlier use, the abort needs a proof after all.
+void TwoPhaseDriver::stop_asking_the_others(VolatileTransaction& transaction) {
+    if (transaction.decision) {
+        return;
+    }
+    const TurnedBack& wanted = *transaction.wanted_abort;
+    if (needs_proof(transaction)) {
+        seek_proof(transaction, wanted.reason, wanted.detail);
+    } else {
+        decide(transaction, Outcome::aborted, wanted.reason, wanted.detail);
+    }
+}
+
 void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) {
     VolatileTransaction& transaction = *branch.transaction;
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
@@ -90,6 +137,7 @@ void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) 
     }
     transaction.earlier_uses.note_sealed_work();
     transaction.wanted_abort.reset();
+    timers_.cancel(transaction.deadline_timer);
     transaction.deadline = turn_.now() + options_.default_timeout;
     life_.set_deadline(transaction, options_.default_timeout);
     transaction.begin.mode == Mode::submit ? start(transaction) : start_voting(transaction);

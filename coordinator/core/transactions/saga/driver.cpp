@@ -100,6 +100,14 @@ void SagaDriver::begin(VolatileTransaction& transaction, std::vector<BranchSpec>
     }
     add_steps(transaction, steps);
     life_.begin(transaction, std::move(steps));
+    transaction.room = needs_room(transaction) ? Room::wanted : Room::not_counted;
+}
+
+/// Its holds are prepared transactions. A saga that waits for a delay, an external API or its
+/// client would keep its place for too long, so it is left out of their bound.
+bool SagaDriver::needs_room(const VolatileTransaction& transaction) const {
+    return options_.prepares_in_order && transaction.is_paced &&
+           transaction.saga->plan.on_hold() != 0;
 }
 
 void SagaDriver::start(VolatileTransaction& transaction) {
@@ -161,6 +169,12 @@ void SagaDriver::resume(const TransactionRecord& record) {
     live_.keep_results(transaction);
     transaction.saga->durable_steps = record.steps.size();
     transaction.saga->steps_taken_over = record.steps.size();
+    if (needs_room(transaction)) {
+        const bool has_begun = is_decided(record.state) || progress_of(transaction).done != 0;
+        transaction.room = has_begun                                ? Room::taken
+                           : life_.waits_for_locks(transaction.xid) ? Room::wanted
+                                                                    : Room::resumed;
+    }
     if (is_decided(record.state)) {
         resume_decided(transaction, record);
     } else {
@@ -290,7 +304,7 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
     if (transaction.stage == Stage::delivering) {
         deliver(transaction, now);
     } else if (transaction.decision) {
-        return;
+        // It waits for the log.
     } else if (transaction.stage == Stage::open) {
         if (transaction.saga->turned_back) {
             decide(transaction, Outcome::aborted); // nobody else can commit it
@@ -309,6 +323,7 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
     } else {
         start(transaction, plan.to_start(now, false));
     }
+    calls_.room().recount(transaction);
 }
 
 /// Finds a step that never happens, without which the saga cannot be aborted.
@@ -346,6 +361,9 @@ void SagaDriver::deliver(VolatileTransaction& transaction, const SagaProgress& n
 }
 
 void SagaDriver::start(VolatileTransaction& transaction, StepSet steps) {
+    if (steps == 0 || (!transaction.decision && !calls_.may_prepare(transaction))) {
+        return;
+    }
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
         // The call of a plain service waits for the log by itself.
@@ -473,13 +491,19 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
         }
         abort_restored(transaction);
     }
+    // Steps on hold cannot be sealed, so advance() would start them without their locks or room.
+    const SagaPlan& plan = transaction.saga->plan;
+    const bool gives_up =
+        (transaction.stage == Stage::queued || transaction.room == Room::awaited) &&
+        (plan.decisive() & ~plan.on_hold()) == 0;
     if (transaction.stage == Stage::queued) {
         // Steps may be done all the same: by a saga of this name that is forgotten.
         transaction.move_to(first_stage(transaction));
     }
+    calls_.room().leave(transaction); // Sealing needs no room.
     TurnedBack& why = transaction.saga->turned_back.emplace();
     why.reason = reason;
-    why.gives_up_at = turn_.now() + options_.silence_holds_up;
+    why.gives_up_at = turn_.now() + (gives_up ? Duration::zero() : options_.silence_holds_up);
     why.detail = std::move(detail);
     live_.note(transaction, EventKind::turned_back, nullptr, why.detail);
     advance(transaction);
@@ -500,6 +524,11 @@ void SagaDriver::deadline_passed(VolatileTransaction& transaction) {
                          action_of(transaction, step_of(branch)).spec.step->name;
             const std::string why = why_unanswered(branch);
             waits_for += why.empty() ? "" : ", " + why;
+            silent.push_back(branch.spec.participant);
+        } else if (waits_for_room(branch) &&
+                   !std::ranges::contains(silent, branch.spec.participant)) {
+            waits_for += (waits_for.empty() ? "" : "; ") + branch.spec.participant.value() + ": " +
+                         why_no_room(branch);
             silent.push_back(branch.spec.participant);
         }
     }

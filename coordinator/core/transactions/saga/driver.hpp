@@ -67,6 +67,7 @@ public:
                std::string detail) override;
     void deadline_passed(VolatileTransaction& transaction) override;
     void woken(VolatileTransaction& transaction) override { advance(transaction); }
+    void admitted(VolatileTransaction& transaction) override { advance(transaction); }
     void retry(VolatileTransaction& transaction) override;
     void resume(const TransactionRecord& record) override;
     /// The step is done, or undone, by hand. Why it cannot be; or nothing, and it will be logged.
@@ -109,6 +110,7 @@ private:
     void resume_step(VolatileTransaction& transaction, const TransactionRecord& record,
                      std::size_t step);
     void resume_decided(VolatileTransaction& transaction, const TransactionRecord& record);
+    [[nodiscard]] bool needs_room(const VolatileTransaction& transaction) const;
     void deliver(VolatileTransaction& transaction, const SagaProgress& now);
     void start_compensation(VolatileTransaction& transaction, const SagaProgress& now);
     [[nodiscard]] bool is_stuck(const VolatileBranch& branch) const;

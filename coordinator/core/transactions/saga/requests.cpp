@@ -278,7 +278,8 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
                          ". The saga's steps on hold would keep their locks");
     }
     if (!refusal) {
-        refusal = budget_.check(weight::of(step), transaction.flow->bytes);
+        refusal = budget_.check(weight::of(step), transaction.flow->usage.bytes,
+                                transaction.flow->caller->usage.bytes);
     }
     if (refusal) {
         refusal->xid = transaction.xid;

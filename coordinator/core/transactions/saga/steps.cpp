@@ -101,6 +101,21 @@ bool waits_as_planned(const VolatileTransaction& transaction, Instant now) {
     return waits;
 }
 
+const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
+    const VolatileTransaction& transaction = *hold.transaction;
+    if (hold.step != StepState::reserving || transaction.begin.joined) {
+        return nullptr;
+    }
+    for (const VolatileBranch& other : transaction.branches) {
+        if (other.lane->is_paused && !undoes(other) &&
+            (transaction.saga->plan.open(progress_of(transaction)) & step_bit(step_of(other))) !=
+                0) {
+            return &other;
+        }
+    }
+    return nullptr;
+}
+
 void add_payload(const VolatileBranch& branch, ParticipantCall& call) {
     VolatileTransaction& transaction = *branch.transaction;
     const VolatileBranch& action = action_of(transaction, step_of(branch));

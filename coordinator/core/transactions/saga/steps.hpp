@@ -73,6 +73,9 @@ inline constexpr std::uint16_t conflict_runs = 3;
 [[nodiscard]] SagaProgress progress_of(const VolatileTransaction& transaction);
 /// A saga that waits for nothing but delays and, before its deadline, hooks.
 [[nodiscard]] bool waits_as_planned(const VolatileTransaction& transaction, Instant now);
+/// A step on hold would keep its locks for as long as the decision waits for a paused participant.
+/// Returns that participant's step, or null.
+[[nodiscard]] const VolatileBranch* paused_step_beside(const VolatileBranch& hold);
 /// The client's payload, and the results that belong to it.
 void add_payload(const VolatileBranch& branch, ParticipantCall& call);
 

@@ -103,6 +103,7 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
                 action.step == StepState::waiting && (known->saga->delayed & step_bit(i)) != 0;
             const OpenPart* part = known->saga->open_part(i);
             branch.is_open = part != nullptr && part->count == 0 && !known->decision;
+            branch.waits_for_room = waits_for_room(action);
             branch.attempts = shown.tries;
             branch.last_error = shown.last_error;
             branch.result = known->saga->results[i];

@@ -26,6 +26,8 @@ struct AbortFacts {
     bool earlier_use_has_committed = false;
     /// An earlier use may have committed, and no branch has shown the opposite yet.
     bool needs_proof = false;
+    /// The group has forgotten xids, and a branch has not been asked.
+    bool others_may_know = false;
     /// An operator asks, and takes the responsibility for an abort without proof.
     bool by_operator = false;
 };
@@ -36,6 +38,7 @@ enum class AbortVerdict : std::uint8_t {
     wait,                  ///< The request changes nothing, because a decision is on its way.
     seal_single_branch,    ///< The leader seals the only branch, and logs what that returns.
     seek_proof,            ///< The leader seals all branches, and aborts if one has no work.
+    ask_the_others,        ///< The leader seals those branches, and waits for them only briefly.
     follow_earlier_commit, ///< The leader logs a commit, so that the other branches commit too.
 };
 
@@ -63,7 +66,10 @@ enum class AbortVerdict : std::uint8_t {
     if (is_seeking_proof) {
         return AbortVerdict::wait;
     }
-    return facts.needs_proof ? AbortVerdict::seek_proof : AbortVerdict::abort;
+    if (facts.needs_proof) {
+        return AbortVerdict::seek_proof;
+    }
+    return facts.others_may_know ? AbortVerdict::ask_the_others : AbortVerdict::abort;
 }
 
 // A missing vote aborts an ordinary transaction, but not one that may have committed before.

@@ -63,12 +63,8 @@ std::string time_used_earlier(const VolatileTransaction& transaction) {
 void blame_full_participants(VolatileTransaction& transaction) {
     for (VolatileBranch& branch : transaction.branches) {
         if (waits_for_room(branch)) {
-            const ParticipantHealth& health = branch.lane->health;
             branch.vote = VoteState::asked;
-            branch.last_error = "it had no room for the transaction before the deadline";
-            if (health.state != ParticipantHealth::State::ok && !health.last_error.empty()) {
-                branch.last_error += "; its last call failed: " + health.last_error;
-            }
+            branch.last_error = why_no_room(branch);
         }
     }
 }
@@ -251,6 +247,8 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
                            std::string detail) {
     AbortFacts facts = abort_facts(transaction);
     facts.by_operator = reason == DecisionReason::operator_aborted;
+    facts.others_may_know =
+        reason == DecisionReason::deadline_passed && others_may_know(transaction);
     switch (judge(facts)) {
     case AbortVerdict::abort:
         decide(transaction, Outcome::aborted, reason, std::move(detail));
@@ -262,6 +260,9 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
         return;
     case AbortVerdict::seek_proof:
         seek_proof(transaction, reason, std::move(detail));
+        return;
+    case AbortVerdict::ask_the_others:
+        ask_the_others(transaction, std::move(detail));
         return;
     case AbortVerdict::follow_earlier_commit:
         follow_earlier_commit(transaction);
@@ -298,6 +299,10 @@ void TwoPhaseDriver::deadline_passed(VolatileTransaction& transaction) {
             branch.in_flight = false;
         }
         life_.propose_end(transaction);
+        return;
+    }
+    if (transaction.stage == Stage::sealing) {
+        stop_asking_the_others(transaction);
         return;
     }
     live_.note(transaction, EventKind::deadline_passed);
@@ -344,11 +349,14 @@ void TwoPhaseDriver::decide(VolatileTransaction& transaction, Outcome outcome,
 
 /// Before the decision changes the states that tell whose fault it was.
 std::vector<ParticipantName> TwoPhaseDriver::because_of(const VolatileTransaction& transaction,
-                                                        const Decide& decision) {
+                                                        DecisionReason reason) {
     std::vector<ParticipantName> names;
-    const bool refused = decision.reason == DecisionReason::participant_refused;
-    if (!refused && decision.reason != DecisionReason::deadline_passed) {
+    const bool refused = reason == DecisionReason::participant_refused;
+    if (!refused && reason != DecisionReason::deadline_passed) {
         return names;
+    }
+    if (!refused && transaction.wanted_abort && !transaction.wanted_abort->because_of.empty()) {
+        return transaction.wanted_abort->because_of; // The others were asked only afterwards.
     }
     const VoteState guilty = refused ? VoteState::no : VoteState::asked;
     for (const VolatileBranch& branch : transaction.branches) {
@@ -363,7 +371,7 @@ std::vector<ParticipantName> TwoPhaseDriver::because_of(const VolatileTransactio
 void TwoPhaseDriver::decided(VolatileTransaction& transaction, const TransactionRecord& record) {
     const Decide& decision = decision_of(record);
     if (decision.outcome == Outcome::aborted) {
-        life_.note_abort(transaction, decision, because_of(transaction, decision));
+        life_.note_abort(transaction, decision, because_of(transaction, decision.reason));
     }
     deliver(transaction, record);
 }

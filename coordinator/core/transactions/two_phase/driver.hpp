@@ -82,7 +82,7 @@ private:
     void decide_by_refusal(VolatileTransaction& transaction);
     void deliver(VolatileTransaction& transaction, const TransactionRecord& record);
     [[nodiscard]] static std::vector<ParticipantName>
-    because_of(const VolatileTransaction& transaction, const Decide& decision);
+    because_of(const VolatileTransaction& transaction, DecisionReason reason);
 
     [[nodiscard]] AbortFacts abort_facts(const VolatileTransaction& transaction) const;
     void seal_single_branch(VolatileTransaction& transaction, DecisionReason reason,
@@ -93,6 +93,9 @@ private:
     [[nodiscard]] bool frees_lost_branches(const VolatileTransaction& transaction) const;
     void follow_earlier_commit(VolatileTransaction& transaction);
     void seek_proof(VolatileTransaction& transaction, DecisionReason reason, std::string detail);
+    [[nodiscard]] bool others_may_know(const VolatileTransaction& transaction) const;
+    void ask_the_others(VolatileTransaction& transaction, std::string detail);
+    void stop_asking_the_others(VolatileTransaction& transaction);
     void proof_answered(VolatileBranch& branch, CallResult& result);
 
     void prepare_answered(VolatileBranch& branch, CallResult& result);
