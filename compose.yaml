@@ -27,7 +27,6 @@ x-node-settings: &node-settings
   CONCORDAT_NODE__MEMBERS: 1,node1:8701,http://node1:8700;2,node2:8701,http://node2:8700;3,node3:8701,http://node3:8700
   CONCORDAT_LOG__PEER_LISTEN: 0.0.0.0:8701
   CONCORDAT_API__INSECURE: "true"
-  CONCORDAT_TRANSACTIONS__PREPARE_IN_ORDER: "true"
   CONCORDAT_LOGGING__FORMAT: text
 
 x-example: &example

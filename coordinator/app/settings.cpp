@@ -248,10 +248,10 @@ constexpr Setting transaction_settings[] = {
      "Memory of unfinished transactions, sessions and claims; more are refused.",
      size<16UL << 20, &Configuration::transactions, &CoordinatorOptions::max_pending_bytes>,
      OnReload::taken},
-    {"transactions.prepare_in_order", "false",
+    {"transactions.prepare_in_order", "true",
      "Prepare the branches of a submitted transaction in the order of their participants' names, "
      "and only when all of them have room. This prevents deadlocks across databases, and limits "
-     "prepared branches. Otherwise branches prepare in parallel.",
+     "prepared branches and steps on hold. With false, branches prepare in parallel.",
      parsed<parse_bool, &Configuration::transactions, &CoordinatorOptions::prepares_in_order>},
     {"transactions.retry_initial", "50ms", "First back-off of a participant call.",
      duration<&Configuration::transactions, &CoordinatorOptions::retry_initial>, OnReload::taken},

@@ -111,8 +111,8 @@ transactions:
   max_in_flight: "100000"
   # Memory of unfinished transactions, sessions and claims; more are refused. (a reload takes it)
   max_pending_size: "128MiB"
-  # Prepare the branches of a submitted transaction in the order of their participants' names, and only when all of them have room. This prevents deadlocks across databases, and limits prepared branches. Otherwise branches prepare in parallel.
-  prepare_in_order: "false"
+  # Prepare the branches of a submitted transaction in the order of their participants' names, and only when all of them have room. This prevents deadlocks across databases, and limits prepared branches and steps on hold. With false, branches prepare in parallel.
+  prepare_in_order: "true"
   # First back-off of a participant call. (a reload takes it)
   retry_initial: "50ms"
   # Longest back-off of a participant call. (a reload takes it)

@@ -72,7 +72,7 @@ test:
   # Guarantees or conditions that the test accepts, e.g. [no-standby]. config.check.accept also applies to the alert.
   accept: []
 
-# More settings of concordatd by section, as in docs/reference/concordatd.yaml, e.g. {transactions: {default_timeout: 10s}}. New installations should set transactions.prepare_in_order to true.
+# More settings of concordatd by section, as in docs/reference/concordatd.yaml, e.g. {transactions: {default_timeout: 10s}}.
 config: {}
 
 # Address on which nodes and relays listen. "[::]" serves IPv6 and IPv4, for pods with only IPv6 addresses or with both.

@@ -69,9 +69,6 @@ concordat:
     operatorTokenSecret: shop-operator
     viewerTokenSecret: shop-viewer
     groupSecret: shop-group
-  config:
-    transactions:
-      prepare_in_order: true
   test:
     check: true
     # The shop's single PostgreSQL server has no standby and no backups. With your own servers, set this to [].

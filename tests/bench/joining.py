@@ -72,7 +72,8 @@ def main():
     with tempfile.TemporaryDirectory() as name, PostgresCluster() as postgres:
         folder = Path(name)
         (folder / "group").write_text(GROUP_SECRET, encoding="ascii")
-        with Cluster(1, folder, {"participants.secret_file": str(folder / "group")}) as cluster:
+        settings = {"participants.secret_file": str(folder / "group"), "transactions.prepare_in_order": "false"}
+        with Cluster(1, folder, settings) as cluster:
             cluster.start()
             create_template(postgres)
             print("| store | submitted | joined | open, one call | open, ten calls |\n|---|---|---|---|---|")

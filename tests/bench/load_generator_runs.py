@@ -113,7 +113,7 @@ class Runs:
         folder = Path(tempfile.mkdtemp(prefix=f"{count}-nodes-", dir=self.folder))
         made = self.certificates
         with programs_of(self.build):
-            cluster = Cluster(count, folder, {**(made.settings() if made else {}), **(settings or {})}, scheme="https" if made else "http")
+            cluster = Cluster(count, folder, {"transactions.prepare_in_order": "false", **(made.settings() if made else {}), **(settings or {})}, scheme="https" if made else "http")
         with cluster:
             cluster.start()
             leader = cluster.wait_for_leader()

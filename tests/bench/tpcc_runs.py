@@ -47,7 +47,7 @@ class Wholesaler(ExitStack):
                 self.postgres.execute(database, f"VACUUM ANALYZE {FILLED[part]}")
         self.postgres.execute("postgres", "CHECKPOINT")
         with programs_of(self.build):
-            self.cluster = self.enter_context(Cluster(3, folder, {"transactions.prepare_in_order": "true"}))
+            self.cluster = self.enter_context(Cluster(3, folder))
             self.cluster.start()
             for name, port in zip(SERVICES, free_ports(2), strict=True):
                 self._start_service(name, port, folder)

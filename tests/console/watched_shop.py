@@ -22,7 +22,7 @@ class WatchedShop:
         self.stack, self.folder, self.tls = stack, folder, Certificates(folder / "tls")
         trust(self.tls.trust())
         stack.callback(trust, None)
-        settings = {"tls.ca_file": str(self.tls.authority), "transactions.prepare_in_order": "true"}
+        settings = {"tls.ca_file": str(self.tls.authority)}
         settings["check.accept"] = "survives-crash,survives-failover,can-be-restored,losses-are-found"
         self.cluster = stack.enter_context(Cluster(3, folder, STEADY | settings))
         self.cluster.start()

@@ -28,8 +28,6 @@ tls:
   certificate_file: '{folder}/tls.crt'
   key_file: '{folder}/tls.key'
   ca_file: '{folder}/ca.crt'
-transactions:
-  prepare_in_order: true
 participants:
   secret_file: '{folder}/secret'
 )";

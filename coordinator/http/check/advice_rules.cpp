@@ -216,7 +216,7 @@ void give_advice(const Observations& seen, Report& report) {
             report.advise(Condition::prepares_not_ordered, {fmt::format("node {}", id.value())},
                           "transactions can deadlock across databases, and prepared branches pile "
                           "up behind a slow service",
-                          "Set transactions.prepare_in_order to true and restart the node, unless "
+                          "Remove transactions.prepare_in_order and restart the node, unless "
                           "slow branches must run in parallel");
         }
     }

@@ -28,6 +28,7 @@ from stack import Answer, Cluster, Program, StackFailure, call, free_ports, metr
 
 # Quick elections and repetitions make short cases; they decide nothing.
 SETTINGS = {
+    "transactions.prepare_in_order": "false",  # The stories need the other branches prepared while one refuses.
     "log.election_timeout": "200ms", "log.heartbeat_interval": "40ms", "logging.format": "json",
     "transactions.retry_cap": "200ms", "participants.breaker_open": "100ms",
     "log.snapshot_after": "64KiB", "log.trailing_entries": "8",

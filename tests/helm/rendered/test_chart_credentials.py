@@ -67,11 +67,11 @@ def test_only_an_image_that_may_be_old_is_told_to_protect_names_and_owners(image
         assert settings["participants"].get("protect_names", False) == may_be_old
 
 
-def test_prepares_are_ordered_only_on_request(generated: list[dict]) -> None:
+def test_the_chart_keeps_the_default_order_of_prepares_unless_it_is_set(generated: list[dict]) -> None:
     assert "transactions" not in settings_of(generated)
     assert "transactions" not in settings_of(render(FROM_INIT))
-    ordered = {**FROM_INIT, "config": {"transactions": {"prepare_in_order": True}}}
-    assert settings_of(render(ordered))["transactions"] == {"prepare_in_order": True}
+    parallel = {**FROM_INIT, "config": {"transactions": {"prepare_in_order": False}}}
+    assert settings_of(render(parallel))["transactions"] == {"prepare_in_order": False}
 
 
 def test_explicit_values_win() -> None:

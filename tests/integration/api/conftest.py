@@ -47,7 +47,7 @@ def make_participant(cluster):
 
     def make(register_at=None, **limits):
         participant = FakeParticipant()
-        participant.name = f"fake-{next(_names)}"
+        participant.name = f"fake-{next(_names):05}"  # so they prepare in the order in which they are made
         made.append(participant)
         register_participant(register_at or cluster, participant.name, participant.url, **limits)
         return participant

@@ -19,7 +19,6 @@ PAGE = "docs/operating/check.md"
 SETTINGS = {
     "participants.recheck_after": "1s",
     "check.accept": "no-spare-node",
-    "transactions.prepare_in_order": "true",
 }
 POINT = {"name": "nightly-1", "databases": [{"participants": ["stock"], "timeline": 1, "lsn": "0/3000090"}]}
 POINT["databases"][0]["system"] = SOUND_FACTS["database"]["system"]

@@ -30,7 +30,6 @@ class Teams:
             "log.election_timeout": "2s",
             "api.access_file": str(folder / "access"),
             "api.max_forwards": str(FORWARDS),
-            "transactions.prepare_in_order": "true",
             "transactions.retry_cap": "200ms",
         }
 

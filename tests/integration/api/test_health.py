@@ -13,7 +13,9 @@ def test_the_leader_tells_who_answers(api, make_participant, xid):
     busy.script("prepare", answer(503, retry_after_ms=60000))
     broken.script("prepare", answer(500))
     branches = [{"participant": one.name, "payload": {}} for one in (good, busy, broken)]
-    api("PUT", f"/v1/transactions/{xid}", {"branches": branches, "timeout": "30s"}, {"Prefer": "respond-async"})
+    # The branches of an interactive transaction prepare in parallel.
+    api("PUT", f"/v1/transactions/{xid}", {"mode": "interactive", "branches": branches, "timeout": "30s"})
+    api("POST", f"/v1/transactions/{xid}/commit", {}, {"Prefer": "respond-async"})
 
     def health():
         return {one["name"]: one["health"] for one in api("GET", "/v1/participants?health=true").json["participants"]}

@@ -110,7 +110,7 @@ def test_work_that_still_runs_is_not_logged_as_a_broken_contract(api, make_parti
 
 def test_nonsense_without_end_aborts_at_the_deadline(api, make_participant, xid):
     """A participant that never votes cannot hold the others for longer than the transaction's timeout."""
-    odd, sane = make_participant(), make_participant()
+    sane, odd = make_participant(), make_participant()
     odd.script("prepare", answer(200, raw=b"yes"))
     got = api("PUT", f"/v1/transactions/{xid}", transaction(odd, sane, timeout="3s"))
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")

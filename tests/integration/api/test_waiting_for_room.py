@@ -1,4 +1,4 @@
-"""With transactions.prepare_in_order, orders wait in the coordinator while a service has no room."""
+"""By default, orders wait in the coordinator while a service has no room."""
 
 import re
 
@@ -6,7 +6,8 @@ import pytest
 from api_client import Api
 from checks import concordat
 from fake_participant import DEFAULTS, FakeParticipant, answer, reset
-from stack import Cluster, metric, register_participant, wait_until
+from plain_stage import NEITHER, functions, services
+from stack import Cluster, call, metric, register_participant, wait_until
 from stub import Stub
 
 ROOM = 2
@@ -54,7 +55,7 @@ class Shop:
 
 @pytest.fixture
 def shop(tmp_path, specification):
-    settings = {"transactions.prepare_in_order": "true", "transactions.retry_cap": "200ms"}
+    settings = {"transactions.retry_cap": "200ms"}
     with FakeParticipant() as inventory, FakeParticipant() as orders, Cluster(1, tmp_path, settings) as cluster:
         cluster.start()
         yield Shop(cluster, specification, inventory, orders)
@@ -94,7 +95,7 @@ def test_orders_wait_out_a_restart(shop, protocol, outage):
     for number in range(10):
         shop.submit(f"late-{number}", protocol=protocol)
     shop.expect_waiting(10)
-    assert len({call.xid for call in shop.inventory.calls}) == ROOM
+    assert len({one.xid for one in shop.inventory.calls}) == ROOM
     shop.orders.script("prepare", DEFAULTS["prepare"])
     shop.expect_commits()
     for xid in shop.xids:
@@ -130,3 +131,40 @@ def test_a_handler_submits_a_transaction_while_others_wait_for_its_service(shop)
         shop.orders.script("prepare", DEFAULTS["prepare"])
         shop.expect_commits()
     assert len(set(shop.xids)) == ROOM + 12
+
+
+def saga(last):
+    first = {"name": "goods", "participant": "inventory", "payload": {}, "hold": True}
+    return {
+        "branches": None,
+        "protocol": "saga",
+        "steps": [first, {"name": "last", "participant": last, "payload": {}, "pivot": True}],
+    }
+
+
+def test_a_saga_with_a_hold_waits_before_its_first_step(shop):
+    shop.orders.script("commit-one-phase", OUTAGES["unavailable"])
+    for number in range(10):
+        shop.submit(f"saga-{number}", **saga("orders"))
+    wait_until(lambda: len({one.xid for one in shop.orders.calls}) >= ROOM, "the pivots are called")
+    assert len({one.xid for one in shop.inventory.calls}) <= 2 * ROOM
+    assert shop.get("saga-9")["branches"][1]["waits_for_room"]
+    assert re.search(r"saga-9 .*room at orders", concordat([shop.url], "txn", "list").stdout)
+    shop.orders.script("commit-one-phase", DEFAULTS["commit-one-phase"])
+    shop.expect_commits()
+
+
+def test_a_thousand_reservations_wait_for_a_webhook_without_room(shop):
+    with services(shop.cluster) as make:
+        payments = make({**functions(NEITHER, answers={"202": "wait"}), "hooks_url": shop.url})
+        payments.script(*[202] * 1000)
+        for number in range(1000):
+            shop.submit(f"booking-{number}", **saga(payments.name))
+        wait_until(lambda: len(payments.calls) == 1000, "all reservations are made")
+        shop.submit("order")
+        shop.submit("sale", **saga("orders"))
+        assert (shop.outcome("order"), shop.outcome("sale")) == ("committed", "committed")
+        assert shop.get("booking-999")["branches"][0]["phase"] == "prepared"
+        for one in payments.calls:
+            assert call("POST", one.headers["concordat-hook"], {"done": True}).status == 200
+        shop.expect_commits()
