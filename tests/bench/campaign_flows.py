@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import secret_files
+from fake_participant import FakeParticipant
 from language import Language
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, call, free_ports, program, wait_until
@@ -26,13 +27,13 @@ CREATE TRIGGER slow BEFORE UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION slow()"""
 
 
 class Shop:
-    """Three nodes with prepare_in_order, both services on one PostgreSQL, and a dead service named `payment`."""
+    """Three nodes, both services on one PostgreSQL, and a dead service named `payment`."""
 
     def __init__(self, running, folder, language="cpp", protocol="2pc"):
-        self.protocol, self.numbers = protocol, itertools.count()
+        self.running, self.protocol, self.numbers = running, protocol, itertools.count()
         lines = (f"token {role} {name} {hashlib.sha256(name.encode()).hexdigest()}\n" for name, role in ROLES.items())
         (folder / "access").write_text("".join(lines))
-        settings = {"api.access_file": str(folder / "access"), "transactions.prepare_in_order": "true"}
+        settings = {"api.access_file": str(folder / "access")}
         settings |= secret_files.node_settings()
         self.cluster = running.enter_context(Cluster(3, folder, settings | {"log.election_timeout": "2s"}))
         for node in self.cluster.nodes:
@@ -79,11 +80,16 @@ class Shop:
     def slow_down(self, database="inventory", table="stock", rate=CAPACITY):
         self.postgres.execute(database, SLOW % (WORKERS / rate, table))
 
-    def submit(self, caller, names=("inventory", "order"), timeout="30s", sku="{}"):
+    def submit(self, caller, names=("inventory", "order"), timeout="30s", sku="{}", steps=(), locks=()):
+        """With `steps`, which has further members for each branch, it is a saga."""
         number = next(self.numbers)
         payload = {"sku": sku.format(number), "quantity": 1, "customer": str(number), "amount": 1}
         branches = [{"participant": name, "payload": payload} for name in names]
         body = {"protocol": self.protocol, "timeout": timeout, "branches": branches}
+        if steps:
+            pairs = zip(body.pop("branches"), steps, strict=True)
+            body |= {"protocol": "saga", "steps": [one | {"name": one["participant"]} | more for one, more in pairs]}
+        body["locks"] = [{"name": name} for name in locks]
         self.ask(caller, "PUT", f"transactions/{caller}-{number}", body)
         return f"{caller}-{number}"
 
@@ -146,6 +152,57 @@ def test_orders_beside_a_neighbour(neighbour, language, running, tmp_path):
         other.result()
     print(f"\nbeside {neighbour}, {language}: {outcomes['committed']} of 40 orders commit")
     assert outcomes == {"committed": 40}
+
+
+JOB_CAPACITY = 20
+HOLD_AND_PIVOT = ({"hold": True}, {"pivot": True})
+
+
+def undos(shop):
+    """The payment service is down, so the sagas reach their deadline together."""
+    xids = shop.burst(1000, "job", names=["inventory", "payment"], timeout="20s", steps=[{"compensation": {}}] * 2)
+    wait_until(lambda: shop.sold() == len(xids), "the first steps are done")
+    shop.slow_down(rate=JOB_CAPACITY)
+    shop.outcomes(xids[-1:])
+
+
+def holds_beside_a_dead_pivot(shop):
+    shop.burst(1000, "job", names=["order", "payment"], timeout="1h", steps=HOLD_AND_PIVOT)
+
+
+def holds_after_a_hand_over(shop):
+    shop.slow_down(rate=JOB_CAPACITY)
+    shop.burst(2000, "job", timeout="1h", steps=HOLD_AND_PIVOT)
+    shop.ask("ops", "POST", "cluster/transfer", {"reason": "maintenance"})
+
+
+def thirty_stores(shop):
+    shop.slow_down(rate=JOB_CAPACITY)
+    url = shop.running.enter_context(FakeParticipant()).url
+    for number in range(30):
+        shop.ask("ops", "PUT", f"participants/store-{number}", {"base_url": url})
+        shop.burst(100, "job", names=["inventory", f"store-{number}"], timeout="1h")
+
+
+@pytest.mark.parametrize("job", [undos, holds_beside_a_dead_pivot, holds_after_a_hand_over, thirty_stores])
+def test_orders_beside_a_job(job, running, tmp_path):
+    shop = Shop(running, tmp_path)
+    job(shop)
+    outcomes = shop.outcomes(shop.stream(4, 30, "shop"))
+    print(f"\nbeside {job.__name__}: {outcomes['committed']} of 120 orders commit")
+    assert outcomes == {"committed": 120}
+
+
+def test_overload_behind_a_lock(running, tmp_path):
+    shop, rate, sale = Shop(running, tmp_path), 4, {"sku": "0", "locks": ["sku:0"]}
+    shop.slow_down(rate=WORKERS * rate)  # One worker at a time gets the row.
+    shop.stream(2.5 * rate, 120, "shop", **sale)
+    sold, began = shop.sold(), time.monotonic()
+    last = shop.stream(2.5 * rate, 30, "shop", **sale)
+    reached = (shop.sold() - sold) / (time.monotonic() - began)
+    print(f"\n2.5 times the rate of a row with a lock: {reached:.1f} commits a second, {reached / rate:.0%}")
+    shop.outcomes(last)
+    shop.expect_agreement()
 
 
 @pytest.mark.parametrize(("factor", "protocol"), [(1.5, "2pc"), (3, "2pc"), (10, "2pc"), (3, "3pc")])

@@ -32,6 +32,7 @@ concordat_add_library(
         rare_courses.cpp
         second_groups.cpp
         saga_ledger.cpp
+        saga_batches.cpp
         sagas.cpp
         story.cpp
         story_teller.cpp

@@ -76,6 +76,7 @@ enum class Course : std::uint8_t {
     ordered_sale,
     /// Orders share their services with a batch, and leadership changes.
     shared_services,
+    saga_batches,
     /// Transactions call each service several times: first with single faults, then in trouble.
     tickets,
 };

@@ -282,6 +282,10 @@ TEST(Simulation, starves_no_flow_and_keeps_the_bound_under_a_new_leader) {
     expect_no_violation("shared_services");
 }
 
+TEST(Simulation, lets_orders_pass_batches_of_sagas_and_bounds_their_holds) {
+    expect_no_violation("saga_batches");
+}
+
 TEST(Simulation, commits_exactly_the_requests_that_the_caller_has_seen) {
     expect_no_violation("tickets");
 }

@@ -136,6 +136,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"flash_sale", Course::flash_sale},
         {"ordered_sale", Course::ordered_sale},
         {"shared_services", Course::shared_services},
+        {"saga_batches", Course::saga_batches},
         {"tickets", Course::tickets},
         {"copied_database", Course::copied_database},
         {"slow_leader", Course::slow_leader},

@@ -16,7 +16,7 @@ World::World(std::uint64_t seed, Bug bug, TraceSink sink, Length length)
       ledger_([this](const log::Entry& entry) { return is_on_majority(entry); },
               [this](const std::string& xid) { return is_prepared(xid); }, retention, timeline_) {
     // Small seeds keep their runs, because tests and seeded bugs name them.
-    prepares_in_order_ = seed > 10'000 && seed % 2 == 1;
+    prepares_in_order_ = seed > 10'000 && seed % 4 != 0;
     timeline_.listen(std::move(sink));
     spdlog::set_level(spdlog::level::off); // nodes say much when so much goes wrong
     for (log::Peer id = 1; id <= first_members; ++id) {
@@ -106,7 +106,8 @@ void World::follow(Course course) {
         course == Course::flash_sale ? hold_a_flash_sale() : hold_an_ordered_sale();
         break;
     case Course::shared_services:
-        share_services();
+    case Course::saga_batches:
+        course == Course::shared_services ? share_services() : share_services_with_sagas();
         break;
     case Course::tickets:
         keep_parts_open();

@@ -11,6 +11,7 @@
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
 // groups that lack records, and addresses that move; flash_sale.cpp: a hot row;
+// saga_batches.cpp: batches of holds and undos beside orders;
 // moved_addresses.cpp: spot checks and the leader's pauses; ticket_course.cpp: parts that stay
 // open.
 
@@ -165,6 +166,10 @@ private:
     void hold_a_flash_sale();
     void hold_an_ordered_sale();
     void share_services();
+    void share_services_with_sagas();
+    void place_sagas(int count, std::int64_t amount, bool holds, core::Duration timeout,
+                     core::Duration delay = {});
+    void expect_orders_to_pass(const std::string& what);
     void open_the_sale();
     core::BeginRequest& order_in_the_sale();
     void keep_parts_open();

@@ -9,7 +9,7 @@ from collections import defaultdict
 
 import released
 from day_picture import picture
-from day_plan import draw_rounds, parse_rounds, text_of
+from day_plan import SAGA_ROUNDS, draw_rounds, parse_rounds, text_of
 from declarations import LIMIT, Occurrence, complaint
 from language import LANGUAGES
 from machines import in_own_network
@@ -156,7 +156,8 @@ def live_through(folder, language, release, rounds):
 def test_an_event_affects_only_the_clients_that_the_manual_names(tmp_path):
     rng = random.Random(SEED)
     language, upgrades = rng.choice(LANGUAGES), rng.random() < 1 / 3 and not RELEASE
-    rounds = parse_rounds(ROUNDS) or itertools.chain(parse_rounds("upgrade" * upgrades), draw_rounds(rng))
+    first_rounds = parse_rounds("upgrade " * upgrades + SAGA_ROUNDS)
+    rounds = parse_rounds(ROUNDS) or itertools.chain(first_rounds, draw_rounds(rng))
     if "upgrade" in ROUNDS or (upgrades and not ROUNDS):
         release = released.RELEASES[-1].commit
     else:

@@ -4,6 +4,9 @@ from typing import NamedTuple
 
 from routine_events import EVENTS, SERVICES, Event
 
+# Each day has these rounds, because a draw would seldom pair their events.
+SAGA_ROUNDS = "holds+hand-over holds+dead-service:warehouse undos+dead-service:warehouse"
+
 
 class Choice(NamedTuple):
     event: Event

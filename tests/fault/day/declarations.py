@@ -70,7 +70,7 @@ def complaint(request, occurrences, now):
     excuses = [one for one in occurrences if one.may_affect(request)]
     if request.stream in LOADS:  # These wait for each other by design, but their own event is no reason to abort.
         is_excused = any(one.declaration.who != "the team that sends it" for one in excuses)
-        return "aborted" if request.outcome == "aborted" and not is_excused else None
+        return request.outcome if request.outcome != request.stream.outcome and not is_excused else None
     if request.outcome == "aborted" and not excuses:
         return "aborted"
     if (request.answered or now) > max([request.sent, *(one.recovered for one in excuses)]) + LIMIT:

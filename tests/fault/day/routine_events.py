@@ -13,13 +13,14 @@ import manual
 import psycopg
 from confluent_kafka import ConsumerGroupState
 from confluent_kafka.admin import AdminClient
+from customers import PLENTY
 from database_servers import PRODUCTION
 from declarations import declarations
 from process_watch import poll
 from reference_installation import NODES
 from shared_installation import KEEP_HISTORY, SERVICES
 from stack import call
-from teams import BATCH, JOB, SALE
+from teams import BATCH, HOLDS, JOB, SALE, UNDOS
 
 LASTING = 70  # seconds, so that the banner must name the cause
 # Of two events, load begins first and ends last, and an operator's action happens while the other event lasts.
@@ -112,6 +113,22 @@ def clients_of(teams, stream, count):
     assert poll(lambda: all(client.done() for client in clients), 30), f"the clients of {stream.name} do not end"
 
 
+@contextlib.contextmanager
+def batch_of(site, teams, stream):
+    """Four clients submit 1,000 requests, and only then ask for their outcomes."""
+    requests = [teams.new_request(stream) for _ in range(1000)]
+
+    def submit(some):
+        for request in some:
+            stream.send(teams, request, waits=False)
+        for request in some:
+            teams.finish(request)
+
+    clients = [teams.start(submit, requests[first::4]) for first in range(4)]
+    yield
+    site.wait(lambda: all(client.done() for client in clients), "the batch ends")
+
+
 # -------------------------------------------------------------------------------------------------------- services
 
 
@@ -121,7 +138,7 @@ def deployment(site, _teams, service):
     yield
 
 
-@event("All replicas of a service are down", STATE, SERVICES, needs="database")
+@event("All replicas of a service are down", STATE, SERVICES, needs="database threads")
 def dead_service(site, _teams, service):
     for machine in site.replicas[service]:
         site.hosts.switch_off(machine)
@@ -130,7 +147,7 @@ def dead_service(site, _teams, service):
         site.start(machine)
 
 
-@event("A service is slow", STATE, ("inventory", "warehouse"), needs="database")
+@event("A service is slow", STATE, ("inventory", "warehouse"), needs="database threads")
 def slow_service(site, _teams, service):
     site.on_each_update(service, "delay", "PERFORM pg_sleep(3)")
     yield
@@ -155,22 +172,27 @@ def job(_site, teams, _team):
 
 @event("A batch submits 1,000 transactions at once", LOAD, (BATCH.team,), takes="capacity")
 def batch(site, teams, _team):
-    requests = [teams.new_request(BATCH) for _ in range(1000)]
-
-    def submit(some):
-        for request in some:
-            BATCH.send(teams, request, waits=False)
-        for request in some:
-            teams.finish(request)
-
-    clients = [teams.start(submit, requests[first::4]) for first in range(4)]
-    yield
-    site.wait(lambda: all(client.done() for client in clients), "the batch ends")
+    with batch_of(site, teams, BATCH):
+        yield
 
 
-@event("The load triples", LOAD, takes="capacity", needs="order inventory warehouse database")
+@event("A batch submits 1,000 sagas with a step on hold and a pivot", LOAD, (HOLDS.team,), takes="capacity")
+def holds(site, teams, _team):
+    with batch_of(site, teams, HOLDS):
+        yield
+
+
+@event("A batch of 1,000 sagas fails, and is undone", LOAD, (UNDOS.team,), takes="capacity")
+def undos(site, teams, _team):
+    with batch_of(site, teams, UNDOS):
+        yield
+    left = f"SELECT FROM stock WHERE sku LIKE '{UNDOS.name}-%' AND quantity <> {PLENTY} LIMIT 1"
+    site.wait(lambda: not site.sql("inventory", left), "the undos end")
+
+
+@event("The load triples", LOAD, takes="capacity threads", needs="database")
 def threefold_load(_site, teams, _target):
-    """It shares no round with an outage, whose backlog of over 1,000 requests would fill two cores for all teams."""
+    """It shares no round with an outage, in which each of over 1,000 requests would keep a thread of the test."""
     teams.factor = 3
     yield
     teams.factor = 1

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 from day_picture import picture
-from day_plan import draw_rounds, fit_together, parse_rounds, text_of
+from day_plan import SAGA_ROUNDS, draw_rounds, fit_together, parse_rounds, text_of
 from declarations import Occurrence, complaint, declarations
 from routine_events import EVENTS
 from teams import EVENTS as ORDER_EVENTS
@@ -40,6 +40,8 @@ def test_each_row_of_the_manual_is_one_event():
         ("job", "single-branches", 120, 150, "aborted", None),
         ("job", "job", 120, 150, "committed", None),
         ("job", "job", 120, 150, "aborted", "aborted"),
+        ("undos", "undos", 120, 150, "aborted", None),
+        ("undos", "undos", 120, 150, "committed", "committed"),
         ("dead-service:inventory", "job", 120, 150, "aborted", None),
         ("job", "orders-3pc", 120, 150, "aborted", "aborted"),
         ("relay-without-kafka", "events", 110, 149, "committed", None),
@@ -68,6 +70,8 @@ def test_each_event_comes_before_any_is_repeated(seed):
         ("new-certificates+lost-relay", False),
         ("slow-service:warehouse+dead-service:warehouse", False),
         ("batch+hand-over", True),
+        ("paused-service:inventory+threefold-load", True),
+        *((text, True) for text in SAGA_ROUNDS.split()),
     ],
 )
 def test_events_share_a_round_only_if_both_can_happen(text, fits):

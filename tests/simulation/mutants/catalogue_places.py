@@ -7,9 +7,12 @@ from mutant import Mutant, expression, statement
 CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
 DRIVER = "coordinator/core/transactions/two_phase/driver.cpp"
 SCHEDULER = "coordinator/core/transactions/calls/call_scheduler.cpp"
+SAGAS = "coordinator/core/transactions/saga/driver.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
 
 STANDSTILL = ("a holder makes no progress",)
+ONE_QUEUE = "call.kind == CallKind::holding ? &lane.holding : call.kind == CallKind::ending ? nullptr : &lane.throttled"
+HOLDERS_TAKE_ALL = statement(SCHEDULER, "return lane.max_concurrent_calls / 2;", "return 0;")
 
 HOT_ROWS: list[Mutant] = [
     Mutant(
@@ -63,9 +66,48 @@ HOT_ROWS: list[Mutant] = [
     Mutant(
         "batch_takes_every_turn",
         "I5",
-        "a flow keeps its turn at a participant for as long as it has calls",
+        "the work of all flows leaves in the order of its arrival",
         "sale",
-        ("a flow starves",),
-        (statement(SCHEDULER, "lane.turns.push_back(share);", ""),),
+        ("a flow starves", "orders wait behind"),
+        (expression(SCHEDULER, "call.kind == CallKind::holding ? &lane.holding : nullptr", ONE_QUEUE),),
+    ),
+    Mutant(
+        "undos_go_first",
+        "I5",
+        "the undos of a batch go before the work of all flows",
+        "sale",
+        ("orders wait behind a batch of undos",),
+        (
+            expression(
+                CALLS,
+                "branch.begins ? CallKind::ordinary : CallKind::urgent",
+                "branch.begins ? CallKind::ordinary : CallKind::holding",
+            ),
+            HOLDERS_TAKE_ALL,
+        ),
+    ),
+    Mutant(
+        "taken_over_holds_go_first",
+        "I5",
+        "a new leader sends all holds that it has taken over before the work of other flows",
+        "sale",
+        ("orders wait behind the holds",),
+        (
+            expression(
+                CALLS,
+                "std::ranges::any_of(transaction.branches, holds_rows)",
+                "transaction.is_taken_over || std::ranges::any_of(transaction.branches, holds_rows)",
+            ),
+            HOLDERS_TAKE_ALL,
+        ),
+        others_ignored=True,
+    ),
+    Mutant(
+        "holds_need_no_room",
+        "I5",
+        "each saga prepares its hold while the service of its pivot is down",
+        "sale",
+        ("holds exceed their bound",),
+        (expression(SAGAS, "transaction.saga->plan.on_hold() != 0", "false"),),
     ),
 ]

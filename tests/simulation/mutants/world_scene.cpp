@@ -54,6 +54,8 @@ void run_sale(std::uint64_t seed) {
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::ordered_sale));
     static_cast<void>(
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::shared_services));
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::saga_batches));
 }
 
 void run_tickets(std::uint64_t seed) {
