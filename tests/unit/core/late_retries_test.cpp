@@ -1,8 +1,7 @@
-// A cluster that has forgotten xids asks the later participants before it aborts at a deadline.
+// A cluster may have lost or forgotten an xid, so it asks the later participants before it aborts
+// at a deadline.
 
 #include "tests/unit/core/one_node.hpp"
-
-#include <algorithm>
 
 namespace concordat::core {
 namespace {
@@ -13,8 +12,6 @@ protected:
     static CoordinatorOptions options() {
         CoordinatorOptions all = defaults();
         all.prepares_in_order = true;
-        all.retention.finished_transactions = 1;
-        all.retention.remembered_names = 1;
         return all;
     }
     void submit(const Xid& xid) {
@@ -26,15 +23,6 @@ protected:
         }
         core.request(next_token(), std::move(request));
         turn();
-    }
-    void forget_xids() {
-        for (const char* xid : {"1", "2", "3", "4"}) {
-            for (submit(Xid{xid}); !calls.empty(); turn()) {
-                answer_all();
-            }
-            pass(1s);
-        }
-        ASSERT_TRUE(core.state().transactions().names().is_full());
     }
     /// The first participant never answers.
     void submit_and_reach_deadline() {
@@ -66,7 +54,6 @@ protected:
 };
 
 TEST_F(LateRetries, commit_if_a_later_participant_has_committed) {
-    forget_xids();
     submit_and_reach_deadline();
     show_earlier_work(CallResult::Decided{Outcome::committed, {}}, true);
     EXPECT_EQ(state(), TransactionState::committing);
@@ -74,7 +61,6 @@ TEST_F(LateRetries, commit_if_a_later_participant_has_committed) {
 
 // Purpose: the silent participant may have committed its branch.
 TEST_F(LateRetries, wait_for_a_proof_if_a_later_participant_is_prepared) {
-    forget_xids();
     submit_and_reach_deadline();
     show_earlier_work(CallResult::Refused{"prepared"}, false);
     pass(1s);
@@ -86,7 +72,6 @@ TEST_F(LateRetries, wait_for_a_proof_if_a_later_participant_is_prepared) {
 }
 
 TEST_F(LateRetries, cost_a_new_transaction_one_call) {
-    forget_xids();
     submit_and_reach_deadline();
     EXPECT_EQ(calls.size(), 1U);
     answer_all();
@@ -96,7 +81,6 @@ TEST_F(LateRetries, cost_a_new_transaction_one_call) {
 
 // Purpose: an ordinary abort must not depend on any participant.
 TEST_F(LateRetries, delay_an_abort_by_one_second_at_most) {
-    forget_xids();
     submit_and_reach_deadline();
     pass(999ms);
     EXPECT_EQ(state(), TransactionState::active);
@@ -105,9 +89,12 @@ TEST_F(LateRetries, delay_an_abort_by_one_second_at_most) {
     EXPECT_FALSE(core.figures().aborts.contains(ParticipantName{"b"})) << "it is not to blame";
 }
 
-TEST_F(LateRetries, cost_nothing_while_the_cluster_remembers_all_xids) {
-    submit_and_reach_deadline();
-    EXPECT_EQ(state(), TransactionState::aborting);
+TEST_F(LateRetries, cost_nothing_if_the_cluster_has_made_the_xid) {
+    begin();
+    turn();
+    const Xid xid = calls.front().key.xid;
+    pass(30s);
+    EXPECT_EQ(core.state().find(xid)->state, TransactionState::aborting);
 }
 
 } // namespace

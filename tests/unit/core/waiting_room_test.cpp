@@ -106,10 +106,11 @@ TEST_F(RoomOfParticipants, the_abort_names_the_one_that_had_none) {
     EXPECT_EQ(open(), "");
     replies.clear();
     pass(2s);
+    answer("2a", CallResult::Decided{Outcome::aborted, {}}); // It is no late retry.
     EXPECT_EQ(std::get<TransactionReply>(replies.at(0).second).view.detail,
               "b: it had no room for the transaction before the deadline; its last call failed: "
               "connection refused");
-    EXPECT_EQ(open(), "1b ") << "no participant has heard of the aborted one";
+    EXPECT_EQ(open(), "1b ") << "the aborted one has left nothing to roll back";
     EXPECT_EQ(core.figures().waiting_for_room, 0U);
 }
 

@@ -6,9 +6,10 @@
 //   all are prepared or committed       they vote, which compares the payloads and does no work
 //   otherwise                           it waits for the silent ones, or for an operator
 //
-// A group that has only forgotten old xids cannot wait like that, because every ordinary abort
-// would then need an answer. But when it prepares in order, one participant that is down keeps the
-// others from being asked. So it seals those at the deadline, and aborts after a second at most.
+// Any other group may have forgotten the xid, or lost it unnoticed. It cannot wait like that,
+// because every ordinary abort would then need an answer. But when it prepares in order, one
+// participant that is down keeps the others from being asked. So it seals those at the deadline,
+// and aborts after a second at most.
 
 #include "coordinator/core/transactions/two_phase/driver.hpp"
 
@@ -68,8 +69,7 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
 
 bool TwoPhaseDriver::others_may_know(const VolatileTransaction& transaction) const {
     return transaction.stage == Stage::preparing && transaction.begun &&
-           state_.transactions().names().is_full() && transaction.earlier_uses.are_possible() &&
-           transaction.earlier_uses.need_proof(true) &&
+           transaction.earlier_uses.are_possible() && transaction.earlier_uses.need_proof(true) &&
            std::ranges::contains(transaction.branches, VoteState::enlisted, &VolatileBranch::vote);
 }
 

@@ -26,7 +26,7 @@ struct AbortFacts {
     bool earlier_use_has_committed = false;
     /// An earlier use may have committed, and no branch has shown the opposite yet.
     bool needs_proof = false;
-    /// The group has forgotten xids, and a branch has not been asked.
+    /// The client has chosen the xid, and a branch has not been asked.
     bool others_may_know = false;
     /// An operator asks, and takes the responsibility for an abort without proof.
     bool by_operator = false;
