@@ -18,7 +18,8 @@ _TRIGGER_FUNCTION = """
 CREATE OR REPLACE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN {statement}; RETURN NEW; END $$"""
 _SLOW_ROWS = """PERFORM pg_sleep(CASE
-    WHEN NEW.sku ~ '^(job|batch|holds)-' OR NEW.sku ~ '^undos-' AND NEW.quantity > OLD.quantity THEN 1
+    WHEN NEW.sku ~ '^(job|batch|holds)-' THEN 1
+    WHEN NEW.sku ~ '^undos-' AND NEW.quantity > OLD.quantity THEN 0.4
     WHEN NEW.sku = 'sale-0' THEN 0.1 ELSE 0 END)"""
 KEEP_HISTORY = "CREATE RULE history AS ON UPDATE TO stock DO ALSO INSERT INTO history VALUES (NEW.sku)"
 
