@@ -39,7 +39,8 @@ class Stage:
         self.names = [f"p{number}" for number in range(len(styles))]
         self.services = [database.service(style=style, lock_timeout_ms=120_000, participant=name, **recovery)
                          for database, style, name in zip(self.databases, styles, self.names)]
-        self.group = Cluster(3, folder, {**FAST, **node_settings(), **(group or {})})
+        parallel = {"transactions.prepare_in_order": "false"}  # All branches must be prepared while one is held up.
+        self.group = Cluster(3, folder, {**FAST, **parallel, **node_settings(), **(group or {})})
         self.group.start()
         for name, service in zip(self.names, self.services):
             register_participant(self.group, name, service.base_url)

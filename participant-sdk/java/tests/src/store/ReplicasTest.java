@@ -144,6 +144,8 @@ class ReplicasTest {
                         DevNode.builder()
                                 .setting("participants.secret_file", secret.toString())
                                 .setting("node.level", "6")
+                                // The gate must not keep the other branch from being prepared.
+                                .setting("transactions.prepare_in_order", "false")
                                 .start();
                 Replica gate = new Replica(node, "gate");
                 Replica survivor = new Replica(node, "stock");
