@@ -5,7 +5,7 @@ import re
 
 import pytest
 from shop import Order
-from stack import wait_until
+from stack import call, wait_until
 
 from test_order_faults import InBackground
 
@@ -40,10 +40,23 @@ def events_of(events, order_id):
     return [record for record in events.records() if record["value"] and f'"{order_id}"' in record["value"]]
 
 
+class _Interactive:
+    """Places an order as an interactive transaction, whose branches prepare in parallel."""
+
+    def __init__(self, shop):
+        self._shop = shop
+
+    def submit(self, order):
+        url = f"{self._shop.cluster.wait_for_leader().url}/v1/transactions/{order.order_id}"
+        assert call("PUT", url, {"mode": "interactive", **self._shop.transaction(order)}).status in (200, 201)
+        call("POST", f"{url}/commit", {}, headers={"Prefer": "respond-async"})
+        return wait_until(lambda: call("GET", url).member("outcome"), "the order is decided")
+
+
 def order_that_is_prepared(shop, order):
     """Submits an order and returns when its branch, event included, is prepared and the inventory has not voted."""
     shop.inventory.pause()
-    client = InBackground(shop, order)
+    client = InBackground(_Interactive(shop), order)
     wait_until(lambda: shop.postgres.prepared_transactions(shop.ORDERS), "the order's branch is prepared",
                explain=shop.log_tails)
     shop.wait_for_vote(order, shop.ORDER_PARTICIPANT)

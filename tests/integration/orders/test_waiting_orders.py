@@ -23,9 +23,10 @@ def stack():
         yield stack
 
 
-def without_inventory(stack, folder, timeout):
+def without_inventory(stack, folder, timeout, in_order="true"):
     server = stack.enter_context(PostgresCluster(max_prepared_transactions=2 * MOST_WAITING, settings=UNSYNCED))
-    cluster = stack.enter_context(Cluster(1, folder, {"log.fsync": "false", "transactions.default_timeout": timeout}))
+    settings = {"transactions.default_timeout": timeout, "transactions.prepare_in_order": in_order}
+    cluster = stack.enter_context(Cluster(1, folder, {"log.fsync": "false", **settings}))
     cluster.start()
     shop = stack.enter_context(closing(Shop(cluster, server, folder, in_a_hurry=False)))
     shop.start()
@@ -48,7 +49,7 @@ def answer_of(connection):
 
 
 def test_waiting_orders_are_bounded_leave_reads_alone_and_are_answered_at_a_stop(stack, tmp_path):
-    shop = without_inventory(stack, tmp_path, "5m")
+    shop = without_inventory(stack, tmp_path, "5m", in_order="false")  # So each order gets a prepared branch.
     waiting = stack.enter_context(selectors.DefaultSelector())
     for customer in range(MOST_WAITING + 1):
         connection = send_order(stack, shop, customer)
