@@ -3,6 +3,7 @@ package tests
 import (
 	"context"
 	"database/sql"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -42,8 +43,10 @@ func TestOnePinnedConnectionServesAllDecisionsAtAFullPool(t *testing.T) {
 	pool.SetMaxOpenConns(3)
 	service := newService(concordat.SQL(pool), concordat.Options{SecretFile: secretFile(t)})
 	branch := started(t, service)
-	column(t, db, "SELECT pg_terminate_backend(pid) FROM ("+namedSessions+") named")
-	eventually(t, "the sessions have ended", func() bool { return column(t, db, namedSessions) == nil })
+	ended := column(t, db, "SELECT pid FROM ("+namedSessions+") named, pg_terminate_backend(pid)")
+	eventually(t, "these sessions have ended", func() bool { // Recovery may open new ones at any time.
+		return !slices.ContainsFunc(column(t, db, namedSessions), func(pid string) bool { return slices.Contains(ended, pid) })
+	})
 	eventually(t, "the service has pinned a new connection", func() bool {
 		return service.Problem(t.Context()) == nil && pool.Stats().InUse == 1
 	})

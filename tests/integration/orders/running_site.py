@@ -83,11 +83,11 @@ class Site:
     def api(self, method, path, body=None, node=None):
         return call(method, (node or self.leader()).url + path, body, headers=self.as_operator)
 
-    def concordat(self, *arguments):
+    def concordat(self, *arguments, codes=(0,)):
         settings = (self.files / "operator/operator.env").read_text().splitlines()
         command = ["env", *settings, program("concordat"), "--server", self.leader().url, *map(str, arguments)]
         done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode in codes, done.stdout + done.stderr
         return done.stdout + done.stderr
 
     def leader(self, nodes=None):

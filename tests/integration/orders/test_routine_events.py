@@ -232,7 +232,7 @@ def copy_inventory(site, *options):
 
 
 @contextlib.contextmanager
-def maintenance(site):
+def maintenance(site, before_resume=lambda: None):
     """The manual's steps around a move of the inventory's database."""
     site.concordat("participant", "pause", "inventory", *WHY)
     site.wait(lambda: not site.postgres.prepared_transactions(), "no branch is prepared")
@@ -240,6 +240,7 @@ def maintenance(site):
     site.wait(lambda: not site.postgres.prepared_transactions(), "no late branch is prepared")
     yield
     site.inventory = site.deploy("inventory")
+    before_resume()
     site.concordat("participant", "resume", "inventory", *WHY)
 
 
@@ -286,8 +287,14 @@ def upgrade(site, _):
 
 @event("A database is created again, or moves without Concordat's tables")
 def new_database(site, _):
+    def handle_lost_commits():
+        """The stock has their effects. Without this step, the leader may pause the service after the resume."""
+        found = site.concordat("--output", "json", "participant", "recheck", "inventory", codes=(1,))
+        count = json.JSONDecoder().raw_decode(found)[0]["lost_count"]
+        site.concordat("participant", "repaired", "inventory", "--all", count, "--yes", *WHY)
+
     site.alarmed = ["inventory"]
-    with maintenance(site):
+    with maintenance(site, handle_lost_commits):
         copy_inventory(site, "--table=stock")
         site.databases["inventory"] = "copy"
         site.deploy("inventory", awaited=REFUSAL).terminate()
