@@ -293,8 +293,13 @@ std::vector<core::NodeId> Replica::newcomers() const {
     std::vector<core::NodeId> nodes;
     if (membership_) {
         for (const Newcomer& newcomer : membership_->newcomers(time())) {
-            const auto& members = engine_->members();
-            if (std::ranges::find(members, newcomer.member, &VotingMember::id) == members.end()) {
+            // A founder's last introduction as a newcomer may arrive after the group has begun.
+            const KnownPeers disks = disk_.known_peers();
+            const auto disk = disks.find(newcomer.node);
+            const bool is_founder =
+                disk != disks.end() && admitted_id(newcomer.node, disk->second) == newcomer.member;
+            if (!is_founder &&
+                !std::ranges::contains(engine_->members(), newcomer.member, &VotingMember::id)) {
                 nodes.emplace_back(newcomer.node);
             }
         }

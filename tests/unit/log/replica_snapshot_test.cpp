@@ -167,6 +167,14 @@ TEST(ReplicaReadiness, does_not_wait_for_entries_that_a_leader_has_dropped) {
     EXPECT_TRUE(replica.is_replayed());
 }
 
+TEST(ReplicaNewcomers, do_not_include_a_founder_whose_introduction_comes_late) {
+    LeadingReplica leader;
+    leader.disk.peers = {{2, 8}, {3, 9}};
+    leader.replica().introduced({Standing::newcomer, 2, 8, {{2, 0, "two"}}});
+    leader.replica().introduced({Standing::newcomer, 3, 10, {{3, 0, "three"}}});
+    EXPECT_EQ(leader.replica().newcomers(), std::vector{core::NodeId{3}}) << "it has another disk";
+}
+
 TEST(ReplicaCommit, is_noted_only_for_entries_that_are_on_the_disk) {
     LeadingReplica leader;
     Replica& replica = leader.replica();
