@@ -4694,6 +4694,7 @@ paths:
     post:
       operationId: drainNode
       summary: Make this node not ready and hand leadership over
+      description: 'Until it restarts, the node answers with `Connection: close`, so that kept connections move to other nodes.'
       tags:
       - cluster
       x-roles:

@@ -434,6 +434,7 @@ void Node::save_cut(std::string cut, std::string who, Saved done) {
 }
 
 void Node::drain(std::string who, std::string why) {
+    server_->close_after_answers();
     if (draining_.exchange(true)) {
         return;
     }

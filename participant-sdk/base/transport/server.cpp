@@ -346,6 +346,10 @@ void Server::stop(std::chrono::milliseconds grace) {
     }
 }
 
+void Server::close_after_answers() noexcept {
+    state_->shared->closes_after_answers = true;
+}
+
 ServerStatistics Server::statistics() const noexcept {
     const detail::ServerShared& shared = *state_->shared;
     ServerStatistics statistics{.connections_accepted = shared.accepted,

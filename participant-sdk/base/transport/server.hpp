@@ -171,6 +171,9 @@ public:
     void take_limits(const ServerOptions& wanted);
     [[nodiscard]] std::uint16_t port() const noexcept;
 
+    // Every later answer closes its connection, and says so. Clients then send no request that the
+    // end of a kept connection could cross.
+    void close_after_answers() noexcept;
     // Stops accepting, ends streams and idle connections, lets requests in flight be answered until
     // the grace is over, then closes what is left. Blocks; not from an io thread. Idempotent.
     void stop(std::chrono::milliseconds grace = std::chrono::milliseconds{0});

@@ -407,7 +407,7 @@ void ServerConnection::begin_answer(Response response) {
     make_room_for(response);
     state_ = State::writing;
     close_after_ = response.close || !framing_.keep_alive || stopping_ || is_outdated() ||
-                   (peer_ended_ && unread().empty());
+                   shared_->closes_after_answers || (peer_ended_ && unread().empty());
     const ResponseFraming how{.http11 = framing_.http11,
                               .close = close_after_,
                               .stream = false,

@@ -70,6 +70,7 @@ struct ServerShared {
     const HeadCheck check;
 
     std::atomic<bool> stopping{false};
+    std::atomic<bool> closes_after_answers{false};
     std::atomic<std::uint64_t> accepted{0};
     std::atomic<std::uint64_t> refused{0};
     std::atomic<std::uint64_t> requests{0};

@@ -1,6 +1,9 @@
 """Three nodes: any of them takes any request, and says plainly when it cannot."""
 
+import contextlib
+import http.client
 import json
+import signal
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -199,6 +202,26 @@ def test_drained_node_is_not_ready(tmp_path, specification):
         assert api("POST", "/v1/node/drain", {"reason": "test"}).json["draining"] is True
         assert api.problem("GET", "/readyz", 503, "not-ready")["retryable"] is True
         assert api("GET", "/livez").status == 200
+
+
+def test_a_stopping_node_announces_the_end_of_each_kept_connection(tmp_path):
+    """Otherwise its end can cross the client's next request."""
+    with Cluster(1, tmp_path, {"node.drain_notice": "60s"}) as one:
+        one.start()
+        (node,) = one.nodes
+        with contextlib.closing(http.client.HTTPConnection(node.url.removeprefix("http://"), timeout=30)) as kept:
+
+            def closes():
+                kept.request("GET", "/v1/cluster")
+                answer = kept.getresponse()
+                assert (answer.status, bool(answer.read())) == (200, True)
+                return answer.will_close
+
+            assert not closes()
+            node.send_signal(signal.SIGTERM)
+            wait_until(lambda: call("GET", f"{node.url}/readyz").status == 503, "it drains")
+            assert closes()
+        node.kill()
 
 
 def test_clients_do_not_notice_a_planned_stop(tmp_path, specification, make_participant, xid):
