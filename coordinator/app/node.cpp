@@ -489,15 +489,15 @@ void Node::publish(const log::Status& status, const core::CoordinatorFigures& fi
     }
     published_anew_.notify_all();
     watch_work();
-    watch_membership(status);
+    watch_membership(status, serving ? std::optional{state.group()} : std::nullopt);
 }
 
 /// A node that is removed while it runs does not begin anew: it is about to be switched off.
-void Node::watch_membership(const log::Status& status) {
+void Node::watch_membership(const log::Status& status, std::optional<core::GroupId> served) {
     took_part_ = took_part_ || (status.replayed && status.waits_for.empty());
     const bool is_former_member = status.is_let_go && !took_part_;
     if (pods_) {
-        pods_->look(status, is_former_member, std::chrono::steady_clock::now());
+        pods_->look(status, is_former_member, served, std::chrono::steady_clock::now());
     } else if (is_former_member && configuration_.rejoins && begin_anew_) {
         begin_anew_();
     }
@@ -509,7 +509,10 @@ std::string Node::advise(const log::Status& status) const {
         return {};
     }
     const std::string_view set = configuration_.kubernetes.stateful_set;
-    std::string advice = advice_for(status, {set.substr(set.find('/') + 1), pods_->known().set});
+    const std::size_t slash = set.find('/');
+    const PodWatch::Known known = pods_->known();
+    std::string advice =
+        advice_for(status, {set.substr(slash + 1), known.set, set.substr(0, slash), known.record});
     if (!advice.empty() && advice != published()->cluster.advice) {
         daemon::log_event(daemon::Severity::error, "group_stands_still", {{"message", advice}});
     }

@@ -106,7 +106,7 @@ private:
     };
     [[nodiscard]] std::shared_ptr<const Published> published() const;
     [[nodiscard]] std::string advise(const log::Status& status) const;
-    void watch_membership(const log::Status& status);
+    void watch_membership(const log::Status& status, std::optional<core::GroupId> served);
     void watch_work();
     void announce_role(const log::Status& status, bool serving);
     void connection_refused(std::string_view why);

@@ -14,6 +14,8 @@ constexpr std::chrono::seconds while_somebody_waits{1};
 constexpr std::chrono::seconds while_all_is_well{10};
 constexpr std::chrono::milliseconds first_pause{250};
 constexpr std::chrono::milliseconds longest_pause{1000};
+/// A new pod of a running cluster must not report a loss before it has met the others.
+constexpr std::chrono::seconds time_to_meet{3};
 
 std::chrono::seconds pace(const log::Status& status, bool is_former_member) {
     const bool leads = status.role == log::Role::leader;
@@ -22,10 +24,20 @@ std::chrono::seconds pace(const log::Status& status, bool is_former_member) {
     return is_urgent ? while_somebody_waits : while_all_is_well;
 }
 
+std::vector<core::NodeId> nodes_of(const kubernetes::StatefulSet& set) {
+    std::vector<core::NodeId> nodes;
+    for (const std::uint64_t ordinal : kubernetes::ordinals_of(set)) {
+        nodes.emplace_back(ordinal);
+    }
+    return nodes;
+}
+
 } // namespace
 
-void PodWatch::look(const log::Status& status, bool is_former_member, Clock::time_point now) {
-    if (std::exchange(leads_, status.role == log::Role::leader) != leads_) {
+void PodWatch::look(const log::Status& status, bool is_former_member,
+                    std::optional<core::GroupId> served, Clock::time_point now) {
+    const bool has_other_role = std::exchange(leads_, status.role == log::Role::leader) != leads_;
+    if (std::exchange(served_, served) != served || has_other_role) {
         asked_at_.reset();
     }
     if ((asked_at_ && now < *asked_at_ + pace(status, is_former_member)) ||
@@ -33,28 +45,69 @@ void PodWatch::look(const log::Status& status, bool is_former_member, Clock::tim
         return;
     }
     asked_at_ = now;
-    client_->ask([this, is_former_member](const Answer& answer) {
-        take(answer, is_former_member);
-        is_asking_ = false;
-    });
+    const Asker asker{status.is_founding, is_former_member, served};
+    client_->ask([this, asker](const Answer& answer) { take(answer, asker); });
 }
 
-void PodWatch::take(const Answer& answer, bool is_former_member) {
+void PodWatch::take(const Answer& answer, const Asker& asker) {
     if (is_stopped_) {
         return;
     }
     remember(answer);
     if (!answer) {
+        is_asking_ = false;
         return;
     }
-    std::vector<core::NodeId> nodes;
-    for (const std::uint64_t ordinal : kubernetes::ordinals_of(*answer)) {
-        nodes.emplace_back(ordinal);
+    if (asker.is_founding && !answer->record.empty()) {
+        return bootstrap_unless_recorded(*answer);
     }
-    if (is_former_member && std::ranges::find(nodes, self_) != nodes.end()) {
+    std::vector<core::NodeId> nodes = nodes_of(*answer);
+    if (asker.is_former_member && std::ranges::contains(nodes, self_)) {
         listener_.begin_anew();
     }
     listener_.expect(std::move(nodes));
+    if (asker.served && !answer->record.empty()) {
+        return record(answer->record, core::to_text(*asker.served));
+    }
+    is_asking_ = false;
+}
+
+void PodWatch::bootstrap_unless_recorded(const kubernetes::StatefulSet& set) {
+    client_->read_record(set.record, [this, set](const Text& recorded) {
+        if (is_stopped_) {
+            return;
+        }
+        if (Clock::now() >= started_at_ + time_to_meet) {
+            const std::lock_guard lock(known_mutex_);
+            known_.record = {recorded.value_or(""), recorded ? "" : recorded.error().sentence};
+        }
+        const bool is_first = recorded && recorded->empty();
+        listener_.expect(is_first ? nodes_of(set) : std::vector<core::NodeId>{});
+        is_asking_ = false;
+    });
+}
+
+void PodWatch::record(const std::string& name, const std::string& cluster_id) {
+    client_->read_record(name, [this, name, cluster_id](const Text& recorded) {
+        if (is_stopped_ || !recorded || *recorded == cluster_id) {
+            return end_recording(recorded);
+        }
+        client_->write_record(name, cluster_id,
+                              [this](const Text& written) { end_recording(written); });
+    });
+}
+
+/// Logs each trouble once.
+void PodWatch::end_recording(const Text& result) {
+    const std::string trouble = result || is_stopped_ ? "" : result.error().sentence;
+    if (std::exchange(recording_trouble_, trouble) != trouble && !trouble.empty()) {
+        daemon::log_event(
+            daemon::Severity::warning, "cluster_not_recorded",
+            {{"message", "the leader cannot record its cluster in Kubernetes. An "
+                         "upgrade of the release restores the ConfigMap and the Role"},
+             {"reason", trouble}});
+    }
+    is_asking_ = false;
 }
 
 /// Logs each trouble once.

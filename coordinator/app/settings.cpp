@@ -116,7 +116,8 @@ constexpr Setting kubernetes_settings[] = {
      parsed<daemon::parse_http_url, &Configuration::kubernetes,
             &kubernetes::ClientOptions::api_url>},
     {"kubernetes.credentials", "/var/run/secrets/kubernetes.io/serviceaccount",
-     "Folder with the files token and ca.crt of an account that may get the StatefulSet.",
+     "Folder with the files token and ca.crt of an account that may get the StatefulSet, and get "
+     "and patch the ConfigMap that its annotation concordat/cluster-record names.",
      daemon::text<&Configuration::kubernetes, &kubernetes::ClientOptions::credentials_directory>},
 };
 

@@ -3,6 +3,8 @@
 #include "participant-sdk/base/wire/json_reader.hpp"
 
 #include <limits>
+#include <optional>
+#include <utility>
 
 namespace concordat::kubernetes {
 namespace {
@@ -30,7 +32,48 @@ void read_spec(wire::JsonReader& reader, StatefulSet& set) {
     });
 }
 
+struct Metadata {
+    bool is_being_deleted = false;
+    std::string annotation;
+};
+
+/// Keeps only the annotation with this name.
+Metadata read_metadata(wire::JsonReader& reader, std::string_view annotation) {
+    Metadata metadata;
+    reader.lenient_object([&](std::string_view part) {
+        if (part != "annotations") {
+            metadata.is_being_deleted = metadata.is_being_deleted || part == "deletionTimestamp";
+            reader.raw();
+            return;
+        }
+        reader.lenient_object([&](std::string_view name) {
+            if (name == annotation) {
+                metadata.annotation = reader.string().value_or("");
+            } else {
+                reader.raw();
+            }
+        });
+    });
+    return metadata;
+}
+
 } // namespace
+
+std::expected<std::string, std::string> read_cluster_id(std::string_view json) {
+    std::optional<Metadata> metadata;
+    wire::JsonReader reader{json};
+    reader.lenient_object([&](std::string_view member) {
+        if (member == "metadata") {
+            metadata = read_metadata(reader, cluster_id_annotation);
+        } else {
+            reader.raw();
+        }
+    });
+    if (!reader.finish() || !metadata) {
+        return std::unexpected("the answer is no ConfigMap");
+    }
+    return std::move(metadata->annotation);
+}
 
 std::expected<StatefulSet, std::string> read_stateful_set(std::string_view json) {
     StatefulSet set;
@@ -41,10 +84,9 @@ std::expected<StatefulSet, std::string> read_stateful_set(std::string_view json)
             has_spec = true;
             read_spec(reader, set);
         } else if (member == "metadata") {
-            reader.lenient_object([&](std::string_view part) {
-                set.is_being_deleted = set.is_being_deleted || part == "deletionTimestamp";
-                reader.raw();
-            });
+            Metadata metadata = read_metadata(reader, "concordat/cluster-record");
+            set.is_being_deleted = metadata.is_being_deleted;
+            set.record = std::move(metadata.annotation);
         } else {
             reader.raw();
         }

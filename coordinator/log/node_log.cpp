@@ -195,6 +195,7 @@ Status NodeLogImpl::status() const {
     status.has_left = replica_.has_left() || refusal() == no_member;
     status.is_let_go = replica_.is_let_go();
     status.is_founding = replica_.is_founding();
+    status.finds_no_group = replica_.finds_no_group();
     status.waits_for = condition();
     status.disk = identity().incarnation;
     for (const VotingMember& member : engine.members()) {

@@ -97,7 +97,7 @@ kubernetes:
   stateful_set: ""
   # URL of the Kubernetes API server; not needed in a pod.
   api: ""
-  # Folder with the files token and ca.crt of an account that may get the StatefulSet.
+  # Folder with the files token and ca.crt of an account that may get the StatefulSet, and get and patch the ConfigMap that its annotation concordat/cluster-record names.
   credentials: "/var/run/secrets/kubernetes.io/serviceaccount"
 
 transactions:

@@ -14,6 +14,8 @@ from stub import Stub
 
 TOKEN = "token-of-the-pods"
 SET = "/apis/apps/v1/namespaces/shop/statefulsets/nodes"
+RECORD = "/api/v1/namespaces/shop/configmaps/nodes-cluster"
+CLUSTER_ID = "concordat/cluster-id"
 
 
 class Pods(Cluster):
@@ -22,6 +24,8 @@ class Pods(Cluster):
     def __init__(self, most: int, folder: Path, settings: dict[str, str] | None = None) -> None:
         self.replicas = 0
         self.refusal = 0  # status with which the API server answers instead
+        self.annotations = {"concordat/cluster-record": "nodes-cluster"}  # of the StatefulSet
+        self.record: dict[str, str] | None = {}  # the annotations of that ConfigMap, unless it is missing
         self.server = Stub(self._answer, keep_alive=True).start()
         (folder / "token").write_text(f"{TOKEN}\n", encoding="utf-8")
         super().__init__(most, folder, {
@@ -52,8 +56,15 @@ class Pods(Cluster):
         super().close()
         self.server.close()
 
-    def _answer(self, method: str, path: str, headers, _body) -> tuple[int, dict]:
-        if self.refusal or headers["Authorization"] != f"Bearer {TOKEN}" or (method, path) != ("GET", SET):
+    def _answer(self, method: str, path: str, headers, body) -> tuple[int, dict]:
+        is_allowed = (method, path) in (("GET", SET), ("GET", RECORD), ("PATCH", RECORD))
+        if self.refusal or headers["Authorization"] != f"Bearer {TOKEN}" or not is_allowed:
             return self.refusal or 403, {"kind": "Status", "message": "refused"}
-        return 200, {"kind": "StatefulSet", "metadata": {"name": "nodes"},
-                     "spec": {"replicas": self.replicas, "ordinals": {"start": 1}}}
+        if path == SET:
+            return 200, {"kind": "StatefulSet", "metadata": {"name": "nodes", "annotations": self.annotations},
+                         "spec": {"replicas": self.replicas, "ordinals": {"start": 1}}}
+        if self.record is None:
+            return 404, {"kind": "Status", "message": 'configmaps "nodes-cluster" not found'}
+        if method == "PATCH" and headers["Content-Type"] == "application/merge-patch+json":
+            self.record |= body["metadata"]["annotations"]
+        return 200, {"kind": "ConfigMap", "metadata": {"name": "nodes-cluster", "annotations": self.record}}

@@ -152,6 +152,11 @@ KnownMembers Founding::hosts() const {
     return member == nullptr ? KnownMembers{} : member->known_members;
 }
 
+bool Founding::has_met_member() const {
+    return std::ranges::any_of(
+        heard_, [](const auto& heard) { return heard.second.standing == Standing::member; });
+}
+
 Introduction Founding::introduction() const {
     Introduction own{Standing::newcomer, self_, incarnation_, list_};
     if (!agreed_.empty()) {

@@ -68,6 +68,8 @@ public:
     /// Then: who the others are.
     [[nodiscard]] KnownMembers hosts() const;
 
+    /// Another node has said that it belongs to a group.
+    [[nodiscard]] bool has_met_member() const;
     [[nodiscard]] Introduction introduction() const;
     /// For people: who is missing, or what is in the way and what to do.
     [[nodiscard]] std::string waits_for() const;

@@ -1,12 +1,13 @@
 """The group follows the number of pods, whoever changes it."""
 
 import json
+import shutil
 import signal
 import subprocess
 
 import pytest
 from api_client import Api, transaction
-from pods import Pods
+from pods import CLUSTER_ID, Pods
 from stack import QUICK, Cluster, call, metric, program, wait_until
 
 
@@ -160,6 +161,69 @@ def test_a_group_with_too_few_pods_says_how_many_it_needs(pods, specification):
         assert advice in first.log_since_start()
     pods.scale(3)
     wait_for_members(pods, 3)
+
+
+def cluster_id(node):
+    return call("GET", f"{node.url}/v1/cluster").member("group_id")
+
+
+def wait_for_record(pods):
+    wait_until(lambda: pods.record.get(CLUSTER_ID, "") == cluster_id(pods.nodes[0]), "the leader records its cluster",
+               explain=pods.log_tails)
+    return pods.record[CLUSTER_ID]
+
+
+def lose_volumes(*nodes):
+    for node in nodes:
+        node.kill()
+        shutil.rmtree(node.data)
+    for node in nodes:
+        node.start()
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_nodes_that_have_lost_all_volumes_start_no_other_cluster_by_themselves(pods, count):
+    pods.scale(count)
+    wait_for_members(pods, count)
+    lost = wait_for_record(pods)
+    lose_volumes(*pods.nodes)
+    way_out = f"kubectl annotate --namespace shop configmap nodes-cluster {CLUSTER_ID}-"
+    for node in pods.nodes:
+        wait_until(lambda node=node: way_out in call("GET", f"{node.url}/readyz").text, "it waits", 20, pods.log_tails)
+        assert all(words in node.log_since_start() for words in (lost, "recover.sh --namespace shop nodes backup 1"))
+        assert call("GET", f"{node.url}/v1/cluster").json["is_new"]
+    del pods.record[CLUSTER_ID]
+    wait_for_members(pods, count)
+    assert wait_for_record(pods) != lost
+
+
+def test_one_lost_volume_is_no_lost_cluster(tmp_path):
+    with Pods(3, tmp_path, {**QUICK, "node.replace_after": "6s"}) as pods:
+        pods.scale(3)
+        wait_for_members(pods, 3)
+        recorded = wait_for_record(pods)
+        lose_volumes(pods.nodes[0])
+        wait_until(lambda: cluster_id(pods.nodes[0]) == recorded, "node 1 has joined", explain=pods.log_tails)
+        assert "recover.sh" not in pods.nodes[0].log_text()
+
+
+def test_a_missing_record_proves_nothing(pods):
+    pods.record = None
+    pods.scale(1)
+    (node,) = pods.nodes
+    wait_until(lambda: "nodes-cluster" in call("GET", f"{node.url}/readyz").text, "it says why", 20, pods.log_tails)
+    assert call("GET", f"{node.url}/v1/cluster").json["is_new"]
+    pods.record = {}
+    wait_for_members(pods, 1)
+
+
+def test_a_cluster_of_an_earlier_chart_gets_its_record(pods):
+    annotations, pods.annotations = pods.annotations, {}
+    pods.scale(1)
+    wait_for_members(pods, 1)
+    assert not pods.record
+    pods.annotations = annotations
+    wait_for_record(pods)
 
 
 def test_a_removed_node_rejoins_without_an_api_server(tmp_path):

@@ -35,6 +35,22 @@ TEST(StatefulSet, is_not_guessed) {
     }
 }
 
+TEST(ClusterRecord, is_named_by_the_stateful_set) {
+    const auto set = read_stateful_set(
+        R"({"metadata": {"annotations": {"a": "b", "concordat/cluster-record": "x"}}, "spec": {}})");
+    EXPECT_EQ(set.value().record, "x");
+}
+
+TEST(ClusterRecord, is_empty_only_in_a_config_map) {
+    // An empty record lets nodes bootstrap a cluster.
+    EXPECT_EQ(read_cluster_id(R"({"metadata": {"annotations": {"concordat/cluster-id": "1f"}}})"),
+              "1f");
+    EXPECT_EQ(read_cluster_id(R"({"metadata": {"name": "shop-cluster"}})"), "");
+    for (const char* text : {"", "{}", "<html>", R"({"metadata": {"annotations": {)"}) {
+        EXPECT_FALSE(read_cluster_id(text)) << text;
+    }
+}
+
 TEST(StoppingNode, leaves_only_when_its_pod_has_no_successor) {
     struct Case {
         StatefulSet set;
