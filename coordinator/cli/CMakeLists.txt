@@ -69,6 +69,8 @@ concordat_add_library(
             init/folders.cpp
             init/init_command.cpp
             init/plan.cpp
+            init/secret_store.cpp
+            init/secrets_command.cpp
             lock_run/done_once.cpp
             lock_run/lock_keeper.cpp
             lock_run/lock_run.cpp
@@ -79,7 +81,7 @@ concordat_add_library(
             outbox/outbox_documents.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/contract_vectors.cpp"
     PUBLIC concordat_command_line
-    PRIVATE concordat::client concordat_certificates concordat_transport concordat_wire concordat_dep::fmt concordat_dep::json
+    PRIVATE concordat::client concordat_certificates concordat_transport concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::openssl
             concordat_backup_file concordat_mysql concordat_mysql_schema concordat_postgres concordat_dep::pq concordat_dep::pqxx)
 
 concordat_add_executable(

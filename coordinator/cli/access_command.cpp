@@ -95,6 +95,7 @@ void add_access_command(CommandLine& line) {
             line.arguments, [](std::string_view word) { return word.starts_with("--token-file"); });
         return print_line(*wish, line.settings.token_file, is_named);
     });
+    add_secrets_command(line, group);
 }
 
 } // namespace concordat::cli

@@ -52,6 +52,7 @@ void add_schema_command(CommandLine& line);
 void add_check_command(CommandLine& line);
 void add_selftest_command(CommandLine& line);
 void add_access_command(CommandLine& line);
+void add_secrets_command(CommandLine& line, CLI::App& group); ///< of `access`
 void add_init_command(CommandLine& line);
 void add_tls_command(CommandLine& line);
 void add_completion_command(CommandLine& line);

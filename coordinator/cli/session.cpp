@@ -152,6 +152,9 @@ Session::Impl::Result Session::Impl::exchange(const std::string& server,
     out.method = request.method;
     out.target = url->base_path + request.target;
     out.body = request.body;
+    if (!request.content_type.empty()) {
+        out.content_type = request.content_type;
+    }
     out.idempotent = request.repeatable;
     out.timeout = std::chrono::ceil<std::chrono::milliseconds>(
         std::chrono::duration<double>(settings.timeout_seconds));

@@ -39,7 +39,8 @@ struct ApiRequest {
     std::string target;
     std::string body{};
     std::vector<std::pair<std::string, std::string>> headers{};
-    bool repeatable = true; ///< sending it twice is the same as once
+    bool repeatable = true;     ///< sending it twice is the same as once
+    std::string content_type{}; ///< of the body, unless it is plain JSON
 };
 
 struct ApiAnswer {

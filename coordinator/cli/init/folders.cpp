@@ -66,21 +66,12 @@ std::string node_urls(const Plan& plan) {
 
 Folder server_folder(const Plan& plan, const Secrets& secrets, const std::string& name,
                      const Address& address) {
-    const Credentials issued =
-        make_certificate(secrets.ca, address.hosts, valid_for(std::chrono::days{plan.days}));
-    if (issued.certificate.empty()) {
-        throw std::runtime_error("OpenSSL cannot issue a certificate for " + address.hosts.front());
-    }
-    return {plan.directory / name,
-            {{"ca.crt", secrets.ca.certificate},
-             {"tls.crt", issued.certificate},
-             {"tls.key", issued.key}}};
+    return {plan.directory / name, issue_certificate(secrets.ca, address.hosts, plan.days)};
 }
 
 void add_token(Folder& folder, std::string_view roles) {
     const std::string& token = folder.files["token"] = transport::new_secret();
-    folder.caller = fmt::format("token {} {} {}\n", roles, folder.path.filename().string(),
-                                transport::digest_of(token));
+    folder.caller = access_line(roles, folder.path.filename().string(), token);
 }
 
 Folder operator_folder(const Plan& plan, const Secrets& secrets) {
@@ -116,6 +107,19 @@ Folder node_folder(const Plan& plan, const Secrets& secrets, std::size_t index) 
 }
 
 } // namespace
+
+Files issue_certificate(const Credentials& ca, const std::vector<std::string>& hosts,
+                        unsigned days) {
+    const Credentials issued = make_certificate(ca, hosts, valid_for(std::chrono::days{days}));
+    if (issued.certificate.empty()) {
+        throw std::runtime_error("OpenSSL cannot issue a certificate for " + hosts.front());
+    }
+    return {{"ca.crt", ca.certificate}, {"tls.crt", issued.certificate}, {"tls.key", issued.key}};
+}
+
+std::string access_line(std::string_view roles, std::string_view caller, std::string_view token) {
+    return fmt::format("token {} {} {}\n", roles, caller, transport::digest_of(token));
+}
 
 std::vector<Folder> cluster_folders(const Plan& plan, const Secrets& secrets) {
     Folder monitoring{plan.directory / "monitoring", {{"ca.crt", secrets.ca.certificate}}};

@@ -15,6 +15,7 @@
 #include <filesystem>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace concordat::cli::init {
@@ -22,9 +23,12 @@ namespace concordat::cli::init {
 /// The file in a service's or relay's folder to which the user copies the CA of PostgreSQL.
 inline constexpr const char* database_ca_file = "database-ca.crt";
 
+/// The texts of files, or of the keys of a Secret, by name.
+using Files = std::map<std::string, std::string>;
+
 struct Folder {
     std::filesystem::path path;
-    std::map<std::string, std::string> files; ///< by name
+    Files files;
     std::string caller{}; ///< The line for the nodes' access file, if the folder has a token.
 };
 
@@ -34,6 +38,13 @@ struct Secrets {
     std::string cluster_secret;
     std::string relay_token;
 };
+
+/// Returns ca.crt, and a new tls.crt and tls.key for the hosts.
+[[nodiscard]] Files issue_certificate(const Credentials& ca, const std::vector<std::string>& hosts,
+                                      unsigned days);
+/// Returns the line of the nodes' access file that admits this token.
+[[nodiscard]] std::string access_line(std::string_view roles, std::string_view caller,
+                                      std::string_view token);
 
 /// Returns the folders of the CA, the nodes, the monitoring and the operator, in this order.
 [[nodiscard]] std::vector<Folder> cluster_folders(const Plan& plan, const Secrets& secrets);
