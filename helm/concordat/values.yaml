@@ -44,16 +44,21 @@ tls:
   # Enables TLS in a running release. Upgrade once for each phase: accept, prefer, then require, which is the default. See
   # docs/operating/kubernetes-operations.md.
   phase: ""
-# Must be true to install without certificates or without tokens. Traffic is then unencrypted, or every client is an operator, so use it only in a
+# Must be true to install without certificates. Traffic is then unencrypted, and without tokens every client is an operator, so use it only in a
 # trusted network.
 acceptUnencryptedTraffic: false
 
 # Callers and their roles.
 access:
-  # If true, the chart generates certificates, tokens and the cluster secret, and keeps them in upgrades. Do not use it with Argo CD.
-  generate: false
+  # Whether the chart generates certificates, tokens and the cluster secret, which upgrades keep. If empty, it does so unless the values name
+  # certificates or Secrets of `access`, set acceptUnencryptedTraffic, or have no nodes.
+  generate: ""
   # The services for which it generates the Secret RELEASE-service-NAME, each with its host or a list of hosts, e.g. {order: order.shop.svc}.
   services: {}
+  # The namespace of each service that runs in another one, e.g. {order: team}. It gets a copy of the service's Secret.
+  copyTo: {}
+  # If true, the nodes require no token, so every client is an operator. It closes an open release in steps, and allows certificates without tokens.
+  notYetRequired: false
   # Instead of `generate`: a Secret with a node's folder of `concordat init`.
   initSecret: ""
   # Instead of `generate` or `initSecret`: a Secret whose key `access` is the access file (docs/operating/security.md).
@@ -130,8 +135,8 @@ storage:
     whenScaled: ""
 
 backup:
-  # Whether a CronJob backs up the cluster's state.
-  enabled: false
+  # Whether a CronJob backs up the cluster's state. If empty, it does so if the chart generates the credentials.
+  enabled: ""
   # When backups run, in cron syntax.
   schedule: "17 * * * *"
   # The time zone of the schedule. The default is that of Kubernetes, usually UTC.
@@ -142,6 +147,7 @@ backup:
   existingClaim: ""
   # The size of the claim that the chart creates.
   size: 10Gi
+  # If empty, it is the nodes' storage class. With `enabled: true`, it is the default class of Kubernetes instead.
   storageClassName: ""
   # An image with a shell, which is used to check the volume.
   image: busybox:1.37
@@ -233,7 +239,7 @@ extraVolumeMounts: []
 # More containers beside the chart's own.
 extraContainers: []
 
-# Pods that run one command: the jobs of `migrations`, `backup` and `resize`, and `helm test`.
+# Pods that run one command: the jobs of `migrations`, `backup`, `resize` and `access.generate`, and `helm test`.
 jobs:
   resources:
     requests:
@@ -314,7 +320,7 @@ relay:
   port: 9464
   # Whether its endpoint speaks TLS. If empty, it does so only with access.generate, and without tls.existingSecret.
   tls: ""
-  # A Secret with the relay's certificate, unless the chart or cert-manager issues one.
+  # A Secret with the relay's certificate, unless the chart or cert-manager issues one. It must not be the nodes'.
   tlsSecret: ""
   # An alert fires when the oldest event has waited this long.
   lagAlertSeconds: 60

@@ -1,7 +1,6 @@
-# The chart generates all certificates, tokens and secrets.
+# The chart generates all certificates, tokens and secrets, and makes backups.
 access:
-  generate: true
-  services:
-    order: order.shop.svc
-backup:
-  enabled: true
+  services: {order: order.shop.svc, payment: payment.team.svc}
+  copyTo: {payment: team}
+networkPolicy:
+  egress: [{ports: [{port: 8080}]}]

@@ -6,7 +6,6 @@
 image:
   repository: REGISTRY/concordat
 access:
-  generate: true
   services:
     order: order.shop.svc
 
@@ -26,7 +25,6 @@ relays:
       kafka: {bootstrap_servers: "kafka:9092"}
 
 backup:
-  enabled: true
   extraContainers:
     # This container needs one --database for each service.
     - name: point

@@ -1,19 +1,28 @@
 {{- /* Says where the credentials come from: access.generate, access.initSecret, or Secrets that the values name one by one. */}}
 
+{{/* Prints "true" if the chart generates credentials. By default it does, unless the release has no nodes, or its values say where they come
+from or that there are none. Every release of an earlier chart has such a value, so its clients are not locked out. */}}
+{{- define "concordat.generates" -}}
+{{- $access := .Values.access -}}
+{{- $named := or $access.initSecret $access.existingSecret $access.groupSecret $access.operatorTokenSecret $access.viewerTokenSecret
+  .Values.tls.existingSecret .Values.tls.issuerRef .Values.acceptUnencryptedTraffic -}}
+{{- if kindIs "bool" $access.generate }}{{ if $access.generate }}true{{ end }}{{ else if not $named }}{{ include "concordat.hasGroup" . }}{{ end -}}
+{{- end -}}
+
 {{/* Prints "true" for the two set-ups that switch all safety options on. */}}
 {{- define "concordat.isSafeSetUp" -}}
-{{- if or .Values.access.generate .Values.access.initSecret }}true{{ end -}}
+{{- if or (include "concordat.generates" .) .Values.access.initSecret }}true{{ end -}}
 {{- end -}}
 
 {{/* Prints "true" if the chart has its own CA. */}}
 {{- define "concordat.generatesCertificates" -}}
-{{- if and .Values.access.generate (not .Values.tls.existingSecret) (not .Values.tls.issuerRef) }}true{{ end -}}
+{{- if and (include "concordat.generates" .) (not .Values.tls.existingSecret) (not .Values.tls.issuerRef) }}true{{ end -}}
 {{- end -}}
 
 {{/* Prints the names of the Secrets in use, under the keys that they have in the value `access`. */}}
 {{- define "concordat.access" -}}
 {{- $names := deepCopy .Values.access -}}
-{{- if .Values.access.generate -}}
+{{- if include "concordat.generates" . -}}
 {{- range $key, $suffix := dict "existingSecret" "callers" "groupSecret" "group" "operatorTokenSecret" "operator" "viewerTokenSecret" "viewer" -}}
 {{- $_ := set $names $key (print (include "concordat.name" $) "-" $suffix) -}}
 {{- end -}}
@@ -55,14 +64,14 @@
 {{- if and $open (include "concordat.hasGroup" .) (not (include "concordat.config" . | fromYaml).api.access_file) -}}
 The nodes are published by {{ join " and " $open }}, and require no token.
 Everybody who reaches them is an operator, and can read all transactions, decide them, and remove nodes.
-Set access.generate=true, or stop publishing the nodes (docs/operating/kubernetes.md).
+Close the release, or stop publishing the nodes (docs/operating/kubernetes-operations.md#close-an-open-release).
 {{- end -}}
 {{- end -}}
 
 {{- define "concordat.checkAccess" -}}
 {{- $access := .Values.access -}}
 {{- range list "initSecret" "existingSecret" "groupSecret" "operatorTokenSecret" "viewerTokenSecret" -}}
-{{- if and $access.generate (get $access .) -}}
+{{- if and (include "concordat.generates" $) (get $access .) -}}
 {{- fail (printf "access.generate creates all tokens and secrets: remove access.%s, or set access.generate to false" .) -}}
 {{- end -}}
 {{- end -}}
@@ -74,8 +83,14 @@ Set access.generate=true, or stop publishing the nodes (docs/operating/kubernete
 {{- if and .Values.tls.extraHosts (not (include "concordat.generatesCertificates" .)) -}}
 {{- fail "tls.extraHosts applies only to the certificate of access.generate: remove it" -}}
 {{- end -}}
-{{- range $name, $service := include "concordat.services" . | fromYaml -}}
-{{- if not $access.generate -}}
+{{- $services := include "concordat.services" . | fromYaml -}}
+{{- range $name, $namespace := $access.copyTo -}}
+{{- if and $namespace (not (hasKey $services $name)) -}}
+{{- fail (printf "access.copyTo.%s names no service: set access.services.%[1]s to its host, or access.copyTo.%[1]s to null" $name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $name, $service := $services -}}
+{{- if not (include "concordat.generates" $) -}}
 {{- fail (printf "access.services.%s would get no credentials: set access.generate to true" $name) -}}
 {{- else if has $name (list "operator" "viewer") -}}
 {{- fail (printf "access.services.%s has the name of one of the chart's own callers: choose another name" $name) -}}
@@ -85,5 +100,32 @@ Set access.generate=true, or stop publishing the nodes (docs/operating/kubernete
 {{- fail (printf "%s is a host of the nodes, so its certificate would let the service act as a node: give access.services.%s its own host" . $name) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Nodes with certificates and without tokens look safe and are not. Nor may an upgrade lock running clients out, or open a closed release
+as the side effect of another value. */}}
+{{- define "concordat.checkTokens" -}}
+{{- $running := include "concordat.running" . | fromYaml -}}
+{{- $manual := "(docs/operating/kubernetes-operations.md#close-an-open-release)" -}}
+{{- $steps := "upgrade with access.generate=true and access.notYetRequired=true, give every client its token, and upgrade with access.notYetRequired=false" -}}
+{{- $hasAccessFile := or (include "concordat.config" . | fromYaml).api.access_file (contains "CONCORDAT_API__ACCESS_FILE" (toJson .Values.extraEnv)) -}}
+{{- $isAutomatic := not (kindIs "bool" .Values.access.generate) -}}
+{{- if include "concordat.generates" . -}}
+{{- $isOpen := and $running.replicas (not $running.accessSecret) (not ($running.settings.api).access_file) -}}
+{{- if and $isOpen $hasAccessFile (not (include "concordat.isStopped" .)) -}}
+{{- if not $running.tlsSecret -}}
+{{- $steps = "upgrade with access.generate=true, access.notYetRequired=true, acceptUnencryptedTraffic=true and tls.phase=accept; then with tls.phase=prefer; give every client its Secret; and upgrade with tls.phase=require, access.notYetRequired=false and acceptUnencryptedTraffic=false. To leave it open, set only acceptUnencryptedTraffic=true" -}}
+{{- end -}}
+{{- fail (printf "The running nodes require no token, so new tokens would lock their clients out. To close the release, %s %s" $steps $manual) -}}
+{{- end -}}
+{{- $admitted := (include "concordat.storedSecret" (dict "root" . "name" (print (include "concordat.name" .) "-callers")) | fromJson).access | default "" -}}
+{{- if and $isAutomatic $running (contains "participant" $admitted) (not .Values.access.services) -}}
+{{- fail "These values have no access.services, so this upgrade would revoke the tokens of all services: upgrade with --reset-then-reuse-values, or set access.generate=true if you mean that" -}}
+{{- end -}}
+{{- else if and $isAutomatic $running.generates -}}
+{{- fail "With these values the chart would no longer generate credentials, and would delete those of the running release: set access.generate to true to keep them, or to false" -}}
+{{- else if and (include "concordat.tlsSecret" .) (not $hasAccessFile) (not .Values.access.notYetRequired) -}}
+{{- fail (printf "The nodes have certificates but no tokens, so every pod that reaches them would be an operator. For a new release, set access.generate=true or access.existingSecret. To close a running one, %s. To leave it open, set only access.notYetRequired=true %s" $steps $manual) -}}
 {{- end -}}
 {{- end -}}

@@ -1,11 +1,27 @@
 {{- /* The pods that save and restore the group's state. */}}
 
+{{/* Prints "true" if a CronJob makes backups. By default it does where the chart generates the operator's token, which the job needs. */}}
+{{- define "concordat.backsUp" -}}
+{{- $backup := .Values.backup | default dict -}}
+{{- if ternary $backup.enabled (and $backup.schedule (include "concordat.generates" .)) (kindIs "bool" $backup.enabled) }}{{ include "concordat.hasGroup" . }}{{ end -}}
+{{- end -}}
+
+{{/* Prints the nodes' storage class, if the backups' claim takes it because no value has asked for that claim. A claim's class cannot change,
+so an annotation remembers the choice. */}}
+{{- define "concordat.inheritedClass" -}}
+{{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace (include "concordat.backupClaim" .) -}}
+{{- dig "metadata" "annotations" "concordat/inherited-class" "" . -}}
+{{- else -}}
+{{- if not (or .Values.backup.enabled .Values.backup.storageClassName) }}{{ (include "concordat.claim" . | fromYaml).spec.storageClassName | default "" }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "concordat.backupClaim" -}}
 {{- (.Values.backup).existingClaim | default (printf "%s-backups" (include "concordat.name" .)) -}}
 {{- end -}}
 
-{{/* Annotations of a claim that must outlive the release and the value that made it. */}}
-{{- define "concordat.keptClaim" -}}
+{{/* Annotations of an object that must outlive the release and the value that made it. */}}
+{{- define "concordat.kept" -}}
 helm.sh/resource-policy: keep
 argocd.argoproj.io/sync-options: Prune=false,Delete=false
 argocd.argoproj.io/compare-options: IgnoreExtraneous

@@ -9,6 +9,7 @@
 {{- end -}}
 
 {{- define "concordat.checkGroup" -}}
+{{- include "concordat.checkTokens" . -}}
 {{- include "concordat.checkTls" . -}}
 {{- include "concordat.checkWaysIn" . -}}
 {{- if eq (int .Values.ports.api) (int .Values.ports.peer) -}}
@@ -55,11 +56,16 @@
 {{- if and .relay.tls (not (include "concordat.tlsSecret" $)) -}}
 {{- fail (printf "%s.tls is true, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" .path) -}}
 {{- end -}}
-{{- if and .relay.tls $.Values.access.initSecret (eq (include "concordat.relayTlsSecret" (set . "root" $)) (toString $.Values.access.initSecret)) -}}
-{{- fail (printf "%s would get the nodes' key and the cluster secret: set %[1]s.tlsSecret to a Secret with its own folder of `concordat init`" .path) -}}
+{{- $path := .path -}}
+{{- range include "concordat.relaySecrets" (set . "root" $) | fromYamlArray -}}
+{{- if and (include "concordat.hasGroup" $) (has .secret (list (include "concordat.tlsSecret" $) $.Values.access.initSecret)) -}}
+{{- $value := get (dict "tls" "tlsSecret" "relay-token" "tokenSecret" "secrets" "existingSecret") .name -}}
+{{- fail (printf "%s would get the nodes' key from the Secret %s, and could act as a node: set %[1]s.%[3]s to a Secret of its own" $path .secret $value) -}}
+{{- end -}}
 {{- end -}}
 {{- if and (eq (toString ($config.http).admin) "true") (not .relay.tokenSecret) (not ($config.http).token_file) -}}
-{{- if not (include "concordat.mayStartWithout" (dict "root" $ "pod" .relay "variables" "CONCORDAT_RELAY_HTTP__TOKEN_FILE")) -}}
+{{- /* The environment may name the token, and a relay of 0.9.0 starts without one. */ -}}
+{{- if not (or .relay.extraEnvFrom (contains "CONCORDAT_RELAY_HTTP__TOKEN_FILE" (toJson .relay.extraEnv)) (include "concordat.isImageBefore" (dict "root" $ "version" "0.10.0"))) -}}
 {{- fail (printf "%s.config.http.admin would let every pod change the outbox: name a Secret with a token in %[1]s.tokenSecret" .path) -}}
 {{- end -}}
 {{- end -}}
@@ -83,7 +89,7 @@
 {{- end -}}
 
 {{- define "concordat.checkBackup" -}}
-{{- if (.Values.backup).enabled -}}
+{{- if include "concordat.backsUp" . -}}
 {{- if not (and .Values.backup.schedule .Values.backup.keep .Values.backup.image) -}}
 {{- fail "backup.schedule, backup.keep or backup.image is empty: set it, or upgrade with --reset-then-reuse-values to get the defaults" -}}
 {{- else if include "concordat.lacksOperator" . -}}
@@ -154,16 +160,6 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- else if and (include "concordat.acceptsPlain" .) (not .Values.acceptUnencryptedTraffic) -}}
 {{- fail "Nodes would take unencrypted connections, too: set acceptUnencryptedTraffic to true until tls.phase is \"require\"" -}}
 {{- end -}}
-{{- $isAllowed := or .Values.acceptUnencryptedTraffic (include "concordat.config" . | fromYaml).api.access_file -}}
-{{- if not (or $isAllowed (include "concordat.mayStartWithout" (dict "root" . "pod" .Values "variables" "CONCORDAT_API__(ACCESS_FILE|INSECURE)"))) -}}
-{{- fail "The nodes have no access file, so every pod that reaches them would be an operator: set access.generate to true, name a Secret in access.existingSecret, or set acceptUnencryptedTraffic to true in a trusted network, which keeps TLS on" -}}
-{{- end -}}
-{{- end -}}
-
-{{/* Prints "true" if a program may start although its file lacks a setting: its environment may have one of the `variables`, or its image
-is of 0.9.0. Also takes root, and the values of the `pod`. */}}
-{{- define "concordat.mayStartWithout" -}}
-{{- if or .pod.extraEnvFrom (regexMatch .variables (toJson .pod.extraEnv)) (include "concordat.isImageBefore" (dict "root" .root "version" "0.10.0")) }}true{{ end -}}
 {{- end -}}
 
 {{- define "concordat.checkWaysIn" -}}

@@ -25,8 +25,9 @@
 {{- $node := dict "cluster_name" (.Values.clusterName | default .Release.Name) "data_directory" "/var/lib/concordat" "drain_notice" .Values.drainNotice -}}
 {{- $_ := set $node "members" (include "concordat.members" . | fromYamlArray) -}}
 {{- $log := dict "peer_listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.peer)) -}}
-{{- $api := dict "listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.api)) "insecure" .Values.acceptUnencryptedTraffic -}}
-{{- if (include "concordat.access" . | fromYaml).existingSecret -}}
+{{- $api := dict "listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.api)) -}}
+{{- $_ = set $api "insecure" (not (not (or .Values.acceptUnencryptedTraffic .Values.access.notYetRequired))) -}}
+{{- if and (include "concordat.access" . | fromYaml).existingSecret (not .Values.access.notYetRequired) -}}
 {{- $_ = set $api "access_file" "/etc/concordat/access/access" -}}
 {{- end -}}
 {{- $participants := dict -}}

@@ -20,8 +20,8 @@ already has under `key`, or random ones. Also takes root. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* Adds the cluster secret, the access file, and the tokens of the operator, the viewer and the services. Takes root, secrets, the `prefix`
-of the Secrets' names, an optional seed, and `services`, which maps each name to its `roles` and the name of its `secret`. */}}
+{{/* Adds the cluster secret, the access file, and the callers' tokens. Takes root, secrets, the `prefix`
+of the Secrets' names, an optional seed, and `callers`, which maps each name to its `roles` and the name of its `secret`. */}}
 {{- define "concordat.addTokens" -}}
 {{- $groupName := print .prefix "-group" -}}
 {{- $group := include "concordat.secretValue" (dict "root" .root "seed" .seed "purpose" "group" "name" $groupName "key" "secret") -}}
@@ -29,10 +29,8 @@ of the Secrets' names, an optional seed, and `services`, which maps each name to
 {{- fail (printf "The Secret %s was changed by hand, so the chart cannot derive the services' secrets from it: restore it, or delete it to get a new one" $groupName) -}}
 {{- end -}}
 {{- $_ := set .secrets $groupName (dict "data" (dict "secret" $group)) -}}
-{{- $callers := deepCopy .services -}}
-{{- range list "operator" "viewer" }}{{ $_ = set $callers . (dict "roles" . "secret" (print $.prefix "-" .)) }}{{ end -}}
 {{- $lines := "" -}}
-{{- range $name, $caller := $callers -}}
+{{- range $name, $caller := .callers -}}
 {{- $token := include "concordat.secretValue" (dict "root" $.root "seed" $.seed "purpose" (print "token of " $name) "name" $caller.secret "key" "token") -}}
 {{- $lines = printf "%stoken %s %s %s\n" $lines $caller.roles $name (sha256sum $token) -}}
 {{- $data := dict "token" $token -}}
@@ -77,14 +75,14 @@ because running pods would not trust a new CA. */}}
 {{- end -}}
 {{- end -}}
 
-{{/* Prints the Secrets. Takes root, secrets, and optional annotations for all of them. */}}
+{{/* Prints the Secrets. Takes root, secrets, and optional annotations and a namespace for all of them. */}}
 {{- define "concordat.secrets" -}}
 {{- range $name, $secret := .secrets }}
 {{- $annotations := merge dict ($secret.annotations | default dict) ($.annotations | default dict) }}
 ---
 apiVersion: v1
 kind: Secret
-metadata: {{- include "concordat.metadata" (dict "root" $.root "name" $name "labels" $secret.labels "annotations" $annotations) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $.root "name" $name "namespace" $.namespace "labels" $secret.labels "annotations" $annotations) | nindent 2 }}
 data:
   {{- range $key, $text := $secret.data }}
   {{ $key }}: {{ b64enc $text | quote }}
@@ -106,4 +104,37 @@ so two tables give each digit XOR 0x36 and XOR 0x5c. Decoding a URL is its only 
 {{- end -}}
 {{- $digest := print (urlParse $first).path .text | sha256sum -}}
 {{- (urlParse (print $second (regexReplaceAll "(..)" $digest "%${1}"))).path | sha256sum -}}
+{{- end -}}
+
+{{/* Prints what access.generate creates, for Helm and for `concordat access secrets`:
+- hosts: the hosts of each Secret's certificate, if the chart has its own CA
+- callers: the `roles` and the `secret` of each caller, if the release has nodes
+- tokens: the Secrets with a relay's token
+- copies: the other namespace of a service's Secret */}}
+{{- define "concordat.credentials" -}}
+{{- $prefix := include "concordat.name" . -}}
+{{- $hosts := dict (print $prefix "-certificates") (concat (include "concordat.nodeHosts" . | fromYamlArray) (.Values.tls.extraHosts | default list)) -}}
+{{- $callers := dict -}}
+{{- $plan := dict "prefix" $prefix "namespace" .Release.Namespace "tokens" list "copies" dict -}}
+{{- range list "operator" "viewer" }}{{ $_ := set $callers . (dict "roles" . "secret" (print $prefix "-" .)) }}{{ end -}}
+{{- range $name, $service := include "concordat.services" . | fromYaml -}}
+{{- $_ := set $hosts .secret .hosts -}}
+{{- $_ = set $callers $name (omit . "hosts") -}}
+{{- $namespace := get ($.Values.access.copyTo | default dict) $name -}}
+{{- if and $namespace (ne $namespace $.Release.Namespace) }}{{ $_ = set $plan.copies .secret $namespace }}{{ end -}}
+{{- end -}}
+{{- range include "concordat.relays" . | fromYamlArray -}}
+{{- if .hasGeneratedToken }}{{ $_ := set $plan "tokens" (append $plan.tokens .relay.tokenSecret) }}{{ end -}}
+{{- if and .relay.tls (not .relay.tlsSecret) -}}
+{{- $_ := set $hosts (print .name "-certificates") (include "concordat.hostsOf" (dict "root" $ "services" (list .name)) | fromYamlArray) -}}
+{{- end -}}
+{{- end -}}
+{{- if include "concordat.generatesCertificates" . }}{{ $_ := set $plan "hosts" $hosts }}{{ end -}}
+{{- if include "concordat.hasGroup" . }}{{ $_ := set $plan "callers" $callers }}{{ end -}}
+{{- toYaml $plan -}}
+{{- end -}}
+
+{{/* Prints "true" if Helm sees a cluster, unlike in `helm template` and Argo CD. With one, even an empty list is an object. */}}
+{{- define "concordat.seesCluster" -}}
+{{- if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}

@@ -16,10 +16,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- toYaml (mergeOverwrite (deepCopy (.Values.commonLabels | default dict)) $own) -}}
 {{- end -}}
 
-{{/* Metadata of an object: root, name, and further labels and annotations. */}}
+{{/* Metadata of an object: root, name, further labels and annotations, and a namespace unless it is the release's. */}}
 {{- define "concordat.metadata" -}}
 name: {{ .name }}
-namespace: {{ .root.Release.Namespace | quote }}
+namespace: {{ .namespace | default .root.Release.Namespace | quote }}
 labels: {{- toYaml (mergeOverwrite (include "concordat.labels" .root | fromYaml) (deepCopy (.labels | default dict))) | nindent 2 }}
 {{- with mergeOverwrite (deepCopy (.root.Values.commonAnnotations | default dict)) (deepCopy (.annotations | default dict)) }}
 annotations: {{- toYaml . | nindent 2 }}
@@ -52,7 +52,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- define "concordat.tlsSecret" -}}
 {{- if .Values.tls.existingSecret -}}
 {{- .Values.tls.existingSecret -}}
-{{- else if or .Values.tls.issuerRef .Values.access.generate -}}
+{{- else if or .Values.tls.issuerRef (include "concordat.generates" .) -}}
 {{- include "concordat.name" . }}-certificates
 {{- else -}}
 {{- .Values.access.initSecret | default "" -}}

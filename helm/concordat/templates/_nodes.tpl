@@ -62,9 +62,15 @@ account may have the secrets that pull the image. */}}
 {{- end }}
 {{- end -}}
 
-{{/* What the next upgrade must know of this one (see concordat.running). */}}
+{{/* What the nodes and the next upgrade must know of this one (see concordat.running). */}}
 {{- define "concordat.setAnnotations" -}}
 checksum/pods: {{ include "concordat.podsChecksum" . | quote }}
+{{- if include "concordat.followsPods" . }}
+concordat/cluster-record: {{ include "concordat.name" . }}-cluster
+{{- end }}
+{{- if include "concordat.generates" . }}
+concordat/generates: "true"
+{{- end }}
 {{- /* Argo CD shows no notes. */}}
 {{- with include "concordat.openWarning" . }}
 concordat/warning: {{ replace "\n" " " . | quote }}

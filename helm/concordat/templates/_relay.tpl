@@ -15,7 +15,7 @@
 {{- end -}}
 {{- end -}}
 {{- /* access.generate protects each relay's endpoint, unless its values do so in their own way. */ -}}
-{{- range ternary $all list (not (not .Values.access.generate)) -}}
+{{- range ternary $all list (not (not (include "concordat.generates" .))) -}}
 {{- $http := (.relay.config).http | default dict -}}
 {{- if not (or .relay.tokenSecret $http.token_file) -}}
 {{- $_ := mergeOverwrite . (dict "hasGeneratedToken" true "relay" (dict "tokenSecret" (print .name "-token"))) -}}
@@ -55,9 +55,9 @@ topologySpreadConstraints:
         app.kubernetes.io/component: {{ .component }}
 {{- end -}}
 
-{{/* The secret with the relay's certificate. Values of 0.5.0 may name none but the nodes'. */}}
+{{/* The secret with the relay's certificate. Without nodes, tls.existingSecret is the relays' own. */}}
 {{- define "concordat.relayTlsSecret" -}}
-{{- $isIssued := and (or .root.Values.tls.issuerRef .root.Values.access.generate) (not .root.Values.tls.existingSecret) -}}
+{{- $isIssued := and (or .root.Values.tls.issuerRef (include "concordat.generates" .root)) (not .root.Values.tls.existingSecret) -}}
 {{- .relay.tlsSecret | default (ternary (print .name "-certificates") (include "concordat.tlsSecret" .root) (not (not $isIssued))) -}}
 {{- end -}}
 

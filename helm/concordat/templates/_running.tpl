@@ -1,7 +1,8 @@
 {{- /* What an upgrade meets. Helm sees the cluster in an upgrade; `helm template`, and with it Argo CD, sees nothing of it. */}}
 
-{{/* Of the StatefulSet that is there: how many pods it wants, are ready, and are of its last version; the checksum, account and TLS Secret of its pods; the
-template of its claim; the settings of its nodes, and how many members they list or had before a pause; the job that restores it.
+{{/* Of the StatefulSet that is there: how many pods it wants, are ready, and are of its last version; the checksum, account and Secrets of its pods; the
+template of its claim; the settings of its nodes, and how many members they list or had before a pause; the job that restores it;
+whether the chart has generated its credentials.
 Empty when none is seen. */}}
 {{- define "concordat.running" -}}
 {{- if .Release.IsUpgrade -}}
@@ -15,10 +16,11 @@ ready: {{ int (.status).readyReplicas }}
 updated: {{ int (.status).updatedReplicas }}
 checksum: {{ get $annotations "checksum/pods" | quote }}
 restoreJob: {{ get $annotations "concordat/restore-job" | quote }}
+generates: {{ hasKey $annotations "concordat/generates" }}
 account: {{ .spec.template.spec.serviceAccountName | default "default" | quote }}
 {{- range .spec.template.spec.volumes }}
-{{- if eq .name "tls" }}
-tlsSecret: {{ (.secret).secretName | quote }}
+{{- if has .name (list "tls" "access") }}
+{{ .name }}Secret: {{ (.secret).secretName | quote }}
 {{- end }}
 {{- end }}
 claim: {{- dict "metadata" (pick $claim.metadata "name" "labels" "annotations") "spec" $claim.spec | toYaml | nindent 2 }}

@@ -1,4 +1,4 @@
-{{- if and (.Values.backup).enabled (include "concordat.hasGroup" .) }}
+{{- if include "concordat.backsUp" . }}
 {{- $backup := .Values.backup }}
 {{- $name := printf "%s-backup" (include "concordat.name" .) }}
 {{- $metadata := include "concordat.podMetadata" (dict "root" . "pod" (.Values.jobs | default dict) "component" "backup") }}
@@ -34,13 +34,16 @@ spec:
     spec:
       {{- $spec | nindent 6 }}
 {{- if not $backup.existingClaim }}
+{{- $inherited := include "concordat.inheritedClass" . }}
+{{- $annotations := include "concordat.kept" . | fromYaml }}
+{{- with $inherited }}{{ $_ := set $annotations "concordat/inherited-class" . }}{{ end }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {{- include "concordat.metadata" (dict "root" . "name" (include "concordat.backupClaim" .) "annotations" (include "concordat.keptClaim" . | fromYaml)) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" . "name" (include "concordat.backupClaim" .) "annotations" $annotations) | nindent 2 }}
 spec:
   accessModes: [ReadWriteOnce]
-  {{- with $backup.storageClassName }}
+  {{- with $backup.storageClassName | default $inherited }}
   storageClassName: {{ . }}
   {{- end }}
   resources:

@@ -1,28 +1,16 @@
-{{- /* The Secrets of access.generate. docs/operating/kubernetes-operations.md lists them. */}}
-{{- if .Values.access.generate }}
-{{- $prefix := include "concordat.name" . }}
+{{- /* The Secrets of access.generate. docs/operating/kubernetes-operations.md lists them. Without a cluster, credentials-job.yaml creates them. */}}
+{{- if and (include "concordat.generates" .) (include "concordat.seesCluster" .) }}
+{{- $plan := include "concordat.credentials" . | fromYaml }}
+{{- $prefix := $plan.prefix }}
 {{- $secrets := dict }}
-{{- $hosts := dict (print $prefix "-certificates") (concat (include "concordat.nodeHosts" . | fromYamlArray) (.Values.tls.extraHosts | default list)) }}
-
-{{- $services := include "concordat.services" . | fromYaml }}
-{{- range $services }}{{ $_ := set $hosts .secret .hosts }}{{ end }}
-{{- if include "concordat.hasGroup" . }}
-{{- include "concordat.addTokens" (dict "root" . "secrets" $secrets "prefix" $prefix "services" $services) }}
+{{- with $plan.callers }}{{ include "concordat.addTokens" (dict "root" $ "secrets" $secrets "prefix" $prefix "callers" .) }}{{ end }}
+{{- range $plan.tokens }}
+{{- $_ := set $secrets . (dict "data" (dict "token" (include "concordat.secretValue" (dict "root" $ "name" . "key" "token")))) }}
 {{- end }}
 
-{{- range include "concordat.relays" . | fromYamlArray }}
-{{- if .hasGeneratedToken }}
-{{- $token := include "concordat.secretValue" (dict "root" $ "name" .relay.tokenSecret "key" "token") }}
-{{- $_ := set $secrets .relay.tokenSecret (dict "data" (dict "token" $token)) }}
-{{- end }}
-{{- if and .relay.tls (not .relay.tlsSecret) }}
-{{- $_ := set $hosts (print .name "-certificates") (include "concordat.hostsOf" (dict "root" $ "services" (list .name)) | fromYamlArray) }}
-{{- end }}
-{{- end }}
-
-{{- if include "concordat.generatesCertificates" . }}
-{{- include "concordat.addCertificates" (dict "root" . "secrets" $secrets "prefix" $prefix "hosts" $hosts) }}
-{{- range $name, $wanted := $hosts }}
+{{- with $plan.hosts }}
+{{- include "concordat.addCertificates" (dict "root" $ "secrets" $secrets "prefix" $prefix "hosts" .) }}
+{{- range $name, $wanted := . }}
 {{- if ne (dig $name "annotations" "concordat/hosts" "none" $secrets) (join "," $wanted) }}
 {{- fail (printf "The Secret %s-ca is missing, so the chart cannot issue the certificate of %s: restore that Secret, or also delete %[1]s-certificates to replace all certificates" $prefix $name) }}
 {{- end }}
@@ -32,4 +20,7 @@
 {{- /* Like the volumes, the CA and the cluster secret outlive the release. Tokens do not, so that a removed service never gets its old one back. */}}
 {{- range pick $secrets (print $prefix "-ca") (print $prefix "-group") }}{{ $_ := set . "annotations" (dict "helm.sh/resource-policy" "keep") }}{{ end }}
 {{- include "concordat.secrets" (dict "root" . "secrets" $secrets) }}
+{{- range $name, $namespace := $plan.copies }}
+{{- include "concordat.secrets" (dict "root" $ "secrets" (pick $secrets $name) "namespace" $namespace) }}
+{{- end }}
 {{- end }}

@@ -17,9 +17,10 @@ waits for the tables and reports a failure. */}}
 {{- $database := dict "name" "CONCORDAT_DATABASE" "value" .database }}
 {{- $metadata := include "concordat.podMetadata" (dict "root" $ "pod" ($.Values.jobs | default dict) "component" "schema") }}
 {{- $spec := include "concordat.commandPod" (dict "root" $ "name" "schema" "command" $command "env" (list $database) "secrets" (list $owner)) }}
-{{- $jobs := dict $name $hook }}
+{{- /* kubectl takes a hook for an ordinary job, and cannot change it. So each changed pod gets a new name. */}}
+{{- $jobs := dict (printf "%s-%s" (trunc 54 $name) (print $name $metadata $spec | sha256sum | trunc 8)) $hook }}
 {{- if or $.Values.extraObjects $.Release.IsUpgrade }}
-{{- /* A job can be neither changed nor repeated, so each revision gets a new name. So does each changed pod, because Argo CD has no revisions. */}}
+{{- /* A job cannot be repeated, so each revision gets a new name too. */}}
 {{- $_ := set $jobs (printf "%s-%s" (trunc 54 $name) (print $name $.Release.Revision $metadata $spec | sha256sum | trunc 8)) dict }}
 {{- end }}
 {{- range $job, $annotations := $jobs }}

@@ -2,7 +2,7 @@
 {{- $name := include "concordat.name" . }}
 {{- $claim := include "concordat.claim" . | fromYaml }}
 {{- $labels := merge (dict "app.kubernetes.io/component" "coordinator") ($claim.metadata.labels | default dict) }}
-{{- $annotations := merge (include "concordat.keptClaim" . | fromYaml) ($claim.metadata.annotations | default dict) }}
+{{- $annotations := merge (include "concordat.kept" . | fromYaml) ($claim.metadata.annotations | default dict) }}
 {{- $metadata := include "concordat.metadata" (dict "root" . "name" (printf "data-%s-1" $name) "labels" $labels "annotations" $annotations) | fromYaml }}
 {{- $volume := dict "apiVersion" "v1" "kind" "PersistentVolumeClaim" "metadata" $metadata "spec" $claim.spec | toYaml }}
 {{- $component := dict "app.kubernetes.io/component" "restore" }}
@@ -18,7 +18,7 @@ data:
   job: |
     apiVersion: batch/v1
     kind: Job
-    metadata: {{- include "concordat.metadata" (dict "root" . "name" (print $name "-recovery") "labels" $component "annotations" (include "concordat.keptClaim" . | fromYaml)) | nindent 6 }}
+    metadata: {{- include "concordat.metadata" (dict "root" . "name" (print $name "-recovery") "labels" $component "annotations" (include "concordat.kept" . | fromYaml)) | nindent 6 }}
     spec:
       backoffLimit: 0
       activeDeadlineSeconds: 900

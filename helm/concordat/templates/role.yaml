@@ -1,6 +1,11 @@
 {{- if include "concordat.followsPods" . }}
 {{- $name := include "concordat.name" . }}
-# Nodes read how many of them there shall be, and nothing else.
+# The leader stores its cluster's id in the annotation concordat/cluster-id. While that is set, nodes with empty volumes bootstrap no cluster.
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "concordat.metadata" (dict "root" . "name" (print $name "-cluster")) | nindent 2 }}
+---
+# Nodes read how many of them there shall be, and keep that record.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- include "concordat.metadata" (dict "root" . "name" $name) | nindent 2 }}
@@ -9,6 +14,10 @@ rules:
     resources: [statefulsets]
     resourceNames: [{{ $name }}]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-cluster]
+    verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -20,5 +29,5 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "concordat.account" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}

@@ -5,7 +5,8 @@
 {{- $secrets := dict "shop-seed" (dict "data" (dict "seed" $seed)) }}
 
 {{- $services := dict "order" (dict "roles" "client,participant" "secret" "shop-order") "inventory" (dict "roles" "participant" "secret" "shop-inventory") }}
-{{- include "concordat.addTokens" (dict "root" . "secrets" $secrets "prefix" "shop" "seed" $seed "services" $services) }}
+{{- $callers := merge (dict "operator" (dict "roles" "operator" "secret" "shop-operator") "viewer" (dict "roles" "viewer" "secret" "shop-viewer")) $services }}
+{{- include "concordat.addTokens" (dict "root" . "secrets" $secrets "prefix" "shop" "seed" $seed "callers" $callers) }}
 {{- $_ := set $secrets "shop-relay" (dict "data" (dict "token" (include "shop.secret" (dict "root" . "name" "token of the relays")))) }}
 
 {{- if .Values.postgres.enabled }}
@@ -17,6 +18,7 @@
 
 {{- if eq .Values.concordat.tls.existingSecret "shop-certificates" }}
 {{- $nodes := include "concordat.nodeHosts" $group | fromYamlArray }}
+{{- /* No relay uses this certificate. But without their hosts, an upgrade would replace it. */}}
 {{- range include "concordat.relays" $group | fromYamlArray }}{{ $nodes = append $nodes (printf "%s.%s.svc" .name $.Release.Namespace) }}{{ end }}
 {{- $hosts := dict "shop-certificates" $nodes }}
 {{- range keys $services }}{{ $_ = set $hosts (printf "shop-%s-tls" .) (list (printf "shop-%s.%s.svc" . $.Release.Namespace)) }}{{ end }}

@@ -11,4 +11,4 @@ from known_cluster import Cluster
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     there = Cluster(tmp_path)
     yield there
-    there.stop()
+    there.close()

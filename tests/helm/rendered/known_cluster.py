@@ -1,16 +1,15 @@
-"""As much of a Kubernetes API as helm asks while it renders an upgrade: which objects are there."""
+"""As much of a Kubernetes API as helm asks while it renders an upgrade, and as the job for credentials uses."""
 
 from __future__ import annotations
 
-import json
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+import os
 from pathlib import Path
-from typing import ClassVar
 
 import yaml
-from rendering import CHART, HELM, objects_in, render, run
+from rendering import CHART, HELM, named, objects_in, of_kind, render, run
+from stub import Stub
 
+CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
 KINDS = {
     "v1": ("Service", "ConfigMap", "Pod", "ServiceAccount", "PersistentVolumeClaim", "Secret"),
     "apps/v1": ("StatefulSet", "Deployment"),
@@ -38,38 +37,21 @@ class Cluster:
     def __init__(self, folder: Path) -> None:
         self.answers: dict[str, dict] = {
             "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
+            "/api/v1/namespaces/shop/secrets": {"apiVersion": "v1", "kind": "SecretList", "items": []},
             "/api": {"kind": "APIVersions", "versions": ["v1"]},
             "/apis": {"kind": "APIGroupList", "groups": [group(version) for version in KINDS if "/" in version]},
         }
         for version, kinds in KINDS.items():
             found = {"kind": "APIResourceList", "groupVersion": version, "resources": [resource(kind) for kind in kinds]}
             self.answers[self.path_of(version)] = found
-        answers = self.answers
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True  # Otherwise each lookup waits for a delayed acknowledgement.
-            missing: ClassVar[dict] = {"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}
-
-            def do_GET(self) -> None:
-                answer = answers.get(self.path.split("?")[0])
-                body = json.dumps(answer or self.missing).encode()
-                self.send_response(200 if answer else 404)
-                self.send_header("Content-Type", "application/json")
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_: object) -> None:
-                """Tests tell what is wrong."""
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.thread = threading.Thread(target=self.server.serve_forever)
-        self.thread.start()
+        self.granted: list[str] = []  # the paths that the job may use
+        self.granted_by_teams: list[str] = []
+        self.before_write = lambda _path: None
+        self.server = Stub(self._answer, keep_alive=True).start()
         self.access = folder / "kubeconfig"
         self.access.write_text(yaml.safe_dump({
             "apiVersion": "v1", "kind": "Config", "current-context": "here",
-            "clusters": [{"name": "here", "cluster": {"server": f"http://127.0.0.1:{self.server.server_port}"}}],
+            "clusters": [{"name": "here", "cluster": {"server": self.server.url}}],
             "contexts": [{"name": "here", "context": {"cluster": "here", "user": "tester"}}],
             "users": [{"name": "tester", "user": {}}]}), encoding="utf-8")
         self.access.chmod(0o600)
@@ -88,7 +70,9 @@ class Cluster:
             if item["kind"] == "StatefulSet":
                 item["status"] = dict.fromkeys(("readyReplicas", "updatedReplicas"), item["spec"]["replicas"])
             if item["apiVersion"] in KINDS:
-                folder = f"{self.path_of(item['apiVersion'])}/namespaces/shop/{resource(item['kind'])['name']}"
+                namespace = item["metadata"].setdefault("namespace", "shop")
+                item["metadata"].setdefault("resourceVersion", "2")
+                folder = f"{self.path_of(item['apiVersion'])}/namespaces/{namespace}/{resource(item['kind'])['name']}"
                 self.answers[f"{folder}/{item['metadata']['name']}"] = item
 
     def lose(self, *ordinals: int) -> None:
@@ -107,14 +91,42 @@ class Cluster:
                    "--disable-openapi-validation", "--values", "-", text=yaml.safe_dump(values), KUBECONFIG=str(self.access))
         return objects_in(text)
 
-    def refusal(self, values: dict) -> str:
+    def sync(self, values: dict) -> list[dict]:
+        """Renders without the cluster, and runs the job for credentials. Returns the objects and the job's Secrets."""
+        items = render(values)
+        (job,) = (job for job in of_kind(items, "Job") if "credentials" in job["metadata"]["name"])
+        (rule,) = named(items, "Role", "shop-credentials")["rules"]
+        self.granted = [f"/api/v1/namespaces/shop/secrets/{name}" for name in rule["resourceNames"]] + self.granted_by_teams
+        pod = job["spec"]["template"]["spec"]
+        for container in pod.get("initContainers", []) + pod["containers"]:
+            self.run_container(container)
+        return items + [self.answers[path] for path in self.granted if path in self.answers]
+
+    def run_container(self, container: dict) -> None:
+        arguments = container["command"][-2:] + container["args"]
+        run(CONCORDAT, "--server", self.server.url, *(word.replace("$$", "$") for word in arguments))
+
+    def _answer(self, method: str, target: str, headers, body: dict) -> tuple[int, dict]:
+        path = target.split("?")[0]
+        if "Helm" not in headers.get("User-Agent", "") and path not in self.granted:
+            return 403, {"kind": "Status", "reason": "Forbidden", "message": "forbidden"}
+        if method == "PATCH":
+            assert headers["Content-Type"] == "application/apply-patch+yaml"
+            self.before_write(path)
+            stored = self.answers.get(path, body)["metadata"]["resourceVersion"]
+            if body["metadata"]["resourceVersion"] != stored:
+                return 409, {"kind": "Status", "reason": "Conflict", "message": "the object has been modified"}
+            body["metadata"] |= {"resourceVersion": str(int(stored) + 1), "namespace": path.split("/")[4]}
+            self.answers[path] = body
+        missing = {"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}
+        return (200, self.answers[path]) if path in self.answers else (404, missing)
+
+    def refusal(self, values: dict, deploy=None) -> str:
         try:
-            self.upgrade(values)
+            (deploy or self.upgrade)(values)
         except AssertionError as error:
             return str(error)
         raise AssertionError(f"the chart takes {values}")
 
-    def stop(self) -> None:
-        self.server.shutdown()
-        self.thread.join()
-        self.server.server_close()
+    def close(self) -> None:
+        self.server.close()

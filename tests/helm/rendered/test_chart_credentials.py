@@ -3,29 +3,36 @@
 from __future__ import annotations
 
 import copy
-import os
+from contextlib import closing
 from pathlib import Path
 
 import pytest
-from known_cluster import Cluster
+from known_cluster import CONCORDAT, Cluster
 from rendering import SHOP, holders, named, needed_secrets, of_kind, pods, refusal, render, run, secrets, settings_of
 
-CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
 RELAY = {"enabled": True, "config": {"kafka": {"bootstrap_servers": "kafka:9092"}}}
 FROM_INIT = {"access": {"initSecret": "nodes", "operatorTokenSecret": "operator"}}
 
 
 def values(**services: object) -> dict:
-    return {"access": {"generate": True, "services": {"order": "order.shop.svc", **services}}, "relay": RELAY}
+    return {"access": {"services": {"order": "order.shop.svc", **services}}, "relay": RELAY}
 
 
-@pytest.fixture(scope="module")
-def generated() -> list[dict]:
-    return render(values())
+@pytest.fixture(scope="module", params=["upgrade", "sync"])
+def generated(request, tmp_path_factory) -> list[dict]:
+    """A new release, whose Secrets are from Helm or from the job."""
+    with closing(Cluster(tmp_path_factory.mktemp("cluster"))) as empty:
+        return getattr(empty, request.param)(values())
+
+
+@pytest.fixture(params=["upgrade", "sync"])
+def deploy(request, cluster: Cluster):
+    """Helm and the job keep each other's Secrets by the same rules."""
+    return getattr(cluster, request.param)
 
 
 def without(items: list[dict], *names: str) -> list[dict]:
-    return [item for item in of_kind(items, "Secret") if item["metadata"]["name"] not in names]
+    return [copy.deepcopy(item) for item in of_kind(items, "Secret") if item["metadata"]["name"] not in names]
 
 
 def changed(before: list[dict], after: list[dict]) -> set[str]:
@@ -39,7 +46,7 @@ def hosts_of(secret: dict[str, str]) -> set[str]:
     return set(text.splitlines()[1].strip().split(", "))
 
 
-def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> None:
+def test_the_defaults_switch_every_safety_option_on(generated: list[dict]) -> None:
     for items in (generated, render(FROM_INIT)):
         settings = settings_of(items)
         assert not settings["api"]["insecure"]
@@ -74,8 +81,8 @@ def test_the_chart_keeps_the_default_order_of_prepares_unless_it_is_set(generate
     assert settings_of(render(parallel))["transactions"] == {"prepare_in_order": False}
 
 
-def test_explicit_values_win() -> None:
-    items = render(
+def test_explicit_values_win(cluster: Cluster) -> None:
+    items = cluster.upgrade(
         {
             **values(),
             "image": {"tag": "0.9.0"},
@@ -94,31 +101,31 @@ def test_only_the_nodes_have_their_keys_and_no_pod_has_that_of_the_ca(generated:
     assert not holders(generated, "shop-ca")
 
 
-def test_no_two_credentials_are_alike(generated: list[dict]) -> None:
-    both = [*secrets(generated).values(), *secrets(render(values())).values()]
+def test_no_two_credentials_are_alike(deploy, generated: list[dict]) -> None:
+    both = [*secrets(generated).values(), *secrets(deploy(values())).values()]
     texts = [text for secret in both for key, text in secret.items() if key != "ca.crt"]
     assert len(set(texts)) == len(texts)
 
 
-def test_a_resize_keeps_all_credentials(cluster: Cluster, generated: list[dict]) -> None:
+def test_a_resize_keeps_all_credentials(cluster: Cluster, deploy, generated: list[dict]) -> None:
     cluster.hold(without(generated))
-    assert not changed(generated, cluster.upgrade({**values(), "replicas": 5}))
+    assert not changed(generated, deploy({**values(), "replicas": 5}))
     assert "DNS:shop-5.shop.svc" in hosts_of(secrets(generated)["shop-certificates"])
 
 
-def test_a_certificate_is_renewed_without_its_token(cluster: Cluster, generated: list[dict]) -> None:
-    stored = copy.deepcopy(without(generated))
+def test_a_certificate_is_renewed_without_its_token(cluster: Cluster, deploy, generated: list[dict]) -> None:
+    stored = without(generated)
     del named(stored, "Secret", "shop-service-order")["metadata"]["annotations"]["concordat/hosts"]
     cluster.hold(stored)
-    old, new = (secrets(items)["shop-service-order"] for items in (generated, cluster.upgrade(values())))
+    old, new = (secrets(items)["shop-service-order"] for items in (generated, deploy(values())))
     assert {key for key in old if old[key] != new[key]} == {"tls.crt", "tls.key"}
 
 
-def test_a_new_service_fits_the_running_nodes(cluster: Cluster, generated: list[dict], tmp_path: Path) -> None:
+def test_a_new_service_fits_the_running_nodes(cluster: Cluster, deploy, generated: list[dict], tmp_path: Path) -> None:
     cluster.hold(without(generated))
-    upgraded = cluster.upgrade(values(stock=["stock.depot.svc", "192.0.2.7"]))
+    upgraded = deploy(values(stock=["stock.depot.svc", "192.0.2.7"]))
     assert changed(generated, upgraded) == {"shop-callers", "shop-service-stock"}
-    assert dict(pods(upgraded)) == dict(pods(generated))
+    assert named(upgraded, "StatefulSet")["spec"] == named(generated, "StatefulSet")["spec"]
 
     old, stock = secrets(generated), secrets(upgraded)["shop-service-stock"]
     for name, text in {"ca": old["shop-certificates"]["ca.crt"], "group": old["shop-group"]["secret"], **stock}.items():
@@ -149,31 +156,31 @@ def test_a_new_service_fits_the_running_nodes(cluster: Cluster, generated: list[
     assert line in secrets(upgraded)["shop-callers"]["access"]
 
 
-def test_new_hosts_change_only_their_certificates(cluster: Cluster, generated: list[dict]) -> None:
+def test_new_hosts_change_only_their_certificates(cluster: Cluster, deploy, generated: list[dict]) -> None:
     cluster.hold(without(generated))
-    upgraded = cluster.upgrade({**values(order="order.example"), "tls": {"extraHosts": ["nodes.example"]}})
+    upgraded = deploy({**values(order="order.example"), "tls": {"extraHosts": ["nodes.example"]}})
     assert changed(generated, upgraded) == {"shop-certificates", "shop-service-order"}
     assert "DNS:nodes.example" in hosts_of(secrets(upgraded)["shop-certificates"])
     assert "DNS:order.example" in hosts_of(secrets(upgraded)["shop-service-order"])
 
 
-def test_a_deleted_secret_or_a_removed_service_loses_its_token(cluster: Cluster, generated: list[dict]) -> None:
+def test_a_deleted_secret_or_a_removed_service_loses_its_token(cluster: Cluster, deploy, generated: list[dict]) -> None:
     cluster.hold(without(generated, "shop-operator"))
-    upgraded = cluster.upgrade(values(order=None))
+    upgraded = deploy(values(order=None))
     assert changed(generated, upgraded) == {"shop-callers", "shop-operator", "shop-service-order"}
     before, after = (set(secrets(items)["shop-callers"]["access"].splitlines()) for items in (generated, upgraded))
     assert [line.split()[2] for line in before & after] == ["viewer"]
 
 
-def test_a_lost_ca_is_not_replaced_silently(cluster: Cluster, generated: list[dict]) -> None:
+def test_a_lost_ca_is_not_replaced_silently(cluster: Cluster, deploy, generated: list[dict]) -> None:
     cluster.hold(without(generated, "shop-ca"))
-    assert changed(generated, cluster.upgrade(values())) == {"shop-ca"}
-    assert "shop-ca is missing" in cluster.refusal(values(stock="stock.shop.svc"))
+    assert changed(generated, deploy(values())) == {"shop-ca"}
+    assert "shop-ca is missing" in cluster.refusal(values(stock="stock.shop.svc"), deploy)
 
 
-def test_a_new_ca_signs_every_certificate(cluster: Cluster, generated: list[dict]) -> None:
+def test_a_new_ca_signs_every_certificate(cluster: Cluster, deploy, generated: list[dict]) -> None:
     cluster.hold(without(generated, "shop-ca", "shop-certificates"))
-    assert changed(generated, cluster.upgrade(values())) == {
+    assert changed(generated, deploy(values())) == {
         "shop-ca",
         "shop-certificates",
         "shop-relay-certificates",
@@ -182,24 +189,79 @@ def test_a_new_ca_signs_every_certificate(cluster: Cluster, generated: list[dict
 
 
 def test_running_nodes_get_no_second_ca(cluster: Cluster) -> None:
-    own = {"tls": {"existingSecret": "own"}, "acceptUnencryptedTraffic": True}
-    cluster.install(own)
-    assert "would not trust" in cluster.refusal(values())
-    assert "shop-operator" in secrets(cluster.upgrade(values() | own))
+    own, closing = {"tls": {"existingSecret": "own"}}, {"access": {"generate": True, "notYetRequired": True}}
+    cluster.install(own | {"access": {"notYetRequired": True}})
+    assert "would not trust" in cluster.refusal(closing)
+    assert "shop-operator" in secrets(cluster.upgrade(closing | own))
     assert "shop-ca" in secrets(cluster.upgrade({**values(), "replicas": 0}))
 
 
-def test_relays_alone_get_no_tokens_for_nodes() -> None:
-    items = render({"access": {"generate": True}, "group": {"enabled": False}, "relay": RELAY})
+def test_relays_alone_get_no_tokens_for_nodes(deploy) -> None:
+    assert not secrets(render({"group": {"enabled": False}, "relay": RELAY}))
+    items = deploy({"access": {"generate": True}, "group": {"enabled": False}, "relay": RELAY})
     assert {name for name, data in secrets(items).items() if "ca.crt" not in data} == {"shop-relay-token"}
 
 
-def test_cert_manager_replaces_only_the_certificates() -> None:
-    items = render({**values(), "tls": {"issuerRef": {"name": "company"}}})
+def test_cert_manager_replaces_only_the_certificates(deploy) -> None:
+    access = {"generate": True, **values()["access"]}
+    items = deploy({**values(), "access": access, "tls": {"issuerRef": {"name": "company"}}})
     assert {key for secret in secrets(items).values() for key in secret} == {"access", "secret", "token"}
     assert needed_secrets(items) - set(secrets(items)) == {
         item["spec"]["secretName"] for item in of_kind(items, "Certificate")
     }
+
+
+def test_a_service_in_another_namespace_gets_its_secret_and_nothing_else(cluster: Cluster, deploy) -> None:
+    cluster.granted_by_teams = ["/api/v1/namespaces/team/secrets/shop-service-order"]
+    items = deploy(
+        {"access": {**values(stock="stock.shop.svc")["access"], "copyTo": {"order": "team", "stock": "shop"}}}
+    )
+    here, there = ([item for item in items if item["metadata"]["namespace"] == name] for name in ("shop", "team"))
+    assert secrets(there) == {"shop-service-order": secrets(here)["shop-service-order"]}
+    assert len(of_kind(items, "Secret")) == len(secrets(here)) + 1
+
+
+def test_a_failed_copy_fails_the_job_and_names_the_role(cluster: Cluster) -> None:
+    cluster.granted_by_teams = ["/api/v1/namespaces/depot/secrets/shop-service-stock"]
+    access = {**values(stock="stock.depot.svc")["access"], "copyTo": {"order": "team", "stock": "depot"}}
+    said = cluster.refusal({"access": access}, cluster.sync)
+    assert "--namespace team --role shop-service-order --serviceaccount shop:shop-credentials" in said
+    assert cluster.granted_by_teams[0] in cluster.answers
+
+
+def test_a_copy_that_is_repeated_does_not_undo_a_later_rendering(cluster: Cluster) -> None:
+    earlier = {"access": {**values()["access"], "copyTo": {"order": "team"}}}
+    cluster.refusal(earlier, cluster.sync)
+    cluster.granted_by_teams = ["/api/v1/namespaces/team/secrets/shop-service-order"]
+    later = copy.deepcopy(cluster.sync(values(stock="stock.shop.svc")))
+    (job,) = (pod for name, pod in pods(render(earlier)) if "credentials" in name)
+    assert job["spec"]["restartPolicy"] == "OnFailure"
+    cluster.run_container(*job["spec"]["containers"])
+    assert not changed(later, [cluster.answers[path] for path in cluster.granted])
+
+
+def test_a_rendering_without_a_cluster_is_the_same_each_time() -> None:
+    first = render(values())
+    assert first == render(values())
+    assert not secrets(first)
+
+
+def test_a_second_job_writes_nothing(cluster: Cluster) -> None:
+    first = copy.deepcopy(cluster.sync(values()))
+    assert cluster.sync(values()) == first
+
+
+def test_a_revoked_token_does_not_return_with_its_service(cluster: Cluster) -> None:
+    first = secrets(cluster.sync(values()))["shop-service-order"]["token"]
+    cluster.sync(values(order=None))
+    assert secrets(cluster.sync(values()))["shop-service-order"]["token"] != first
+
+
+def test_a_job_does_not_overwrite_what_another_has_just_stored(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.before_write = lambda _: cluster.hold(without(generated))
+    assert "has been modified" in cluster.refusal(values(), cluster.sync)
+    cluster.before_write = lambda _: None
+    assert not changed(generated, cluster.sync(values()))
 
 
 @pytest.mark.parametrize(
@@ -228,6 +290,13 @@ def test_other_releases_keep_their_test() -> None:
         (values(stock="*.shop.svc"), "schema"),
         ({**values(stock="nodes.example"), "tls": {"extraHosts": ["nodes.example"]}}, "act as a node"),
         ({**FROM_INIT, "relay": {**RELAY, "tls": True}}, "set relay.tlsSecret"),
+        ({**FROM_INIT, "relay": {**RELAY, "tokenSecret": "nodes"}}, "set relay.tokenSecret"),
+        (
+            {"access": {"generate": True}, "tls": {"existingSecret": "own"}, "relay": {**RELAY, "tls": True}},
+            "set relay.tlsSecret",
+        ),
+        ({"access": {"copyTo": {"order": "team"}}}, "set access.services.order"),
+        ({"image": {"tag": "0.9.0"}}, "lacks its command"),
         ({"access": {"initSecret": "nodes"}}, "in access.operatorTokenSecret"),
         (values(Stock="stock.shop.svc"), "schema"),
         ({"access": {"initSecret": "nodes", "services": {"order": "order.shop.svc"}}}, "set access.generate to true"),

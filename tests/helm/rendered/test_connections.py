@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rendering import named, of_kind, render, settings_of
 
-OPEN = {"acceptUnencryptedTraffic": True}
+OPEN = {"acceptUnencryptedTraffic": True, "access": {"notYetRequired": True}}
 TLS = {"tls": {"existingSecret": "certificates"}, **OPEN}
 RELAY = {"enabled": True, "config": {"kafka": {"bootstrap_servers": "kafka:9092"}}}
 WATCHED = {"metrics": {"serviceMonitor": {"enabled": True}}}
@@ -17,7 +17,7 @@ def probes(items: list[dict], kind: str, name: str) -> set[str]:
 
 
 @pytest.mark.parametrize("relay", [
-    pytest.param({**RELAY, "tls": True}, id="certificates of the nodes"),
+    pytest.param({**RELAY, "tls": True, "tlsSecret": "relay"}, id="a Secret"),
     pytest.param({**RELAY, "config": {**RELAY["config"], "http": {"certificate_file": "/etc/concordat/secrets/tls.crt"}}}, id="its own"),
 ])
 def test_a_relay_with_a_certificate_is_probed_and_read_by_tls(relay):

@@ -14,15 +14,15 @@ ADMIN = {**RELAY, "config": {**RELAY["config"], "http": {"admin": True}}}
 
 
 @pytest.mark.parametrize(("values", "named"), [
-    pytest.param({}, "acceptUnencryptedTraffic", id="nothing is encrypted"),
+    pytest.param({"access": {"generate": False}}, "acceptUnencryptedTraffic", id="nothing is encrypted"),
     pytest.param({"tls": CERTIFICATES}, "access.generate", id="certificates without tokens"),
     pytest.param({"tls": {"issuerRef": {"name": "company"}}}, "access.generate", id="an issuer without tokens"),
     pytest.param({**ALONE, "relay": ADMIN}, "relay.tokenSecret", id="repairs without a token"),
     pytest.param({**PLAIN, "tls": {"phase": "accept"}}, "tls.existingSecret", id="phase without certificates"),
     pytest.param({**PLAIN, "relay": {**RELAY, "tls": True}}, "tls.existingSecret", id="relay without certificates"),
-    pytest.param({"tls": {**CERTIFICATES, "phase": "prefer"}}, "acceptUnencryptedTraffic", id="phase takes plain connections"),
-    pytest.param({"tls": CERTIFICATES, "config": {"tls": {"accept_plain": True}}}, "acceptUnencryptedTraffic", id="settings take them"),
-    pytest.param({**PLAIN, "tls": {**CERTIFICATES, "phase": "require"}, "config": {"tls": {"accept_plain": True}}},
+    pytest.param({"tls": {"phase": "prefer"}}, "acceptUnencryptedTraffic", id="phase takes plain connections"),
+    pytest.param({"config": {"tls": {"accept_plain": True}}}, "acceptUnencryptedTraffic", id="settings take them"),
+    pytest.param({"tls": {"phase": "require"}, "config": {"tls": {"accept_plain": True}}},
                  "config.tls.accept_plain", id="phase and settings differ"),
     pytest.param({**PLAIN, "ingress": {"enabled": True, "tlsSecret": "way-in"}}, "ingress.host", id="ingress without host"),
     pytest.param({**PLAIN, "httpRoute": {"enabled": True}}, "httpRoute.parentRefs", id="route without gateway"),
@@ -49,8 +49,7 @@ def test_a_contradiction_names_the_value(values, named):
 
 
 @pytest.mark.parametrize("values", [
-    {"tls": CERTIFICATES, **PLAIN},
-    {"tls": CERTIFICATES, "image": {"tag": "0.9.0"}},
+    {"tls": CERTIFICATES, "access": {"notYetRequired": True}},
     {"tls": CERTIFICATES, "config": {"api": {"access_file": "/own/access"}}},
     {"tls": CERTIFICATES, "extraEnv": [{"name": "CONCORDAT_API__ACCESS_FILE", "value": "/own/access"}]},
     {**ALONE, "relay": {**ADMIN, "tokenSecret": "repairs"}},

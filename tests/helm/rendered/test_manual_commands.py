@@ -23,10 +23,6 @@ def commands(verb: str) -> list[list[str]]:
     return [[word for word in shlex.split(line) if word not in NEED_A_CLUSTER] for line in lines]
 
 
-def without_random_data(items: list[dict]) -> list[dict]:
-    return [item["metadata"] if item["kind"] == "Secret" else item for item in items]
-
-
 def test_the_installation_takes_each_block_of_values() -> None:
     for chart, *options in commands("install"):
         alone = render({}, *options, chart=SOURCE / chart)
@@ -39,9 +35,9 @@ def test_each_upgrade_changes_the_release() -> None:
     """An upgrade reuses the earlier values."""
     chart, *options = commands("install")[0]
     values = {"image": {"tag": "earlier"}}
-    before = without_random_data(render(values, *options, chart=SOURCE / chart))
+    before = render(values, *options, chart=SOURCE / chart)
     for chart, *more in commands("upgrade"):
         options += more
-        after = without_random_data(render(values, *options, chart=SOURCE / chart))
+        after = render(values, *options, chart=SOURCE / chart)
         assert after != before, more
         before = after

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from rendering import CHART, named, render
 
-TLS = {"tls": {"existingSecret": "certificates"}, "acceptUnencryptedTraffic": True}
+TLS = {"tls": {"existingSecret": "certificates"}, "access": {"notYetRequired": True}}
 CALLERS = {**TLS, "access": {"existingSecret": "callers"}}
 SHOWN = """apiVersion: v1
 kind: ConfigMap
@@ -76,7 +76,7 @@ def test_monitors_without_a_token_are_told(chart):
 
 @pytest.mark.parametrize(("phase", "following"), [("accept", "prefer"), ("prefer", "require")])
 def test_each_phase_names_the_next_one(chart, phase, following):
-    values = {"acceptUnencryptedTraffic": True, "tls": {"existingSecret": "certificates", "phase": phase}}
+    values = {**CALLERS, "acceptUnencryptedTraffic": True, "tls": {"existingSecret": "certificates", "phase": phase}}
     assert f"tls.phase={following}" in notes_of(render(values, chart=chart))
 
 

@@ -149,6 +149,7 @@ def test_a_slow_node_or_relay_is_not_killed():
 def test_a_migration_grants_privileges_to_its_roles():
     grants = {"service": ["shop", "a $(b)"], "relay": "relay"}
     migration = {"name": "orders", "database": "dbname=orders", "existingSecret": "owner", "grants": grants}
-    job = dict(pods(render({"acceptUnencryptedTraffic": True, "migrations": [migration]})))["Job shop-schema-orders"]
+    items = render({"acceptUnencryptedTraffic": True, "migrations": [migration]})
+    (job,) = (pod for name, pod in pods(items) if name.startswith("Job shop-schema-orders"))
     assert job["spec"]["containers"][0]["command"][-6:] == [
         "--grant", "relay=relay", "--grant", "service=shop", "--grant", "service=a $$(b)"]

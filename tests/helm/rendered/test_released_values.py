@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,6 +12,7 @@ import needs
 import pytest
 import released
 import yaml
+from known_cluster import Cluster
 from rendering import CHART, SOURCE, of_kind, render, run, settings_of
 
 LAST = released.RELEASES[-1].commit
@@ -41,8 +43,9 @@ def upgrades(tmp_path_factory) -> dict[str, Upgrade]:
     archive = subprocess.run(["git", "-C", SOURCE, "archive", LAST, "helm/concordat"], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     chart = folder / "helm/concordat"
-    return {name: Upgrade(chart, values, render(values, chart=chart), render(values, "--is-upgrade"))
-            for name, values in examples(chart).items()}
+    with closing(Cluster(folder)) as cluster:
+        return {name: Upgrade(chart, values, render(values, chart=chart), cluster.upgrade(values))
+                for name, values in examples(chart).items()}
 
 
 def what_never_changes(items: list[dict]) -> dict[str, object]:

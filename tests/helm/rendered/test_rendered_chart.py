@@ -60,10 +60,11 @@ def test_programs_take_their_settings(values, phase, mounted, tmp_path):
     if phase:
         given["tls"] = {"existingSecret": "certificates", "phase": phase}
         given["acceptUnencryptedTraffic"] = phase != "require"
-        if phase == "require" and "access" not in given:
-            given["access"] = {"existingSecret": "callers"}
+        given["relay"] = {"tlsSecret": "relay", **given.get("relay", {})}
+        access = given.setdefault("access", {"existingSecret": "callers"} if phase == "require" else {"notYetRequired": True})
+        access["generate"] = "services" in access
     for item in of_kind(render(given), "ConfigMap"):
-        for name, text in item["data"].items():
+        for name, text in item.get("data", {}).items():
             program = {"concordatd.yaml": "concordatd", "relay.yaml": "concordat-relay"}.get(name)
             if program:
                 file = tmp_path / name
@@ -120,7 +121,7 @@ def test_alerts_tell_groups_apart():
 def test_prometheus_understands_alerts_and_dashboards(tmp_path):
     items = render(CHART / "ci/everything.yaml")
     check_rules([group for rule in of_kind(items, "PrometheusRule") for group in rule["spec"]["groups"]], tmp_path)
-    boards = [json.loads(text) for item in of_kind(items, "ConfigMap") for name, text in item["data"].items() if name.endswith(".json")]
+    boards = [json.loads(text) for item in of_kind(items, "ConfigMap") for name, text in item.get("data", {}).items() if name.endswith(".json")]
     queries = [target["expr"].replace("$__rate_interval", "1m") for board in boards for panel in board["panels"] for target in panel["targets"]]
     assert len(boards) == 2
     check_rules([{"name": "queries", "rules": [{"record": f"query_{number}", "expr": query} for number, query in enumerate(queries)]}], tmp_path)

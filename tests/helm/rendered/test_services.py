@@ -3,14 +3,15 @@
 import kubernetes_validate
 import manual
 import pytest
+import yaml
 from rendering import CHART, NEWEST, SHOP, named, needed_secrets, of_kind, pods, render, run, secrets
 
 PAGE = "docs/operating/kubernetes.md"
 
 
-@pytest.fixture(scope="module")
-def example() -> list[dict]:
-    return render(CHART / "examples/order-service.yaml")
+@pytest.fixture
+def example(cluster) -> list[dict]:
+    return cluster.upgrade(yaml.safe_load((CHART / "examples/order-service.yaml").read_text(encoding="utf-8")))
 
 
 def test_the_example_is_valid_and_needs_only_what_the_manual_names(example: list[dict]) -> None:

@@ -6,12 +6,12 @@ import pytest
 from rendering import named, of_kind, render, settings_of
 
 BY_JOBS = {"resize": {"by": "jobs"}}
-PLAIN = {"acceptUnencryptedTraffic": True, **BY_JOBS}
+PLAIN = {"acceptUnencryptedTraffic": True, "access": {"notYetRequired": True}, **BY_JOBS}
 TLS = {"existingSecret": "certificates"}
 
 
 def with_phase(phase: str) -> dict:
-    return {"tls": {**TLS, "phase": phase}, "acceptUnencryptedTraffic": True, **BY_JOBS}
+    return {**PLAIN, "tls": {**TLS, "phase": phase}}
 
 
 STEPS = [PLAIN, with_phase("accept"), with_phase("prefer"), with_phase("require")]

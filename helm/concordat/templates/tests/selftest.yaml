@@ -7,7 +7,7 @@ see the whole group. */}}
 {{- /* The values ask for a single node, and the notes say what that costs. */}}
 {{- if eq (int .Values.replicas) 1 }}{{ $accepted = append $accepted "no-spare-node" }}{{ end }}
 {{- /* The CronJob may not have run since the nodes started. Its failures have their own alert. */}}
-{{- if (.Values.backup).enabled }}{{ $accepted = append $accepted "no-backup" }}{{ end }}
+{{- if include "concordat.backsUp" . }}{{ $accepted = append $accepted "no-backup" }}{{ end }}
 {{- $commands = append $commands (ternary (list "check") (list "check" "--accept" (join "," $accepted)) (empty $accepted)) }}
 {{- end }}
 {{- range $weight, $arguments := $commands }}
