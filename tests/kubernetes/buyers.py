@@ -15,18 +15,20 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 KINDS = 10
 own = threading.local()
 
 
-def order(host: str, trust: ssl.SSLContext, name: str, number: int) -> dict[str, object]:
+def order(host: str, trust: ssl.SSLContext | None, name: str, number: int) -> dict[str, object]:
     """Half of the orders keep their thread's connection. Like common clients, they first look whether it was closed."""
     keeps = number % 2 == 1
     connection = getattr(own, "connection", None) if keeps else None
     if connection is None or connection.sock is None or select.select([connection.sock], [], [], 0)[0]:
-        connection = http.client.HTTPSConnection(host, 8080, timeout=90, context=trust)
+        connect = partial(http.client.HTTPSConnection, context=trust) if trust else http.client.HTTPConnection
+        connection = connect(host, 8080, timeout=90)
     if keeps:
         own.connection = connection
     kind = f"{name}-{number % KINDS}"
@@ -43,7 +45,8 @@ def order(host: str, trust: ssl.SSLContext, name: str, number: int) -> dict[str,
 
 
 def main(namespace: str, name: str, rate: str) -> None:
-    trust = ssl.create_default_context(cafile="/certificates/ca.crt")
+    authority = Path("/certificates/ca.crt")  # an open release has none
+    trust = ssl.create_default_context(cafile=authority) if authority.exists() else None
     orders = []
     start = time.monotonic()
     with ThreadPoolExecutor(100) as pool:

@@ -6,6 +6,7 @@ import json
 import os
 import secrets
 import subprocess
+from base64 import b64decode
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -62,6 +63,8 @@ class Release:
 
     name: str
     has_certificates: bool = True
+    certificates: str = "certificates"  # the Secret with the CA
+    sends_tokens: bool = False
 
     @property
     def url(self) -> str:
@@ -72,6 +75,9 @@ class Release:
 
     def read(self, *words: str) -> dict:
         return json.loads(self.kubectl("get", *words, "--output", "json"))
+
+    def secret(self, name: str, key: str) -> str:
+        return b64decode(self.read("secret", name)["data"][key]).decode()
 
     def helm(self, command: str, chart: Path, values: dict[str, object], *options: str, image: str = IMAGE) -> str:
         repository, _, tag = image.rpartition(":")
@@ -99,8 +105,10 @@ class Release:
     def concordat(self, *words: str, codes: tuple[int, ...] = (0,)) -> str:
         """The operator's command, in a node's pod."""
         options = ["--ca", "/etc/concordat/tls/ca.crt"] if self.has_certificates else []
-        return self.kubectl("exec", f"statefulset/{self.name}", "--", "/usr/bin/concordat", "--server", self.url, *options, *words,
-                            codes=codes)
+        token = self.secret(f"{self.name}-operator", "token") if self.sends_tokens else ""
+        options += ["--token-file", "/dev/stdin"] if token else []
+        return self.kubectl("exec", "--stdin", f"statefulset/{self.name}", "--", "/usr/bin/concordat", "--server", self.url,
+                            *options, *words, text=token, codes=codes)
 
     def prepare(self, folder: Path) -> None:
         """The namespace, certificates, and the customers."""
@@ -112,8 +120,6 @@ class Release:
             certificate = next(path for path in folder.glob("*.pem") if path.name != "ca.pem")
             self.kubectl("create", "secret", "generic", "certificates", f"--from-file=tls.crt={certificate}",
                          f"--from-file=tls.key={certificate.with_suffix('.key')}", f"--from-file=ca.crt={folder / 'ca.pem'}")
-        else:
-            self.kubectl("create", "secret", "generic", "certificates", "--from-literal=ca.crt=")
         self.kubectl("create", "configmap", "customers", f"--from-file={Path(__file__).with_name('shop.py')}")
         manifest = Path(__file__).with_name("shop.yaml").read_text(encoding="utf-8").replace("PYTHON_IMAGE", PYTHON_IMAGE)
         self.kubectl("apply", "--filename", "-", text=manifest)
@@ -133,7 +139,8 @@ class Release:
 
     def order(self, name: str, seconds: float = 5, rate: float = RATE) -> dict:
         """Sends orders for so long, or until there is a file /tmp/NAME.stop, and returns what became of them."""
-        options = ["--authority", "/certificates/ca.crt"] if self.has_certificates else []
+        options = [f"--authority={self.secret(self.certificates, 'ca.crt')}"] if self.has_certificates else []
+        options += ["--token", self.secret(f"{self.name}-service-customers", "token")] if self.sends_tokens else []
         answer = self.kubectl("exec", "customers", "--", "python3", "/program/shop.py", "load", self.url, "--name", name,
                               "--seconds", str(seconds), "--rate", str(rate), *options, seconds=seconds + 300)
         report = json.loads(answer)

@@ -87,6 +87,10 @@ class Shop:
         self.kubectl("wait", f"job/{job}", "--for=condition=complete", "--timeout=3m")
         return re.findall(r"keeps /backups/(\S+)", self.kubectl("logs", f"job/{job}"))
 
+    def record(self) -> str:
+        """The id of the cluster that the release remembers."""
+        return self.kubectl("get", "configmap", "shop-cluster", "--output", "jsonpath={..concordat/cluster-id}")
+
     def restarts(self) -> dict[str, int]:
         pods = json.loads(self.kubectl("get", "pods", "--output", "json"))["items"]
         return {

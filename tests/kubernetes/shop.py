@@ -11,6 +11,7 @@ import collections
 import http.client
 import itertools
 import json
+import select
 import ssl
 import sys
 import threading
@@ -98,9 +99,10 @@ class Client:
     """Sends orders. An attempt without an outcome is made again under the same name, as the SDK's client does it; who
     would not repeat would have seen `troubles`."""
 
-    def __init__(self, url: str, authority: str | None, patience_seconds: float) -> None:
+    def __init__(self, url: str, authority: str | None, token: str, patience_seconds: float) -> None:
         self._url = urllib.parse.urlparse(url)
-        self._trust = ssl.create_default_context(cafile=authority) if self._url.scheme == "https" else None
+        self._trust = ssl.create_default_context(cadata=authority) if self._url.scheme == "https" else None
+        self.headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
         self._patience_seconds = patience_seconds
         self._own = threading.local()
 
@@ -120,23 +122,25 @@ class Client:
         order.ended = time.time()
 
     def _try(self, order: Order) -> str:
-        """Half of the orders keep the thread's connection, the others open one, as clients of both kinds exist."""
+        """Half of the orders keep the thread's connection, the others open one, as clients of both kinds exist.
+
+        Like common clients, it first looks whether the server has closed the idle connection.
+        """
         keeps = order.number % 2 == 1
         connection = getattr(self._own, "connection", None) if keeps else None
-        is_used = connection is not None
+        if connection and select.select([connection.sock], [], [], 0)[0]:
+            connection.close()  # the request opens it again
         connection = connection or self.connect()
         branches = [{"participant": name, "payload": {"order": order.number}} for name in PARTICIPANTS.values()]
         try:
-            connection.request("PUT", f"/v1/transactions/{order.xid}", json.dumps({"branches": branches}),
-                               {"Content-Type": "application/json"})
+            connection.request("PUT", f"/v1/transactions/{order.xid}", json.dumps({"branches": branches}), self.headers)
             answer = connection.getresponse()
             body = json.loads(answer.read() or b"{}")
         except (OSError, http.client.HTTPException, ValueError) as error:
             connection.close()
             if keeps:
                 self._own.connection = None
-            # A kept connection may be closed at any moment; every client opens another one then.
-            return "" if is_used and isinstance(error, (ConnectionError, ssl.SSLEOFError)) else type(error).__name__
+            return type(error).__name__
         if keeps and not answer.will_close:
             self._own.connection = connection
         else:
@@ -171,7 +175,7 @@ def transactions(client: Client, orders: list[Order], seconds: float) -> dict[st
     for order in orders:
         while True:
             try:
-                connection.request("GET", f"/v1/transactions/{order.xid}")
+                connection.request("GET", f"/v1/transactions/{order.xid}", headers=client.headers)
                 answer = connection.getresponse()
                 body = json.loads(answer.read() or b"{}")
             except (OSError, http.client.HTTPException):
@@ -228,12 +232,13 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=10)
     parser.add_argument("--rate", type=float, default=100)
     parser.add_argument("--patience", type=float, default=60, help="seconds for which an order is repeated")
-    parser.add_argument("--authority", help="PEM file, for https")
+    parser.add_argument("--authority", help="PEM text, for https")
+    parser.add_argument("--token", default="")
     options = parser.parse_args()
     if options.command == "serve":
         Participants().serve()
         return 0
-    client = Client(options.url, options.authority, options.patience)
+    client = Client(options.url, options.authority, options.token, options.patience)
     orders = send(client, options.name, options.seconds, options.rate)
     known = transactions(client, orders, 60)
     with urllib.request.urlopen("http://localhost:9000/", timeout=30) as answer:

@@ -22,7 +22,7 @@ spec:
         - {name: certificates, mountPath: /certificates}
   volumes:
     - {name: program, configMap: {name: customers}}
-    - {name: certificates, secret: {secretName: certificates, items: [{key: ca.crt, path: ca.crt}]}}
+    - {name: certificates, secret: {secretName: shop-certificates, optional: true, items: [{key: ca.crt, path: ca.crt}]}}
 ---
 apiVersion: v1
 kind: Service

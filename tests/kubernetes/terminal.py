@@ -11,6 +11,7 @@ from cluster import CHART, IMAGE, run, unique
 from stack import free_ports
 
 PAGE = "docs/operating/kubernetes.md"
+INSTALL = "helm install"
 UPGRADE = "helm upgrade shop helm/concordat --reset-then-reuse-values --wait"
 
 
@@ -27,6 +28,7 @@ class Terminal:
         repository, _, tag = self.image.rpartition(":")
         script = script.replace("namespace shop", f"namespace {self.namespace}")
         script = script.replace(".shop.svc", f".{self.namespace}.svc").replace("helm/concordat", f"'{self.chart}'")
+        script = re.sub(r"\bteam\b", f"team-{self.namespace}", script)
         script = re.sub(r"image\.tag=\S+", f"image.tag={tag}", script)
         script = script.replace("REGISTRY/concordat", f"{repository},image.tag={tag}")
         return subprocess.run(
@@ -57,4 +59,12 @@ class Terminal:
         return {item["metadata"]["name"]: item["data"] for item in found}
 
     def remove(self) -> None:
-        run("kubectl", "delete", "namespace", self.namespace, "--wait=false", "--ignore-not-found")
+        run(
+            "kubectl",
+            "delete",
+            "namespace",
+            self.namespace,
+            f"team-{self.namespace}",
+            "--wait=false",
+            "--ignore-not-found",
+        )

@@ -18,7 +18,7 @@ LONGEST_WAIT = 3  # seconds from a request to its outcome, repetitions included,
 
 RESOURCES = {"resources": {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "2", "memory": "1Gi"}}}
 PLAIN = {"acceptUnencryptedTraffic": True, **RESOURCES}
-VALUES = {"tls": {"existingSecret": "certificates"}, **PLAIN}  # with TLS, but without tokens
+VALUES = {"tls": {"existingSecret": "certificates"}, "access": {"notYetRequired": True}, **RESOURCES}
 
 
 def is_right(report: dict) -> bool:
@@ -56,6 +56,7 @@ def test_first_order_after_the_installation(shop):
     began = time.monotonic()
     shop.install(CHART, VALUES)
     print(f"three pods ready {time.monotonic() - began:.1f} s after helm install began")
+    assert "no member" not in shop.concordat("cluster", "status", codes=(0, 7))
     shop.register_participants()
     assert is_right(shop.order("first", 1))
     print(f"first orders {time.monotonic() - began:.1f} s after helm install began")
@@ -118,15 +119,27 @@ def test_the_group_follows_the_pods(start):
     assert release.is_committed("step-1-to-3-1")
 
 
-def test_tls_is_switched_on_while_orders_come(start):
-    """One upgrade for each phase; clients change over before the last one."""
-    plain = start({**PLAIN, "replicas": 3}, has_certificates=False)
-    for phase in ("accept", "prefer", "require"):
-        clients = replace(plain, has_certificates=phase == "require")
-        with clients.orders(phase) as report:
-            clients.upgrade({**VALUES, "tls": {**VALUES["tls"], "phase": phase}})
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_an_open_release_is_closed_while_orders_come(start, has_tls):
+    """By the manual's steps. Clients get their credentials before the last upgrade."""
+    opened = VALUES if has_tls else PLAIN
+    release = start(opened, has_certificates=has_tls)
+    access = {"generate": True, "services": {"customers": "customers.example"}}
+    with pytest.raises(AssertionError, match="would lock their clients out"):
+        release.upgrade({**opened, "access": access})
+    closing = {**opened, "access": {**access, "notYetRequired": True}}
+    steps = [closing] if has_tls else [{**closing, "tls": {"phase": phase}} for phase in ("accept", "prefer")]
+    certificates = "certificates" if has_tls else f"{release.name}-certificates"
+    known = replace(release, has_certificates=True, certificates=certificates, sends_tokens=True)
+    closed = {**opened, "access": access, "acceptUnencryptedTraffic": False}
+    for number, (clients, values) in enumerate([*((release, step) for step in steps), (known, closed)]):
+        with clients.orders(f"closing-{number}") as report:
+            clients.upgrade(values)
         assert is_right(report)
-    assert clients.voters() == [1, 2, 3]
+        assert not [trouble for trouble in report["troubles"] if trouble.startswith("40")]
+    assert known.voters() == [1, 2, 3]
+    with pytest.raises(AssertionError, match="unauthenticated"):
+        replace(known, sends_tokens=False).concordat("participant", "list")
 
 
 def test_an_earlier_release_is_upgraded_with_its_own_values(start, earlier):

@@ -13,7 +13,7 @@ import manual
 import pytest
 from cluster import CHART, IMAGE, PATIENTLY, SOURCE
 from installed_shop import EXAMPLES_IMAGE, Shop, image, installed
-from terminal import PAGE, UPGRADE, Terminal
+from terminal import INSTALL, PAGE, UPGRADE, Terminal
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +90,7 @@ def test_one_upgrade_that_waits_adds_tables_relays_and_a_service(shop, tmp_path)
         values = values.replace(placeholder, actual)
     (tmp_path / "values.yaml").write_text(values, encoding="utf-8")
     try:
-        terminal.follow(manual.block(PAGE, "access.generate"))
+        terminal.follow(manual.block(PAGE, INSTALL))
         terminal.follow("kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted")
         for role in ("owner", "service", "relay"):
             terminal.follow(f"kubectl create secret generic orders-{role} --from-literal=password=trial")

@@ -5,94 +5,29 @@ The tests continue with one release, in their order. It needs no broker.
 
 from __future__ import annotations
 
-import json
+import re
 import subprocess
 from base64 import b64decode
-from collections import Counter
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from pathlib import Path
 
 import manual
 import pytest
-from buyers import KINDS
-from cluster import PATIENTLY, PYTHON_IMAGE, RATE, SOURCE
+from books import ABORTED, COMMITTED, buyers, prepared, rows, sql, start_buyers_pod
+from cluster import PATIENTLY, SOURCE
 from installed_shop import Shop, installed
 from stack import wait_until
 
 PAGE = "docs/operating/kubernetes-operations.md"
-HERE = Path(__file__).parent
-PLENTY = 10**12
-COMMITTED, ABORTED, NOT_PLACED = 201, 409, 503
 
 
 @pytest.fixture(scope="module")
 def shop() -> Iterator[Shop]:
     with installed(has_kafka=False) as made:
-        programs = (f"--from-file={HERE / name}" for name in ("shop.py", "buyers.py"))
-        made.kubectl("create", "configmap", "customers", *programs)
-        pod = (HERE / "shop.yaml").read_text(encoding="utf-8").replace("PYTHON_IMAGE", PYTHON_IMAGE)
-        made.kubectl("apply", "--filename", "-", text=pod.replace("secretName: ", "secretName: shop-"))
-        made.kubectl("wait", "--for=condition=Ready", "pod/customers", "--timeout=180s")
+        start_buyers_pod(made)
         yield made
 
 
-def sql(shop: Shop, database: str, statement: str) -> list[str]:
-    psql = ("psql", "--no-psqlrc", "--no-align", "--tuples-only", "--username", "postgres", database)
-    return shop.kubectl("exec", "shop-postgres-0", "--", *psql, "--command", statement).split()
-
-
-def rows(shop: Shop, name: str) -> dict[int, str]:
-    """The xids of the orders in the database, by their amounts."""
-    found = sql(shop, "orders", f"SELECT amount, id FROM customer_order WHERE customer LIKE '{name}-%'")
-    return {int(amount): xid for amount, xid in (row.split("|") for row in found)}
-
-
-def prepared(shop: Shop) -> list[str]:
-    return sql(shop, "postgres", "SELECT gid FROM pg_prepared_xacts WHERE gid <> 'held'")
-
-
-def wait_for_more_orders(shop: Shop, name: str) -> None:
-    before = len(rows(shop, name))
-    wait_until(lambda: len(rows(shop, name)) > before + KINDS, "orders are committed", 180)
-
-
-@contextmanager
-def buyers(shop: Shop, name: str) -> Iterator[list[dict]]:
-    """Orders while the block runs. Afterwards the list has the answers, and the books must agree with them."""
-    kinds = f"SELECT '{name}-' || kind, {PLENTY} FROM generate_series(0, {KINDS - 1}) kind"
-    sql(shop, "orders", f"INSERT INTO customer_balance {kinds}")
-    sql(shop, "inventory", f"INSERT INTO stock {kinds}")
-    answers: list[dict] = []
-    with ThreadPoolExecutor(1) as pool:
-        python = ("exec", "customers", "--", "python3")
-        ordering = pool.submit(shop.kubectl, *python, "/program/buyers.py", shop.namespace, name, str(RATE))
-        try:
-            wait_for_more_orders(shop, name)
-            yield answers
-            wait_for_more_orders(shop, name)
-        finally:
-            shop.kubectl(*python, "-c", f"open('/tmp/{name}.stop', 'w')")
-        answers += json.loads(ordering.result())
-    print(f"\n{name}: {Counter(answer['status'] for answer in answers)}")
-    compare_books(shop, name, answers)
-
-
-def compare_books(shop: Shop, name: str, answers: list[dict]) -> None:
-    wait_until(lambda: not prepared(shop), lambda: f"no branch is prepared: {prepared(shop)}", 180)
-    placed = rows(shop, name)
-    for answer in answers:
-        if answer["status"] in (COMMITTED, ABORTED, NOT_PLACED):
-            assert (answer["amount"] in placed) == (answer["status"] == COMMITTED), answer
-    paid = f"SELECT {PLENTY} - balance FROM customer_balance WHERE customer LIKE '{name}-%' ORDER BY customer"
-    taken = f"SELECT {PLENTY} - quantity FROM stock WHERE sku LIKE '{name}-%' ORDER BY sku"
-    amounts = [[amount for amount in placed if amount % KINDS == kind] for kind in range(KINDS)]
-    assert sql(shop, "orders", paid) == [str(sum(some)) for some in amounts]
-    assert sql(shop, "inventory", taken) == [str(len(some)) for some in amounts]
-
-
-def recover(shop: Shop, command: str, code: int = 0) -> str:
+def recover(shop: Shop, command: str, code: int | None = 0) -> str:
     script, *words = command.split()
     done = subprocess.run(
         [SOURCE / script, "--namespace", shop.namespace, *words],
@@ -103,8 +38,14 @@ def recover(shop: Shop, command: str, code: int = 0) -> str:
         check=False,
     )
     print(done.stdout)
-    assert done.returncode == code
+    assert code in (None, done.returncode)
     return done.stdout
+
+
+def restore_backup(shop: Shop, command: str) -> None:
+    """A volume may be tied to another machine than the backups."""
+    if other := re.search(r"Name node (\d) instead", recover(shop, command, code=None)):
+        recover(shop, command.replace("1", other[1]))
 
 
 def status_at(shop: Shop, node: int) -> str:
@@ -174,6 +115,11 @@ def test_a_backup_replaces_newer_volumes_only_by_force_and_only_once(shop):
     nodes, backups = machines("coordinator"), machines("backup")[0]
     node = nodes.index(backups) + 1 if backups in nodes else 1  # a volume may be tied to its machine
     command = manual.block(PAGE, "shop backup").replace("1", str(node))
+    volume = shop.kubectl("get", "pvc", "shop-backups", "--output", "jsonpath={.spec.volumeName}")
+    is_local = shop.kubectl("get", "pv", volume, "--output", "jsonpath={.spec.local}")
+    for far in (number for number, machine in enumerate(nodes, 1) if is_local and machine != backups):
+        assert f"Name node {node} instead" in recover(shop, command.replace(str(node), str(far)), code=1)
+        assert machines("coordinator") == nodes
     assert "no such file" in recover(shop, f"{command} missing.state --force", code=1)
     assert "may hold decisions" in recover(shop, command, code=1)
     assert recover(shop, f"{command} --force").count("the old files are in") == 3
@@ -190,3 +136,21 @@ def test_a_backup_replaces_newer_volumes_only_by_force_and_only_once(shop):
     assert "the old files are in" in recover(shop, "helm/concordat/recover.sh shop set-aside 3")
     assert shop.knows(later)
     assert shop.restarts() == {}
+
+
+def test_lost_volumes_wait_for_the_backup(shop):
+    with buyers(shop, "saved"):
+        pass
+    shop.back_up()
+    cluster = shop.record()
+    shop.upgrade(*PATIENTLY)
+    shop.helm("rollback", "shop", "1", *PATIENTLY)
+    lose_volumes(shop, 1, 2, 3)
+    wait_until(
+        lambda: f"had the cluster {cluster}" in status_at(shop, 1), "the nodes wait", 180, lambda: status_at(shop, 1)
+    )
+    restore_backup(shop, manual.block(PAGE, "shop backup"))
+    assert shop.knows(max(rows(shop, "saved").values()))
+    assert shop.record() == cluster
+    with buyers(shop, "restored"):
+        pass
