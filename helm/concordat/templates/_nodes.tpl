@@ -69,7 +69,8 @@ checksum/pods: {{ include "concordat.podsChecksum" . | quote }}
 concordat/cluster-record: {{ include "concordat.name" . }}-cluster
 {{- end }}
 {{- if include "concordat.generates" . }}
-concordat/generates: "true"
+{{- /* Argo CD compares no hooks, so without this it would not notice that a service was added or removed. */}}
+checksum/credentials: {{ include "concordat.credentials" . | sha256sum | quote }}
 {{- end }}
 {{- /* Argo CD shows no notes. */}}
 {{- with include "concordat.openWarning" . }}

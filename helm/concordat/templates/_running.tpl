@@ -16,7 +16,7 @@ ready: {{ int (.status).readyReplicas }}
 updated: {{ int (.status).updatedReplicas }}
 checksum: {{ get $annotations "checksum/pods" | quote }}
 restoreJob: {{ get $annotations "concordat/restore-job" | quote }}
-generates: {{ hasKey $annotations "concordat/generates" }}
+generates: {{ hasKey $annotations "checksum/credentials" }}
 account: {{ .spec.template.spec.serviceAccountName | default "default" | quote }}
 {{- range .spec.template.spec.volumes }}
 {{- if has .name (list "tls" "access") }}

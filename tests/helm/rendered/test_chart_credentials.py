@@ -246,6 +246,11 @@ def test_a_rendering_without_a_cluster_is_the_same_each_time() -> None:
     assert not secrets(first)
 
 
+def test_another_service_changes_an_object_that_is_no_hook() -> None:
+    """Otherwise Argo CD starts no sync, and a removed service keeps its token."""
+    assert named(render(values()), "StatefulSet") != named(render(values(order=None)), "StatefulSet")
+
+
 def test_a_second_job_writes_nothing(cluster: Cluster) -> None:
     first = copy.deepcopy(cluster.sync(values()))
     assert cluster.sync(values()) == first
