@@ -46,17 +46,18 @@ std::string advice_on_rivals(const log::Status& status, std::string_view name) {
 std::string advice_on_record(const KnownPods& pods) {
     const std::string& record = pods.set->record;
     if (!pods.record.trouble.empty()) {
-        return fmt::format("This node bootstraps no cluster, because it cannot read in the "
-                           "ConfigMap {} whether the release had one before: {}. An upgrade of the "
-                           "release restores that ConfigMap and the nodes' Role",
-                           record, pods.record.trouble);
+        return fmt::format(
+            "This node bootstraps no cluster, because it cannot read in the "
+            "ConfigMap {} whether the release had one before: {}. If that lasts, upgrade the "
+            "release, which restores that ConfigMap and the nodes' Role",
+            record, pods.record.trouble);
     }
     if (pods.record.cluster_id.empty()) {
         return {};
     }
     return fmt::format(
         "This release had the cluster {0}, but no node that answers has its data. If "
-        "all volumes are lost, restore a backup with the chart's script: recover.sh "
+        "all volumes are lost, restore a backup with the chart's script: helm/concordat/recover.sh "
         "--namespace {1} {2} backup 1. To give up all decisions and start an empty "
         "cluster, run: kubectl annotate --namespace {1} configmap {3} {4}-",
         pods.record.cluster_id, pods.space, pods.name, record, kubernetes::cluster_id_annotation);

@@ -7,7 +7,7 @@
 #   recover.sh [OPTIONS] NAME backup NODE [FILE] [--force]   from the newest backup or FILE, on that node
 #   recover.sh [OPTIONS] NAME set-aside NODE...              these nodes join the others with empty logs
 #
-# NAME is the StatefulSet. Flags at the end go to concordatd --restore.
+# NAME is the StatefulSet. The flags --force, --accept-age, --point and --set go to concordatd --restore.
 #
 #   --namespace NAMESPACE   default: that of kubectl
 #   --replicas N            how many nodes start afterwards; default: as many as before
@@ -193,15 +193,20 @@ set_aside() {
     done
 }
 
-namespace="" replicas=""
-while (($# > 1)); do
+namespace="" replicas="" words=() flags=()
+while (($# > 0)); do
     case $1 in
-    --namespace) namespace=$2 ;;
-    --replicas) replicas=$2 ;;
-    *) break ;;
+    --namespace | -n) namespace=${2-} && shift ;;
+    --replicas) replicas=${2-} && shift ;;
+    --point | --set) flags+=("$1" "${2-}") && shift ;;
+    --force | --accept-age | --point=* | --set=*) flags+=("$1") ;;
+    --help) usage ;;
+    -*) fail "$1 is no option of this script, so nothing was stopped. See --help" ;;
+    *) words+=("$1") ;;
     esac
-    shift 2
+    shift || usage
 done
+set -- "${words[@]}"
 [[ $# -ge 3 && $2 =~ ^(disk|backup|set-aside)$ && $3 == [1-5] && $replicas =~ ^[1-5]?$ ]] || usage
 name=$1 action=$2 first=$3
 shift 3
@@ -215,22 +220,21 @@ if [[ $action != set-aside ]] && ((first > replicas)); then
     fail "node $first would not start with $replicas replicas. Give a larger number with --replicas"
 fi
 
+echo "Checking the volumes of $name in the namespace $(kube get statefulset "$name" --output 'jsonpath={.metadata.namespace}')"
 delete_job
 trap delete_job EXIT
 case $action in
 disk)
+    (($# == 0)) || usage
     has_claim "$first" || fail "node $first has no volume"
-    restore "$first" "" --restore /var/lib/concordat "$@"
+    restore "$first" "" --restore /var/lib/concordat "${flags[@]}"
     ;;
 backup)
-    file=""
-    if [[ $# -gt 0 && $1 != -* ]]; then
-        file=${1#/backups/}
-        shift
-    fi
+    (($# <= 1)) || usage
+    file=${1-}
     claim=$(from_chart backups)
     kube get pvc "$claim" >/dev/null || fail "name the claim of the backups in backup.existingClaim"
-    restore "$first" "$claim" --restore "/backups/$file" --replace "$@"
+    restore "$first" "$claim" --restore "/backups/${file#/backups/}" --replace "${flags[@]}"
     ;;
 set-aside) set_aside "$first" "$@" ;;
 esac

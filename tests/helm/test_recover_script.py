@@ -10,6 +10,7 @@ SCRIPT = Path(os.environ["CONCORDAT_SOURCE_DIR"]) / "helm/concordat/recover.sh"
 # Stands in for `kubectl` and `sleep`, and notes each call. Kubernetes places no job whose patch matches $UNPLACEABLE.
 STUB = """#!/bin/bash
 echo "${0##*/} $*" | tr -d '\\n' >>"$CALLS"; echo >>"$CALLS"
+[[ $1 != --namespace ]] || shift 2
 case "$*" in
 "get statefulset"*) echo 3 ;;
 "get pvc data-shop-"[45]*) ;;
@@ -33,6 +34,7 @@ def recover(folder, *words, unplaceable="no job", record="configmap/shop-cluster
         (folder / name).chmod(0o755)
     environment = {"PATH": f"{folder}:{os.environ['PATH']}", "CALLS": str(folder / "calls"), "UNPLACEABLE": unplaceable}
     environment["RECORD"] = record
+    (folder / "calls").write_text("")
     done = subprocess.run(
         [SCRIPT, "shop", *words], env=environment, check=False, timeout=90, capture_output=True, text=True
     )
@@ -48,6 +50,13 @@ def test_a_restore_begins_ten_seconds_after_the_old_nodes_have_ended(tmp_path):
 def test_the_restored_cluster_is_recorded_before_any_node_starts(tmp_path):
     _, calls = recover(tmp_path, "backup", "1")
     assert calls.index("shop-cluster --overwrite concordat/cluster-id=00000000000000ab") < calls.index("--replicas=3")
+
+
+def test_an_option_at_the_end_is_followed_or_stops_nothing(tmp_path):
+    done, calls = recover(tmp_path, "backup", "1", "--context", "staging")
+    assert (done.returncode, calls) == (1, "")
+    _, calls = recover(tmp_path, "backup", "1", "--force", "-n", "staging")
+    assert {call.split()[2] for call in calls.splitlines() if call.startswith("kubectl")} == {"staging"}
 
 
 def test_a_release_without_a_record_is_restored_too(tmp_path):

@@ -54,6 +54,15 @@ from or that there are none. Every release of an earlier chart has such a value,
 {{- toYaml $services -}}
 {{- end -}}
 
+{{/* Prints the services that the nodes admit, and that the values no longer list. */}}
+{{- define "concordat.revokedServices" -}}
+{{- $access := (include "concordat.storedSecret" (dict "root" . "name" (print (include "concordat.name" .) "-callers")) | fromJson).access | default "" -}}
+{{- $revoked := list -}}
+{{- range regexFindAll "participant [^ ]+" $access -1 }}{{ $revoked = append $revoked (trimPrefix "participant " .) }}{{ end -}}
+{{- range keys (include "concordat.services" . | fromYaml) }}{{ $revoked = without $revoked . }}{{ end -}}
+{{- join ", " $revoked -}}
+{{- end -}}
+
 {{/* Prints a warning if the release publishes nodes that require no token. */}}
 {{- define "concordat.openWarning" -}}
 {{- $values := .Values -}}
@@ -91,7 +100,7 @@ Close the release, or stop publishing the nodes (docs/operating/kubernetes-opera
 {{- end -}}
 {{- range $name, $service := $services -}}
 {{- if not (include "concordat.generates" $) -}}
-{{- fail (printf "access.services.%s would get no credentials: set access.generate to true" $name) -}}
+{{- fail (printf "access.services.%s would get no credentials: set access.generate to true, in a running release by the steps of docs/operating/kubernetes-operations.md#close-an-open-release" $name) -}}
 {{- else if has $name (list "operator" "viewer") -}}
 {{- fail (printf "access.services.%s has the name of one of the chart's own callers: choose another name" $name) -}}
 {{- end -}}
@@ -119,9 +128,8 @@ as the side effect of another value. */}}
 {{- end -}}
 {{- fail (printf "The running nodes require no token, so new tokens would lock their clients out. To close the release, %s %s" $steps $manual) -}}
 {{- end -}}
-{{- $admitted := (include "concordat.storedSecret" (dict "root" . "name" (print (include "concordat.name" .) "-callers")) | fromJson).access | default "" -}}
-{{- if and $isAutomatic $running (contains "participant" $admitted) (not .Values.access.services) -}}
-{{- fail "These values have no access.services, so this upgrade would revoke the tokens of all services: upgrade with --reset-then-reuse-values, or set access.generate=true if you mean that" -}}
+{{- if and $isAutomatic $running (include "concordat.revokedServices" .) (not .Values.access.services) -}}
+{{- fail "These values have no access.services, so this upgrade would revoke the tokens of all services. If you have forgotten --reset-then-reuse-values, add it. To revoke the last service, add --set access.generate=true" -}}
 {{- end -}}
 {{- else if and $isAutomatic $running.generates -}}
 {{- fail "With these values the chart would no longer generate credentials, and would delete those of the running release: set access.generate to true to keep them, or to false" -}}

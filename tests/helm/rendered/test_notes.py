@@ -87,6 +87,12 @@ def test_volumes_that_do_not_grow_by_themselves_are_told(cluster, chart, size, i
     assert (f"storage.size is {size}, and new volumes still get 10Gi" in notes) == is_told
 
 
+def test_revoked_services_are_named(cluster, chart):
+    cluster.hold(cluster.upgrade({"access": {"services": {"order": "order.shop.svc", "stock": "stock.shop.svc"}}}))
+    notes = notes_of(cluster.upgrade({"access": {"services": {"stock": "stock.shop.svc"}}}, chart))
+    assert "has revoked the tokens of: order." in notes
+
+
 def test_notes_are_text(chart):
     """Nothing of the template's own marks is left, and no line ends in blanks."""
     for example in sorted((CHART / "ci").glob("*.yaml")):
