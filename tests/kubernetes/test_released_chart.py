@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import manual
 import pytest
 from books import ABORTED, COMMITTED, HERE, buyers, sql, start_buyers_pod
-from cluster import CHART, IMAGE, PATIENTLY, run, unique
+from cluster import CHART, IMAGE, PATIENTLY, run
 from installed_shop import EXAMPLES_IMAGE, Shop, image
 from released import RELEASES
 from stack import wait_until

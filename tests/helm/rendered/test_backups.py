@@ -56,6 +56,7 @@ def test_sidecars_start_before_a_backup_and_other_containers_after_it():
 
 def test_containers_for_backups_run_only_there_and_only_ours_gets_the_token():
     values = yaml.safe_load(manual.block("docs/operating/kubernetes-operations.md", "extraContainers"))
+    values["backup"]["enabled"] = True
     access = {"existingSecret": "callers", "operatorTokenSecret": "operator"}
     items = render({**PLAIN, **values, "access": access, "jobs": {"extraEnv": [{"name": "TZ", "value": "UTC"}]}})
     assert [name for name, pod in pods(items) if "upload" in yaml.safe_dump(pod)] == ["CronJob shop-backup"]
