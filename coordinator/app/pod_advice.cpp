@@ -43,8 +43,7 @@ std::string advice_on_rivals(const log::Status& status, std::string_view name) {
                        claims, name);
 }
 
-std::string advice_on_record(const KnownPods& pods) {
-    const std::string& record = pods.set->record;
+std::string advice_on_record(const KnownPods& pods, std::string_view record) {
     if (!pods.record.trouble.empty()) {
         return fmt::format(
             "This node bootstraps no cluster, because it cannot read in the "
@@ -67,7 +66,7 @@ std::string advice_on_record(const KnownPods& pods) {
 
 std::string advice_for(const log::Status& status, const KnownPods& pods) {
     if (status.finds_no_group && pods.set) {
-        return advice_on_record(pods);
+        return advice_on_record(pods, pods.set->record);
     }
     if (!status.rivals.empty() && !pods.name.empty()) {
         return advice_on_rivals(status, pods.name);

@@ -121,8 +121,8 @@ private:
         const std::string cluster_secret = kept_or_new(group.data, "secret");
         store_.write(group, {{"secret", cluster_secret}});
 
-        access_ = Wanted{read(own("callers"))};
-        const std::string admitted = std::exchange(access_->data["access"], "");
+        std::string& lines = access_.emplace(Wanted{read(own("callers"))}).data["access"];
+        const std::string admitted = std::exchange(lines, "");
         for (const auto& [name, caller] : callers.items()) {
             Files& data = wanted(caller.at("secret")).data;
             std::string& token = data["token"] = kept_or_new(data, "token");
@@ -134,7 +134,7 @@ private:
             if (roles.contains("participant")) {
                 data["secret"] = transport::secret_for(name, cluster_secret);
             }
-            access_->data["access"] += access_line(roles, name, token);
+            lines += access_line(roles, name, token);
         }
     }
 
