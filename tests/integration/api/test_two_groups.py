@@ -65,6 +65,7 @@ def test_a_group_founded_beside_old_volumes_stops_when_they_return(tmp_path, spe
         for node in pods.nodes:
             node.kill()
         empty(first)
+        pods.annotations = {}  # A release with a record would not bootstrap the second cluster.
         pods.scale(1)
         pods.wait_until_ready()
         pods.scale(3)
