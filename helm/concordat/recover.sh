@@ -7,7 +7,7 @@
 #   recover.sh [OPTIONS] NAME backup NODE [FILE] [--force]   from the newest backup or FILE, on that node
 #   recover.sh [OPTIONS] NAME set-aside NODE...              these nodes join the others with empty logs
 #
-# NAME is the StatefulSet. The flags --force, --accept-age, --point and --set go to concordatd --restore.
+# NAME is the StatefulSet. The flags --force, --replace, --accept-age, --point and --set go to concordatd --restore.
 #
 #   --namespace NAMESPACE   default: that of kubectl
 #   --replicas N            how many nodes start afterwards; default: as many as before
@@ -199,7 +199,7 @@ while (($# > 0)); do
     --namespace | -n) namespace=${2-} && shift ;;
     --replicas) replicas=${2-} && shift ;;
     --point | --set) flags+=("$1" "${2-}") && shift ;;
-    --force | --accept-age | --point=* | --set=*) flags+=("$1") ;;
+    --force | --replace | --accept-age | --point=* | --set=*) flags+=("$1") ;;
     --help) usage ;;
     -*) fail "$1 is no option of this script, so nothing was stopped. See --help" ;;
     *) words+=("$1") ;;

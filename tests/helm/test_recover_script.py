@@ -55,7 +55,7 @@ def test_the_restored_cluster_is_recorded_before_any_node_starts(tmp_path):
 def test_an_option_at_the_end_is_followed_or_stops_nothing(tmp_path):
     done, calls = recover(tmp_path, "backup", "1", "--context", "staging")
     assert (done.returncode, calls) == (1, "")
-    _, calls = recover(tmp_path, "backup", "1", "--force", "-n", "staging")
+    _, calls = recover(tmp_path, "backup", "1", "--force", "--replace", "-n", "staging")
     assert {call.split()[2] for call in calls.splitlines() if call.startswith("kubectl")} == {"staging"}
 
 

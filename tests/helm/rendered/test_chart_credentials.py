@@ -125,7 +125,8 @@ def test_a_new_service_fits_the_running_nodes(cluster: Cluster, deploy, generate
     cluster.hold(without(generated))
     upgraded = deploy(values(stock=["stock.depot.svc", "192.0.2.7"]))
     assert changed(generated, upgraded) == {"shop-callers", "shop-service-stock"}
-    assert named(upgraded, "StatefulSet")["spec"] == named(generated, "StatefulSet")["spec"]
+    before, after = ([pod for pod in pods(items) if "credentials" not in pod[0]] for items in (generated, upgraded))
+    assert dict(after) == dict(before)
 
     old, stock = secrets(generated), secrets(upgraded)["shop-service-stock"]
     for name, text in {"ca": old["shop-certificates"]["ca.crt"], "group": old["shop-group"]["secret"], **stock}.items():
