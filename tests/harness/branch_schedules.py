@@ -182,9 +182,8 @@ class Schedule:
             calls.append(Call("commit-one-phase"))
         with ThreadPoolExecutor(5) as pool:
             answers = list(pool.map(self.ask_until_answered, calls, [self.route(call) for call in calls]))
-        # The contract lets a prepared XA branch be unknown while it is being aborted.
-        has_gap = getattr(self.subject, "stores_abort_after_rollback", False) and not self.branch.reserves
-        has_gap = has_gap and any(call.operation == "abort" for call in calls)
+        # A prepared transaction locks its outcome's row, so the abort can only be stored after the rollback.
+        has_gap = not self.branch.reserves and any(call.operation == "abort" for call in calls)
         for order in itertools.permutations(zip(calls, answers, strict=True)):
             branch = self.branch
             for call, answer in order:

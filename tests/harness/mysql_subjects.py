@@ -21,7 +21,6 @@ class Subject(Participant):
     """It keeps its connections for decisions, because a new session parses the procedures again."""
 
     table = "item"
-    stores_abort_after_rollback = True
 
     def __init__(self, database):
         database.server.apply_schema(database.name)
