@@ -23,7 +23,7 @@ struct TablePrivileges {
 constexpr std::string_view read_and_write = "SELECT, INSERT, UPDATE, DELETE";
 constexpr auto table_privileges = std::to_array<TablePrivileges>({
     {Purpose::service, read_and_write,
-     "concordat_outcome, concordat_branch, concordat_alarm, concordat_use"},
+     "concordat_outcome, concordat_branch, concordat_alarm, concordat_use, concordat_result"},
     {Purpose::service, "SELECT, INSERT", "concordat_outbox, concordat_identity"},
     {Purpose::service, "SELECT, INSERT, DELETE", "concordat_inbox"},
     {Purpose::service, "SELECT, UPDATE", "concordat_inbox_retention"},

@@ -69,6 +69,17 @@ CREATE TABLE concordat_use (
 );
 CREATE INDEX concordat_use_by_age ON concordat_use (stored_at);
 
+-- The results that clients have asked of prepares. `attempt` is the work's transaction, or 0 for a reservation.
+CREATE TABLE concordat_result (
+    xid       text COLLATE "C" NOT NULL,
+    branch    integer NOT NULL,
+    attempt   xid8 NOT NULL,
+    result    text NOT NULL,
+    stored_at timestamptz NOT NULL DEFAULT now(),
+    PRIMARY KEY (xid, branch, attempt)
+);
+CREATE INDEX concordat_result_by_age ON concordat_result (stored_at);
+
 CREATE TABLE concordat_outbox (
     -- The writing transaction. The column comes before "id" on purpose: defaults are evaluated in
     -- column order, so a transaction has its number before it draws an id. The relay relies on it:

@@ -14,8 +14,13 @@
 
 -- The reason to store for a failure of the work, or NULL if the database is only unavailable.
 -- A reason that looks like one of the coordinators' marks gets a prefix. They read control characters as spaces.
-CREATE PROCEDURE concordat_reason(INOUT why mediumtext CHARSET utf8mb4, failure int)
+-- The service may add "code" to the body, and "details" with JSON text in a string. They become a second line.
+CREATE PROCEDURE concordat_reason(INOUT why mediumtext CHARSET utf8mb4, failure int, INOUT body mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
+    DECLARE its_code, details mediumtext CHARSET utf8mb4;
+    IF why IS NOT NULL AND body <> '' THEN
+        SET its_code = JSON_UNQUOTE(JSON_EXTRACT(body, '$.code')), details = JSON_UNQUOTE(JSON_EXTRACT(body, '$.details'));
+    END IF;
     SET why = LEFT(SUBSTRING_INDEX(why, CHAR(10 USING utf8mb4), 1), 950);
     IF failure IN (1040, 1047, 1053, 1203, 1226, 1290, 1836, 1927, 3169, 4031) OR failure BETWEEN 2000 AND 2999 THEN
         SET why = NULL;
@@ -25,6 +30,27 @@ SQL SECURITY INVOKER BEGIN
     ELSEIF why COLLATE utf8mb4_bin
            REGEXP '^(settled|undone$|the[ [:cntrl:]]transaction[ [:cntrl:]]was[ [:cntrl:]]aborted$)' THEN
         SET why = CONCAT('refused: ', why);
+    END IF;
+    IF its_code IS NOT NULL OR details IS NOT NULL THEN
+        SET body = JSON_REMOVE(body, '$.code', '$.details');
+    END IF;
+    IF LENGTH(details) > 16384 THEN
+        SET why = CONCAT(why, ' (its details have more than 16384 bytes)'), details = NULL;
+    END IF;
+    IF its_code <> '' OR details IS NOT NULL THEN
+        SET why = CONCAT(why, CHAR(10 USING utf8mb4), '{"code": ', JSON_QUOTE(LEFT(COALESCE(its_code, ''), 64)),
+                         COALESCE(CONCAT(', "details": ', details), ''), '}');
+    END IF;
+END;
+
+-- Adds a stored reason to an answer. The details keep their bytes.
+CREATE PROCEDURE concordat_with_reason(detail mediumtext CHARSET utf8mb4, INOUT answer mediumtext CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    DECLARE line mediumtext CHARSET utf8mb4 DEFAULT SUBSTRING_INDEX(COALESCE(detail, ''), CHAR(10 USING utf8mb4), 1);
+    DECLARE rest mediumtext CHARSET utf8mb4 DEFAULT SUBSTRING(detail, CHAR_LENGTH(line) + 2);
+    SET answer = JSON_SET(answer, '$.reason', line);
+    IF rest LIKE '{"code": %}' THEN
+        SET answer = CONCAT(LEFT(answer, CHAR_LENGTH(answer) - 1), ', ', SUBSTRING(rest, 2));
     END IF;
 END;
 
@@ -38,14 +64,14 @@ SQL SECURITY INVOKER BEGIN
         SET answer = CONCAT('{"status": 200, "outcome": "committed"',
                             IF(mark <> '', CONCAT(', "result": ', detail), ''), '}');
     ELSEIF known = 'aborted' THEN
-        SET answer = JSON_OBJECT('status', 200, 'outcome', 'aborted', 'reason',
-                                 CONCAT(IF(mark LIKE 'settled_%', 'refused: ', ''), COALESCE(detail, '')));
+        SET answer = JSON_OBJECT('status', 200, 'outcome', 'aborted');
         IF mark <> '' THEN
             SET answer = JSON_SET(answer, '$.kind', (CASE
                 WHEN mark IN ('settled', 'the transaction was aborted') THEN 'settled'
                 WHEN mark = 'undone' THEN 'undone'
                 WHEN mark LIKE 'retryable: %' THEN 'conflict' ELSE 'service' END));
         END IF;
+        CALL concordat_with_reason(CONCAT(IF(mark LIKE 'settled_%', 'refused: ', ''), detail), answer);
     ELSEIF known <> 'unknown' THEN -- a step between reserve and confirm is still at work
         SELECT IF(known = 'reserved' AND is_one_phase, NULL, JSON_OBJECT('status', 409, 'reason',
                   'another payload was submitted under this xid before: begin a new transaction'))
@@ -92,10 +118,13 @@ SQL SECURITY INVOKER BEGIN
              WHERE xid = the_xid AND branch = the_branch AND state <> 'new';
         END IF;
         SET answer = (CASE
-            WHEN known = 'aborted' THEN JSON_OBJECT('status', 200, 'vote', 'no', 'reason', COALESCE(detail, ''))
+            WHEN known = 'aborted' THEN JSON_OBJECT('status', 200, 'vote', 'no')
             WHEN is_same THEN JSON_OBJECT('status', 200, 'vote', IF(known = 'read_only', 'read_only', 'yes'))
             WHEN known = 'committed' THEN JSON_OBJECT('status', 409, 'reason', other_work, 'outcome', 'committed')
             ELSE JSON_OBJECT('status', 409, 'reason', other_work) END);
+        IF known = 'aborted' THEN
+            CALL concordat_with_reason(detail, answer);
+        END IF;
     END IF;
 END;
 
@@ -162,7 +191,7 @@ SQL SECURITY INVOKER BEGIN
     ELSEIF operation = 'abort' THEN
         SET why = 'the transaction was aborted';
     ELSE
-        CALL concordat_reason(why, failure);
+        CALL concordat_reason(why, failure, body);
     END IF;
     IF answer IS NULL THEN BEGIN
         DECLARE EXIT HANDLER FOR 1062, 1205, 1213 SET answer = NULL; -- another call has just taken the branch
@@ -192,6 +221,9 @@ SQL SECURITY INVOKER BEGIN
         ROLLBACK;
     ELSE
         COMMIT;
+        IF operation = 'prepare' AND known <> 'aborted' THEN
+            CALL concordat_with_result(the_xid, the_branch, body, answer);
+        END IF;
     END IF;
     SET innodb_lock_wait_timeout = waits;
     SELECT COALESCE(answer, IF(operation = 'commit-one-phase', -- there 503 would say that nothing is done

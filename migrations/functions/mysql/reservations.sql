@@ -50,7 +50,8 @@ SQL SECURITY INVOKER BEGIN
 END;
 
 -- Claims a reservation for prepare (reserve), commit (confirm) or abort (release). Only prepare takes the last two
--- arguments, and gets the "use" that is stored. The others return {"participant", "payload"}, where "payload" is JSON text.
+-- arguments, and gets the "use" that is stored. The others return {"participant", "payload", "metadata", "headers"}
+-- of the prepare, where "payload" is JSON text.
 CREATE PROCEDURE concordat_claim_reservation(
     operation varchar(16) CHARSET utf8mb4, the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4,
     the_work mediumtext CHARSET utf8mb4, the_payload mediumtext CHARSET utf8mb4)
@@ -71,6 +72,8 @@ SQL SECURITY INVOKER BEGIN
         SET answer = IF(is_free, COALESCE(CONCAT('{"use": ', JSON_EXTRACT(body, '$.use'), '}'), '{}'), NULL);
     ELSE
         SELECT CONCAT('{"participant": ', COALESCE(JSON_EXTRACT(context, '$.participant'), 'null'),
+                      ', "metadata": ', COALESCE(JSON_EXTRACT(context, '$.metadata'), 'null'),
+                      ', "headers": ', COALESCE(JSON_EXTRACT(context, '$.headers'), 'null'),
                       ', "payload": ', JSON_QUOTE(payload), '}')
           INTO answer FROM concordat_reservation FORCE INDEX (PRIMARY)
          WHERE xid = the_xid AND branch = the_branch AND is_open AND (operation = 'abort' OR state = 'reserved')

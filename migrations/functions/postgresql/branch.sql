@@ -13,7 +13,7 @@
 -- The caller sends what no function can: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED.
 --
 -- Coordinators act on these marks in a reason: the texts 'settled', 'undone' and 'the transaction was aborted', and the
--- beginning 'retryable: '.
+-- beginning 'retryable: '. A stored reason may have a second line, with the JSON object {"code", "details"}.
 
 -- The first part of the names of prepared transactions, which count for the whole server. `concordat schema apply
 -- --gid-prefix` replaces it.
@@ -57,28 +57,33 @@ END $$;
 CREATE OR REPLACE FUNCTION concordat_later() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '{"status": 503, "retry_after_ms": 50, "reason": "the branch is being worked on"}' $$;
 
+-- Adds a stored reason to an answer. The details keep their bytes.
+CREATE OR REPLACE FUNCTION concordat_with_reason(answer jsonb, stored text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT left((answer || jsonb_build_object('reason', split_part(stored, chr(10), 1)))::text, -1)
+           || coalesce(', ' || substring(stored FROM '^[^\n]*\n[{]("code": .*[}])$'), '}')
+$$;
+
 -- The outcome of a known branch, with the result, or with the reason and its kind. A result is passed on byte for byte.
 -- A reason that version 0.4.0 has stored gets its prefix here. Released installers look for the text 'kind' in the
 -- body.
 CREATE OR REPLACE FUNCTION concordat_outcome_answer(state text, detail text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN state = 'aborted' THEN jsonb_strip_nulls(jsonb_build_object('status', 200, 'outcome', state,
-                    'reason', CASE WHEN detail LIKE 'settled_%' THEN 'refused: ' || detail ELSE detail END,
+    SELECT CASE WHEN state = 'aborted' THEN concordat_with_reason(jsonb_strip_nulls(jsonb_build_object('status', 200, 'outcome', state,
                     'kind', CASE WHEN detail IN ('settled', 'the transaction was aborted') THEN 'settled'
                                  WHEN detail = 'undone' THEN 'undone'
                                  WHEN starts_with(detail, 'retryable: ') THEN 'conflict'
-                                 WHEN detail <> '' THEN 'service' END))::text
+                                 WHEN detail <> '' THEN 'service' END)),
+                    CASE WHEN detail LIKE 'settled_%' THEN 'refused: ' || detail ELSE detail END)
                 WHEN detail = '' THEN '{"status": 200, "outcome": "committed"}'
                 ELSE '{"status": 200, "outcome": "committed", "result": ' || detail || '}' END
 $$;
 
--- Answers a call from what the database knows, and records alarms. With a reason it first refuses the branch for good,
--- unless the branch is at work or has an outcome. A reason that looks like a mark is stored with the prefix 'refused:
--- '. It never refuses a reserved branch. `sqlstate_of_why` is that of the error, if the database gave the reason.
-CREATE OR REPLACE FUNCTION concordat_answer(
-    operation text, the_xid text, the_branch integer, why text DEFAULT NULL,
-    sqlstate_of_why text DEFAULT '') RETURNS text
-LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+-- Refuses a branch for good, unless it is at work, is reserved or has an outcome. A reason that looks like a mark gets
+-- the prefix 'refused: '. `sqlstate_of_why` is that of the error, if the database gave the reason. `details` is JSON.
+CREATE OR REPLACE FUNCTION concordat_refuse(
+    operation text, the_xid text, the_branch integer, why text, sqlstate_of_why text, code text, details text) RETURNS void
+LANGUAGE plpgsql AS $$
 DECLARE
     no_room boolean := sqlstate_of_why = '53200' OR sqlstate_of_why = '55000' AND current_setting('max_prepared_transactions') = '0';
     -- The ending of a prepare closes the guard. If that cursor is gone, so is the transaction of the claim.
@@ -86,11 +91,7 @@ DECLARE
     reason  text := CASE WHEN sqlstate_of_why IN ('40001', '40P01', '55P03', '57014') THEN 'retryable: ' WHEN no_room THEN 'resource: ' ELSE '' END
                     || CASE WHEN sqlstate_of_why <> '' THEN 'SQLSTATE ' || sqlstate_of_why || ': ' ELSE '' END
                     || split_part(why, chr(10), 1) || CASE WHEN no_room THEN ' (max_prepared_transactions)' ELSE '' END;
-    decided text := CASE operation WHEN 'commit' THEN 'committed' WHEN 'abort' THEN 'aborted' END;
-    known   record;
-    alarm   text;
 BEGIN
-    PERFORM concordat_promise_durably();
     IF has_left THEN
         reason := 'SQLSTATE 25000: the work has ended its transaction: it must neither commit nor roll back, '
                   'nor send CLOSE ALL';
@@ -100,10 +101,34 @@ BEGIN
        AND (operation, reason) <> ('abort', 'the transaction was aborted') THEN
         reason := 'refused: ' || reason;
     END IF;
-    IF why IS NOT NULL AND pg_try_advisory_xact_lock(hashtextextended(concordat_gid(the_xid, the_branch), 0)) THEN
+    IF octet_length(details) > 16384 THEN
+        SELECT left(reason, 950) || ' (its details have more than 16384 bytes)', NULL INTO reason, details;
+    END IF;
+    reason := left(reason, 1000);
+    IF code <> '' OR details IS NOT NULL THEN
+        reason := reason || E'\n{"code": ' || to_json(left(coalesce(code, ''), 64))::text
+                  || coalesce(', "details": ' || details::json::text, '') || '}';
+    END IF;
+    IF pg_try_advisory_xact_lock(hashtextextended(concordat_gid(the_xid, the_branch), 0)) THEN
         INSERT INTO concordat_outcome (xid, branch, outcome, reason)
-        SELECT the_xid, the_branch, 'aborted', left(reason, 1000) WHERE NOT concordat_is_reserved(the_xid, the_branch)
+        SELECT the_xid, the_branch, 'aborted', reason WHERE NOT concordat_is_reserved(the_xid, the_branch)
         ON CONFLICT DO NOTHING;
+    END IF;
+END $$;
+
+-- Answers a call from what the database knows, and records alarms. With a reason it first refuses the branch.
+CREATE OR REPLACE FUNCTION concordat_answer(
+    operation text, the_xid text, the_branch integer, why text DEFAULT NULL,
+    sqlstate_of_why text DEFAULT '') RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    decided text := CASE operation WHEN 'commit' THEN 'committed' WHEN 'abort' THEN 'aborted' END;
+    known   record;
+    alarm   text;
+BEGIN
+    PERFORM concordat_promise_durably();
+    IF why IS NOT NULL THEN
+        PERFORM concordat_refuse(operation, the_xid, the_branch, why, sqlstate_of_why, NULL, NULL);
     END IF;
     -- Only a transaction that has written something waits for a synchronous standby, and so for what it has read.
     INSERT INTO concordat_branch AS b (xid, branch) VALUES (the_xid, the_branch) ON CONFLICT (xid, branch) DO UPDATE SET epoch = b.epoch
@@ -112,7 +137,7 @@ BEGIN
     IF operation = 'prepare' THEN
         RETURN CASE known.state
             WHEN 'unknown' THEN concordat_later()
-            WHEN 'aborted' THEN jsonb_build_object('status', 200, 'vote', 'no', 'reason', known.detail)::text
+            WHEN 'aborted' THEN concordat_with_reason('{"status": 200, "vote": "no"}', known.detail)
             WHEN 'read_only' THEN '{"status": 200, "vote": "read_only"}'
             ELSE '{"status": 200, "vote": "yes"}' END;
     ELSIF operation = 'commit-one-phase' THEN
@@ -178,7 +203,8 @@ BEGIN
         RETURN concordat_ballot(branch, known.state, (call #>> '{ballot,round}')::bigint, (call #>> '{ballot,proposer}')::integer,
                                 CASE operation WHEN 'accept' THEN call ->> 'value' END);
     ELSIF known.state IN ('committed', 'aborted') THEN
-        RETURN CASE operation WHEN 'seal' THEN concordat_with_use(concordat_outcome_answer(known.state, known.detail), the_xid, the_branch, body)
+        RETURN CASE operation WHEN 'seal' THEN concordat_with_use(concordat_with_result(
+                                  concordat_outcome_answer(known.state, known.detail), the_xid, the_branch, body), the_xid, the_branch, body)
                               ELSE jsonb_build_object('status', 200, 'outcome', known.state)::text END;
     ELSIF operation = 'learn' THEN
         RETURN '{"status": 200}';

@@ -72,7 +72,8 @@ BEGIN
     END IF;
 
     IF has_function_privilege(to_regprocedure('concordat_forget_uses(interval)'), 'EXECUTE') THEN
-        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
+        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'),
+                            concordat_forget_results(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
     END IF;
 END $$;
 

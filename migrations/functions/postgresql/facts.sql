@@ -168,7 +168,7 @@ LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
         SELECT 'concordat_' || name AS name, to_regclass('concordat_' || name) AS id FROM unnest(ARRAY[
             'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
             'inbox_parked', 'inbox_position', 'inbox_retention', 'inbox_retry', 'inbox_state', 'outbox', 'outbox_dead',
-            'outbox_lease', 'outbox_parked', 'outbox_relay', 'outcome', 'use']) AS name)
+            'outbox_lease', 'outbox_parked', 'outbox_relay', 'outcome', 'result', 'use']) AS name)
     SELECT coalesce(
         nullif(ARRAY(SELECT name FROM tables WHERE id IS NULL), '{}'),
         ARRAY(SELECT name || '_pkey' FROM tables WHERE NOT EXISTS (SELECT FROM pg_index WHERE indrelid = id AND indisunique)

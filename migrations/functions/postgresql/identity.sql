@@ -96,15 +96,22 @@ BEGIN
                     || ', "state": "' || state || '"}', answer);
 END $$;
 
--- concordat_answer() for a call that may have a use.
+-- concordat_answer() for a call that may have a use, or may ask for the result. For a refusal the service may add "code"
+-- to the call, and "details" with JSON text in a string.
 CREATE OR REPLACE FUNCTION concordat_answer_call(
     operation text, the_xid text, the_branch integer, why text, sqlstate_of_why text, call text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
-    RETURN concordat_with_use(concordat_answer(operation, the_xid, the_branch, why, sqlstate_of_why), the_xid, the_branch, call);
+    IF why IS NOT NULL THEN
+        PERFORM concordat_refuse(operation, the_xid, the_branch, why, sqlstate_of_why,
+                                 nullif(call, '')::jsonb ->> 'code', nullif(call, '')::jsonb ->> 'details');
+    END IF;
+    RETURN concordat_with_use(concordat_with_result(concordat_answer(operation, the_xid, the_branch), the_xid, the_branch, call),
+                              the_xid, the_branch, call);
 END $$;
 
 -- concordat_claim() for a call that may have a use or a step's age. Returns NULL, {"ending", "use"} or {"refusal"}.
+-- A prepare that asks for the result also gets the "attempt" for concordat_keep_result().
 -- For an undo the service adds "undoes" to the call: the branch of the step. Even if the clock leaps,
 -- concordat_forget() keeps that step's outcome for a week.
 CREATE OR REPLACE FUNCTION concordat_claim_call(the_xid text, the_branch integer, call text) RETURNS text
@@ -137,7 +144,8 @@ BEGIN
             END IF;
         END IF;
     END IF;
-    RETURN format('{"use": %s, "ending": %s}', coalesce(to_json(its_use), 'null'), to_json(ending));
+    RETURN format('{"use": %s, "ending": %s%s}', coalesce(to_json(its_use), 'null'), to_json(ending),
+                  CASE WHEN body ? 'wants_result' AND NOT is_step THEN ', "attempt": "' || pg_current_xact_id() || '"' END);
 END $$;
 
 -- Precedes an abort that has a use, in a transaction of its own. NULL: abort as usual. Else the answer.

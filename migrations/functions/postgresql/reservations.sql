@@ -44,7 +44,7 @@ END $$;
 -- The first call in the transaction of one of the three functions. `operation` is prepare (reserve), commit (confirm)
 -- or abort (release). The result is {"ending", "participant", "payload"}; "ending" is the SQL that ends the work, and
 -- "payload" is JSON text. NULL means that the function must not run: roll back and call concordat_answer().
--- A prepare also gets the stored "use", if there is one.
+-- A prepare also gets the stored "use", if there is one. The others get "metadata" and "headers" of the prepare, or null.
 CREATE OR REPLACE FUNCTION concordat_claim_reservation(operation text, the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -65,7 +65,9 @@ BEGIN
     RETURN jsonb_build_object('ending', concordat_guard_work(the_xid, the_branch),
                               'participant', branch.context::jsonb -> 'participant',
                               'payload', regexp_replace(branch.payload, '^begun:', ''))
-        || CASE WHEN operation = 'prepare' AND concordat_use_of(branch.context) IS NOT NULL
+        || CASE WHEN operation <> 'prepare' THEN jsonb_build_object('metadata', branch.context::jsonb -> 'metadata',
+                                                                    'headers', branch.context::jsonb -> 'headers')
+                WHEN concordat_use_of(branch.context) IS NOT NULL
                 THEN jsonb_build_object('use', concordat_stored_use(the_xid, the_branch)) ELSE '{}' END;
 END $$;
 
