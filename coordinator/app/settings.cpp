@@ -230,6 +230,10 @@ constexpr Setting log_settings[] = {
      size<64UL << 10, &Configuration::log, &log::Options::snapshot_after_bytes>},
     {"log.trailing_entries", "1024", "Entries kept behind a snapshot for slow followers.",
      count<0, million, &Configuration::log, &log::Options::trailing_entries>},
+    {"log.sweep_interval", "1h",
+     "How often a node takes a snapshot and deletes its log, which removes the payloads of "
+     "finished transactions from its disk; 0s: only after log.snapshot_after.",
+     duration<&Configuration::log, &log::Options::sweep_interval>},
     {"log.fsync", "true", "false loses acknowledged decisions at a power cut: for tests only.",
      parsed<parse_bool, &Configuration::log, &log::Options::fsync>},
 };
@@ -272,6 +276,10 @@ constexpr Setting transaction_settings[] = {
      "cluster.",
      size<1024, &Configuration::transactions, &CoordinatorOptions::retention,
           &RetentionLimits::finished_bytes>},
+    {"transactions.finished_age", "0s",
+     "Age at which a finished transaction loses its metadata, results and reason, and keeps only "
+     "its outcome; 0s: no limit.",
+     duration<&Configuration::transactions, &CoordinatorOptions::finished_age>, OnReload::taken},
     {"transactions.remembered", "4000000",
      "Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be "
      "equal on all nodes.",

@@ -98,10 +98,15 @@ void print_branches(const Json& transaction) {
     const bool is_joined = flag(transaction, "joined");
     if (is_saga) {
         rows.front().insert(rows.front().begin() + 1, "STEP");
-        rows.front().emplace_back("RESULT");
     } else if (is_joined) {
         rows.front().insert(rows.front().begin() + 2, {"ENDPOINT", "CALLED BY"});
         rows.front().emplace_back("STEP");
+    }
+    const bool has_results =
+        is_saga || std::ranges::any_of(items(transaction, "branches"),
+                                       [](const Json& one) { return one.contains("result"); });
+    if (has_results) {
+        rows.front().emplace_back("RESULT");
     }
     for (const Json& branch : items(transaction, "branches")) {
         Row& row = rows.emplace_back(Row{cell(branch, "branch"), cell(branch, "participant"),
@@ -109,11 +114,13 @@ void print_branches(const Json& transaction) {
                                          cell(branch, "last_error")});
         if (is_saga) {
             row.insert(row.begin() + 1, cell(branch, "step"));
-            row.push_back(branch.contains("result") ? branch["result"].dump() : "");
         } else if (is_joined) {
             const Json request = branch.value("joined", Json::object());
             row.insert(row.begin() + 2, {cell(request, "endpoint"), callers_of(request)});
             row.push_back(cell(branch, "step"));
+        }
+        if (has_results) {
+            row.push_back(branch.contains("result") ? branch["result"].dump() : "");
         }
     }
     fmt::print("\n{}", format_table(rows));
@@ -246,6 +253,9 @@ std::string participant_body(const ParticipantArguments& arguments) {
     }
     if (!arguments.metadata.empty()) {
         body["metadata"] = arguments.metadata;
+    }
+    if (arguments.metadata_keys) {
+        body["metadata_keys"] = *arguments.metadata_keys;
     }
     std::string text = body.dump();
     if (!arguments.plain.empty()) { // as it is written: no number is rounded

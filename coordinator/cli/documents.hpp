@@ -49,6 +49,7 @@ struct ParticipantArguments {
     std::map<std::string, std::string> metadata{}; ///< keys, and their headers
     std::string plain{};                           ///< JSON text; empty: it keeps the contract
     std::string database{};
+    std::optional<std::vector<std::string>> metadata_keys{}; ///< nothing: they stay as they are
 };
 [[nodiscard]] std::string participant_body(const ParticipantArguments& arguments);
 /// {"reason": …} with further members given as JSON text.

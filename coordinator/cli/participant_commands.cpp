@@ -184,6 +184,16 @@ void add_set(CommandLine& line, CLI::App& group) {
         ->take_all()
         ->allow_extra_args(false);
     command
+        .add_option_function<std::vector<std::string>>(
+            "--metadata-keys",
+            [arguments](std::vector<std::string> keys) {
+                std::erase(keys, "");
+                arguments->definition.metadata_keys = std::move(keys);
+            },
+            "KEY,...: send this metadata in each call's body, and no other; '' sends none")
+        ->delimiter(',')
+        ->allow_extra_args(false);
+    command
         .add_option("--database", arguments->definition.database,
                     "Pin the name to the database with this id; any removes the pin")
         ->check(not_empty);

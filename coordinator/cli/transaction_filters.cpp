@@ -14,8 +14,8 @@ struct Filter {
 };
 
 constexpr Filter value_filters[] = {
-    {"SEARCH", "search", "The beginning of an xid, a value in the metadata, or key=value",
-     "--search"},
+    {"SEARCH", "search",
+     "The beginning of an xid, a value in the metadata or a result, or key=value", "--search"},
     {"--state", "state", "active, precommitted, committing, aborting, committed or aborted"},
     {"--outcome", "outcome", "committed or aborted"},
     {"--reason", "reason", "Reason for the decision, e.g. participant_refused or deadline_passed",

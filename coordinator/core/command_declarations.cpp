@@ -28,11 +28,12 @@ std::size_t of(const Step& step) {
 }
 
 std::size_t of(const BranchSpec& branch) {
-    const auto& [participant, payload, call_timeout, step, enlist_key, database, undo_database] =
-        branch;
+    const auto& [participant, payload, call_timeout, step, enlist_key, database, undo_database,
+                 wants_result] = branch;
     return sum(participant, payload, call_timeout) + (step ? of(*step) : 0) +
            (enlist_key != 0 ? of(enlist_key) : 0) + (database == DatabaseId{} ? 0 : of(database)) +
-           (undo_database == DatabaseId{} ? 0 : of(undo_database));
+           (undo_database == DatabaseId{} ? 0 : of(undo_database)) +
+           (wants_result ? of(wants_result) : 0);
 }
 
 std::size_t of(const LockWish& lock) {
@@ -53,9 +54,13 @@ std::size_t of(const PlainService& service) {
 
 std::size_t of(const ParticipantDefinition& definition) {
     const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers,
-                 paused, renews, awaited, database, pinned, announced, secret, pause_cause, moved] =
-        definition;
-    return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
+                 paused, renews, awaited, database, pinned, announced, secret, pause_cause, moved,
+                 metadata_keys] = definition;
+    std::size_t keys = 0;
+    for (const std::string& key : metadata_keys) {
+        keys += of(key);
+    }
+    return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) + keys +
            (plain ? of(*plain) : 0) + (paused ? of(paused) : 0) +
            (pause_cause == PauseCause::none ? 0 : of(pause_cause)) + (moved ? of(moved) : 0) +
            (renews || awaited ? sum(renews, awaited) : 0) + (secret.empty() ? 0 : of(secret)) +

@@ -16,7 +16,8 @@ namespace concordat::core {
 
 /// A stored state below this level has never had locks.
 inline constexpr Level lock_level = 3;
-/// All that 0.10.0 adds: the secrets that the cluster draws for its participants.
+/// All that 0.10.0 adds: the secrets that the cluster draws for its participants, their metadata
+/// keys, results of branches, and the expiry of finished transactions.
 inline constexpr Level level_of_0_10 = 7;
 inline constexpr Level newest_level = level_of_0_10;
 

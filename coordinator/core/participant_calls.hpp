@@ -19,6 +19,11 @@ using concordat::Vote;
 using vocabulary::Operation;
 using vocabulary::RefusalKind;
 
+/// Why a transaction aborts if a vote lacks the result that its call has asked for.
+inline constexpr const char* result_is_missing =
+    "its vote has no result of at most 16 KiB. Upgrade all replicas of the service to 0.10.0, "
+    "after `concordat schema apply`";
+
 /// Names one attempt; an answer to an attempt that is no longer current is dropped.
 struct CallKey {
     Xid xid;
@@ -94,6 +99,7 @@ struct ParticipantCall {
     /// `learn` only: the leader asks for a promise instead, or for the acceptance of `value`.
     std::optional<Ballot> ballot{};
     std::optional<Outcome> value{};
+    bool wants_result = false;
 };
 
 /// The use that did the work of a prepared or committed branch.
@@ -108,6 +114,7 @@ struct CallResult {
         Vote vote = Vote::no;
         std::string reason;
         RefusalKind kind = RefusalKind::service; ///< of a no
+        SharedBytes result{}; ///< null: it has none, which differs from the JSON text null
     };
     /// Of a plain service: it has accepted the call, and tells the outcome to a hook or a poll.
     struct Done {

@@ -90,7 +90,8 @@ concordat_add_library(
             registry/registry_requests.cpp
             registry/registry_routes.cpp
             transactions/list_query.cpp
-            transactions/saga_requests.cpp
+            transactions/result_search.cpp
+        transactions/saga_requests.cpp
             transactions/transaction_replies.cpp
             transactions/transaction_requests.cpp
             transactions/transaction_routes.cpp

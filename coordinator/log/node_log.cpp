@@ -55,7 +55,8 @@ ReplicaOptions replica_options(const Options& options) {
             options.max_entry_bytes,
             options.snapshot_after_bytes,
             options.trailing_entries,
-            options.is_told_nodes};
+            options.is_told_nodes,
+            static_cast<Milliseconds>(options.sweep_interval.count())};
 }
 
 } // namespace

@@ -223,7 +223,9 @@ std::string text_of(const Command& command) {
                 return "RaiseLevel";
             } else if constexpr (std::is_same_v<Fact, NoteLosses> ||
                                  std::is_same_v<Fact, RestorePoint> ||
-                                 std::is_same_v<Fact, GroupList>) {
+                                 std::is_same_v<Fact, GroupList> ||
+                                 std::is_same_v<Fact, BranchResult> ||
+                                 std::is_same_v<Fact, Expire>) {
                 return std::string(Declaration<Fact>::name);
             } else if constexpr (std::is_same_v<Fact, StepBegun>) {
                 return "StepBegun " + fact.xid.value() + " " + std::to_string(fact.step);

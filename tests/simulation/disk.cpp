@@ -235,6 +235,9 @@ log::IoResult<void> Disk::perform_one(const Job& job) {
     if (const auto* restart = std::get_if<DiskThread::RestartLog>(&job)) {
         return storage_->restart_log(restart->next);
     }
+    if (std::holds_alternative<DiskThread::CloseSegment>(job)) {
+        return storage_->close_segment();
+    }
     return storage_->compact(std::get<DiskThread::Compact>(job).through);
 }
 

@@ -56,8 +56,9 @@ bool is_same_service(const Json& left, const Json& right) {
 }
 
 std::expected<void, ExitCode> copy_registration(Session& group, const Json& participant) {
-    constexpr std::array members{"base_url", "tls_name", "call_timeout", "max_concurrent_calls",
-                                 "metadata", "plain",    "database"};
+    constexpr std::array members{
+        "base_url", "tls_name",      "call_timeout", "max_concurrent_calls",
+        "metadata", "metadata_keys", "plain",        "database"};
     const bool is_pinned = cell(participant, "pinned") == "true";
     ApiRequest put{.method = "PUT",
                    .target = "/v1/participants/" +

@@ -154,6 +154,8 @@ void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& deci
     calls_.room().recount(transaction);
     if (decision.outcome == Outcome::aborted) {
         decision.evidence = transaction.earlier_uses.evidence();
+    } else if (!transaction.precommit_proposed) {
+        propose_results(transaction);
     }
     if (waits_for_cut(transaction, decision)) {
         held_commits_.emplace_back(transaction.xid, std::move(decision));
@@ -162,7 +164,16 @@ void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& deci
     }
 }
 
+void Lifecycle::propose_results(const VolatileTransaction& transaction) {
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (branch.result) {
+            turn_.propose(BranchResult{transaction.xid, branch.branch.value(), branch.result});
+        }
+    }
+}
+
 void Lifecycle::propose_precommit(VolatileTransaction& transaction) {
+    propose_results(transaction);
     transaction.precommit_proposed = true;
     Precommit precommit{transaction.xid, turn_.wall()};
     if (std::ranges::any_of(transaction.branches, &CallLane::is_cut, &VolatileBranch::lane)) {
@@ -219,7 +230,8 @@ void Lifecycle::note_abort(const VolatileTransaction& transaction, const Decide&
                          turn_.now());
         }
     }
-    aborts_.push_back({decision.xid, decision.reason, std::move(because_of), decision.detail});
+    aborts_.push_back({decision.xid, decision.reason, std::move(because_of),
+                       std::string(vocabulary::without_details(decision.detail))});
 }
 
 // ------------------------------------------------------------------------------------------ END

@@ -72,6 +72,9 @@ public:
     [[nodiscard]] std::vector<SagaAlarm> take_alarms() { return std::exchange(alarms_, {}); }
 
 private:
+    /// In front of the command that lets the transaction commit, after which nobody votes again.
+    void propose_results(const VolatileTransaction& transaction);
+
     BranchCalls& calls_;
     WaitingClients& clients_;
     std::vector<VolatileTransaction*> late_ends_;

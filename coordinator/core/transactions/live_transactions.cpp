@@ -72,6 +72,7 @@ const VolatileTransaction* LiveTransactions::walk_on() noexcept {
 
 void LiveTransactions::note(VolatileTransaction& transaction, EventKind kind,
                             const VolatileBranch* branch, std::string detail) {
+    detail = std::string(vocabulary::without_details(detail));
     if (transaction.events.size() >= options_.max_timeline_events ||
         ((transaction.events.size() >= events_reserved || !detail.empty()) &&
          !keep_event(transaction, is_last_detail(transaction, detail) ? 0 : detail.size()))) {

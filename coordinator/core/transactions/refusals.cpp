@@ -49,8 +49,9 @@ std::string already(const Decide& decision) {
     if (decision.outcome == Outcome::committed) {
         return "already committed";
     }
-    const std::string why =
-        decision.reason == DecisionReason::deadline_passed ? "its time was up" : decision.detail;
+    const std::string why = decision.reason == DecisionReason::deadline_passed
+                                ? "its time was up"
+                                : std::string(vocabulary::without_details(decision.detail));
     return "already aborted" + (why.empty() ? "" : ": " + why);
 }
 

@@ -125,6 +125,7 @@ const char* name_of(EventKind kind) noexcept {
 
 TransactionRecord make_remembered(const Xid& xid, const Ending& ending) {
     TransactionRecord record;
+    record.is_outcome_only = true;
     record.begin.xid = xid;
     record.begin.protocol = ending.protocol;
     record.begin.mode = ending.mode;
@@ -150,6 +151,7 @@ TransactionView make_view(const TransactionRecord& record, const VolatileTransac
     view.joined = record.begin.joined;
     view.caller = record.begin.caller;
     view.state = record.state;
+    view.details_expired = record.is_outcome_only;
     view.metadata = record.begin.metadata;
     view.created_at = record.begin.created_at;
     view.changed_index = record.changed_index;

@@ -134,6 +134,7 @@ struct VolatileBranch : QueuedCall {
     Instant since{};                ///< it is tried
     TimerHandle retry = 0;
     std::string last_error;
+    SharedBytes result;                ///< two-phase commit, also by a quorum: if it was asked for
     std::unique_ptr<PlainCalls> plain; ///< sagas, if the participant is a plain service
 
     [[nodiscard]] bool waits_for_database() const noexcept {

@@ -4,6 +4,7 @@
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
+#include "participant-sdk/base/wire/refusal_text.hpp"
 
 #include <ranges>
 #include <string>
@@ -90,12 +91,17 @@ template <class Refusal>
 Refusal with_reason(Refusal refusal, const wire::BranchAnswer& answer) {
     refusal.kind = answer.kind.value_or(vocabulary::kind_of_reason(answer.reason));
     refusal.reason = vocabulary::marked_reason(refusal.kind, answer.reason);
+    if (refusal.kind == core::RefusalKind::service || refusal.kind == core::RefusalKind::conflict) {
+        refusal.reason = wire::join_refusal({refusal.reason, answer.code, answer.details});
+    }
     return refusal;
 }
 
 Result::Voted vote_in(const wire::BranchAnswer& answer, core::Vote vote) {
-    const Result::Voted voted{vote, answer.reason};
-    return vote == core::Vote::no ? with_reason(voted, answer) : voted;
+    if (vote == core::Vote::no) {
+        return with_reason(Result::Voted{vote, {}}, answer);
+    }
+    return {.vote = vote, .reason = answer.reason, .result = result_of(answer).value_or(nullptr)};
 }
 
 Result::Decided outcome_in(const wire::BranchAnswer& answer, core::Outcome outcome) {

@@ -1,6 +1,10 @@
 #include "coordinator/http/calls/call_requests.hpp"
 
 #include "coordinator/http/calls/call_payloads.hpp"
+#include "coordinator/http/calls/header_fields.hpp"
+
+#include <boost/algorithm/string/case_conv.hpp>
+#include <boost/algorithm/string/replace.hpp>
 
 #include <utility>
 
@@ -23,6 +27,32 @@ std::vector<std::string> stamped(const std::vector<std::string>& nodes, const co
         urls[i].append(nodes[i], 0, nodes[i].find_last_not_of('/') + 1).append(ending);
     }
     return urls;
+}
+
+/// A branch stores the body of its prepare, so its recovery has the same values as its calls.
+void add_metadata(const core::ParticipantCall& call, wire::BranchRequest& request) {
+    const core::Operation operation = call.key.operation;
+    const bool brings_work =
+        operation == core::Operation::prepare || operation == core::Operation::commit_one_phase;
+    if (!call.target || (!brings_work && operation != core::Operation::commit &&
+                         operation != core::Operation::abort)) {
+        return;
+    }
+    for (const std::string& key : call.target->metadata_keys) {
+        std::optional<std::string>& value = request.metadata[key];
+        if (const auto found = call.metadata.find(key); found != call.metadata.end()) {
+            // PostgreSQL cannot store a NUL, so the branch could not even be aborted.
+            value =
+                boost::algorithm::replace_all_copy(found->second, std::string(1, '\0'), "\uFFFD");
+        }
+    }
+    for (const auto& [key, header] : call.target->metadata_headers) {
+        if (const auto found = call.metadata.find(key);
+            brings_work && found != call.metadata.end()) {
+            request.headers[boost::algorithm::to_lower_copy(header, std::locale::classic())] =
+                header_value(found->second);
+        }
+    }
 }
 
 } // namespace
@@ -75,6 +105,8 @@ wire::BranchRequest branch_request(const core::ParticipantCall& call,
         request.step_age = std::chrono::ceil<std::chrono::seconds>(*undo->step_age);
     }
     request.reason = call.reason;
+    request.wants_result = call.wants_result;
+    add_metadata(call, request);
     return request;
 }
 

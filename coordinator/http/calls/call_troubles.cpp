@@ -54,7 +54,7 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
     }
     if (const auto* refused = std::get_if<core::CallResult::Refused>(&one.answer)) {
         trouble.kind = "refused_decision";
-        trouble.detail = refused->reason;
+        trouble.detail = vocabulary::without_details(refused->reason);
         return trouble;
     }
     const auto* later = std::get_if<core::CallResult::Later>(&one.answer);

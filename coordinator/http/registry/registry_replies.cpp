@@ -102,6 +102,10 @@ void append_participant(std::string& out, const core::ParticipantName& name,
         writer.key("metadata");
         append_metadata(out, definition.metadata_headers);
     }
+    if (!definition.metadata_keys.empty()) {
+        append_list(out, writer, "metadata_keys", definition.metadata_keys,
+                    [&out](const std::string& key) { wire::append_json_string(out, key); });
+    }
     if (definition.plain) {
         writer.key("plain");
         append_plain(out, *definition.plain);

@@ -26,6 +26,17 @@ void read_metadata_headers(wire::JsonReader& reader, core::Metadata& out) {
     }
 }
 
+void read_metadata_keys(wire::JsonReader& reader, std::set<std::string>& out) {
+    reader.array([&](std::size_t) {
+        std::string key;
+        read_text(reader, key, max_metadata_key_length);
+        if (key.empty()) {
+            reader.complain("must be 1 to 64 characters");
+        }
+        out.insert(std::move(key));
+    });
+}
+
 void read_pin(wire::JsonReader& reader, core::ParticipantDefinition& out) {
     const auto text = reader.string();
     out.database = core::parse_database_id(text.value_or("")).value_or(core::DatabaseId{});
@@ -91,6 +102,8 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
             read_pin(reader, out);
         } else if (key == "wants_secret") {
             out.secret = reader.boolean().value_or(false) ? transport::new_secret() : "";
+        } else if (key == "metadata_keys") {
+            read_metadata_keys(reader, out.metadata_keys);
         } else if (key == "metadata") {
             read_metadata_headers(reader, out.metadata_headers);
         } else {

@@ -214,7 +214,7 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
                                     wants_only_new(exchange->request.headers),
                                     holds(exchange->caller.roles, Role::operations),
                                     {lacks("/metadata"), lacks("/tls_name"), lacks("/call_timeout"),
-                                     lacks("/max_concurrent_calls")},
+                                     lacks("/max_concurrent_calls"), lacks("/metadata_keys")},
                                     is_renewal,
                                     std::move(databases),
                                     sets_pin,

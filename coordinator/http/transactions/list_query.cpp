@@ -2,6 +2,7 @@
 
 #include "coordinator/core/transactions/views.hpp"
 #include "coordinator/http/query_reading.hpp"
+#include "coordinator/http/transactions/result_search.hpp"
 #include "participant-sdk/base/wire/duration_text.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 
@@ -96,6 +97,7 @@ std::string filter_parameter(core::ListRequest& request, std::string_view name,
         request.metadata = value;
     } else if (name == "search") {
         request.search = value;
+        request.result_matches = result_matches;
     } else if (name == "xid_prefix") {
         request.xid_prefix = value;
         return core::parse_xid(value) ? "" : "is not the beginning of an xid";

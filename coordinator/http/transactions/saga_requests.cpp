@@ -25,14 +25,6 @@ bool is_step_name(std::string_view text) {
     });
 }
 
-core::StepSet on_hold(const std::vector<core::BranchSpec>& steps) {
-    core::StepSet held = 0;
-    for (std::size_t i = 0; i < steps.size(); ++i) {
-        held |= steps[i].step->hold ? core::step_bit(i) : 0;
-    }
-    return held;
-}
-
 void read_participant(JsonReader& reader, core::ParticipantName& out) {
     const auto text = reader.string();
     if (auto name = core::parse_participant_name(text.value_or(""))) {
@@ -132,6 +124,10 @@ public:
             reader_.complain_about(alone_->counts.empty() ? "failure" : "counts",
                                    "is only for a joined step");
         }
+        if (branch.wants_result && step.joined) {
+            reader_.complain_about("result", "is not for a joined step: its response carries that");
+        }
+        branch.wants_result &= step.hold; // other steps always return theirs
         check(branch, step);
         has_pivot_ |= step.pivot;
         branch.step = std::make_shared<const core::Step>(std::move(step));
@@ -154,6 +150,8 @@ private:
             if (alone_ != nullptr && step.undo && !step.undo->participant.empty()) {
                 reader_.complain_about("participant", "must be the step's own");
             }
+        } else if (key == "result") {
+            branch.wants_result = reader_.boolean().value_or(false);
         } else if (key == "hold") {
             step.hold = reader_.boolean().value_or(false);
         } else if (key == "joined" && alone_ != nullptr) {
@@ -174,9 +172,9 @@ private:
             step.after = read_earlier();
         } else if (key == "uses") {
             step.uses = read_earlier();
-            if ((step.uses & on_hold(steps_)) != 0) {
-                reader_.complain("names a step on hold, which has no result before the decision; "
-                                 "\"after\" waits for it");
+            for (std::size_t i = 0; i < steps_.size(); ++i) {
+                steps_[i].wants_result |=
+                    (step.uses & core::step_bit(i)) != 0 && steps_[i].step->hold;
             }
         } else if (key == "delay") {
             std::optional<core::Duration> delay;
@@ -317,6 +315,7 @@ Decoded<core::StepRequest> decode_step(std::string_view body) {
     append_field(content, wire::canonical_value(*branch.payload));
     append_field(content, branch.call_timeout ? std::to_string(branch.call_timeout->count())
                                               : std::string());
+    content += branch.wants_result ? "r" : "";
     append_step(content, *branch.step);
     core::Step step = *branch.step;
     step.digest = transport::sha256(content);

@@ -7,6 +7,7 @@
 #include "coordinator/http/request_headers.hpp"
 #include "coordinator/http/transactions/list_query.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/base/wire/refusal_text.hpp"
 
 #include <array>
 
@@ -39,6 +40,22 @@ void append_joined(std::string& out, const core::JoinedRequest& request) {
     writer.end();
 }
 
+/// Writes a stored reason as the member `name`, and a refusal's code and details beside it.
+void append_reason(std::string& out, wire::ObjectWriter& writer, std::string_view name,
+                   std::string_view stored) {
+    const wire::RefusalText refusal = wire::split_refusal(stored);
+    if (!refusal.reason.empty()) {
+        writer.text(name, refusal.reason);
+    }
+    if (!refusal.code.empty()) {
+        writer.text("code", refusal.code);
+    }
+    if (!refusal.details.empty()) {
+        writer.key("details");
+        out += refusal.details;
+    }
+}
+
 void append_branch(std::string& out, const core::BranchView& branch, std::uint64_t number) {
     wire::ObjectWriter writer(out);
     writer.number("branch", number);
@@ -48,9 +65,7 @@ void append_branch(std::string& out, const core::BranchView& branch, std::uint64
     writer.text("participant", branch.participant.value());
     writer.text("phase", name_of(branch.phase));
     writer.number("attempts", branch.attempts);
-    if (!branch.last_error.empty()) {
-        writer.text("last_error", branch.last_error);
-    }
+    append_reason(out, writer, "last_error", branch.last_error);
     if (branch.needs_help) {
         writer.boolean("needs_help", true);
     }
@@ -108,7 +123,7 @@ void append_timeline(std::string& out, wire::ObjectWriter& transaction,
             writer.number("branch", event.branch->value());
         }
         if (!event.detail.empty()) {
-            writer.text("detail", event.detail);
+            writer.text("detail", vocabulary::without_details(event.detail));
         }
         writer.end();
     });
@@ -141,7 +156,9 @@ std::vector<core::BranchView> phases_of(const std::vector<core::BranchView>& bra
 /// What only the transaction's caller, viewers and operators may read.
 void append_content(std::string& out, wire::ObjectWriter& writer, const core::TransactionView& view,
                     bool with_timeline) {
-    if (!view.detail.empty()) {
+    if (view.reason == core::DecisionReason::participant_refused) {
+        append_reason(out, writer, "detail", view.detail);
+    } else if (!view.detail.empty()) {
         writer.text("detail", view.detail);
     }
     append_branches(out, writer, view.branches);
@@ -184,6 +201,9 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     }
     if (is_conflict(view)) {
         writer.boolean("conflict", true);
+    }
+    if (view.details_expired) {
+        writer.boolean("details_expired", true);
     }
     if (view.is_withheld) {
         writer.text("detail", withheld_detail);

@@ -59,6 +59,8 @@ core::BranchSpec read_branch(JsonReader& reader) {
             }
         } else if (key == "timeout") {
             read_duration(reader, branch.call_timeout);
+        } else if (key == "result") {
+            branch.wants_result = reader.boolean().value_or(false);
         } else {
             reader.unknown_member();
         }
@@ -190,6 +192,7 @@ std::string digest_with(const core::BeginRequest& request, std::string& content,
         digest.add(payload); // which may be large
         content.clear();
         append_duration(content, branch.call_timeout);
+        content += branch.wants_result ? "r" : "";
         if (branch.step) {
             append_step(content, *branch.step);
         }

@@ -128,6 +128,14 @@ struct CommandWriter {
         put(point, *out.mutable_restore_point());
     }
     void operator()(const core::GroupList& list) const { put(list, *out.mutable_group_list()); }
+    void operator()(const core::BranchResult& returned) const {
+        out.mutable_branch_result()->set_xid(returned.xid.value());
+        out.mutable_branch_result()->set_branch(returned.branch);
+        out.mutable_branch_result()->set_result(*returned.result);
+    }
+    void operator()(const core::Expire& expire) const {
+        out.mutable_expire()->set_before_ms(to_milliseconds(expire.before));
+    }
 };
 
 /// Empties `out`. The commands of every transaction keep the buffers of their texts for the next
@@ -226,6 +234,13 @@ core::Command extract(wire::Command& command, Checked& check) {
         return get(command.restore_point());
     case wire::Command::kGroupList:
         return get(command.group_list(), check);
+    case wire::Command::kBranchResult:
+        return core::BranchResult{
+            core::Xid{command.branch_result().xid()},
+            static_cast<std::uint16_t>(command.branch_result().branch()),
+            std::make_shared<const std::string>(command.branch_result().result())};
+    case wire::Command::kExpire:
+        return core::Expire{wall_time(command.expire().before_ms())};
     case wire::Command::KIND_NOT_SET:
         break;
     }

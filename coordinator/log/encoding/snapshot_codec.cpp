@@ -59,6 +59,10 @@ core::TransactionRecord extract(wire::TransactionRecord& record, Checked& check)
             known.result = std::make_shared<const std::string>(step.result());
         }
     }
+    for (const std::string& text : record.results()) {
+        result.results.push_back(text.empty() ? nullptr
+                                              : std::make_shared<const std::string>(text));
+    }
     return result;
 }
 
@@ -99,6 +103,9 @@ void put(const core::TransactionRecord& record, wire::TransactionRecord& out) {
         if (step.result) {
             known.set_result(*step.result);
         }
+    }
+    for (const core::SharedBytes& result : record.results) {
+        out.add_results(result ? *result : "");
     }
 }
 
@@ -220,6 +227,9 @@ public:
             break;
         case wire::Snapshot::kStampRunFieldNumber:
             content_.stamp.run = core::RunId{value};
+            break;
+        case wire::Snapshot::kExpiredBeforeMsFieldNumber:
+            content_.expired_before = wall_time(static_cast<std::int64_t>(value));
             break;
         case wire::Snapshot::kRestoredAtMsFieldNumber:
             content_.restored_at = wall_time(static_cast<std::int64_t>(value));
@@ -358,6 +368,7 @@ void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
     part.set_stamp_group(content.stamp.group.value());
     part.set_stamp_run(content.stamp.run.value());
     part.set_restored_at_ms(to_milliseconds(content.restored_at));
+    part.set_expired_before_ms(to_milliseconds(content.expired_before));
     part.set_has_all_last_commits(content.has_all_last_commits);
     if (content.limits) {
         put(*content.limits, *part.mutable_limits());

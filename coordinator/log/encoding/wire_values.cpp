@@ -181,6 +181,7 @@ void put(const core::BranchSpec& branch, wire::BranchSpec& out) {
         out.set_call_timeout_ns(branch.call_timeout->count());
     }
     out.set_enlist_key(branch.enlist_key);
+    out.set_wants_result(branch.wants_result);
     out.set_database(branch.database.value());
     out.set_undo_database(branch.undo_database.value());
     if (branch.step) {
@@ -277,6 +278,8 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
     out.set_secret(definition.secret);
     out.set_pause_cause(static_cast<std::uint32_t>(definition.pause_cause));
     out.set_moved(definition.moved);
+    out.mutable_metadata_keys()->Add(definition.metadata_keys.begin(),
+                                     definition.metadata_keys.end());
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
         item.set_key(key);
@@ -404,6 +407,7 @@ core::BranchSpec extract(wire::BranchSpec& branch) {
         result.call_timeout = core::Duration{branch.call_timeout_ns()};
     }
     result.enlist_key = branch.enlist_key();
+    result.wants_result = branch.wants_result();
     result.database = core::DatabaseId{branch.database()};
     result.undo_database = core::DatabaseId{branch.undo_database()};
     if (branch.has_step()) {
@@ -502,6 +506,7 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition, C
     result.secret = definition.secret();
     result.pause_cause = check.word<core::PauseCause>(definition.pause_cause());
     result.moved = definition.moved();
+    result.metadata_keys = {definition.metadata_keys().begin(), definition.metadata_keys().end()};
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();
     }

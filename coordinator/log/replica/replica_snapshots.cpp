@@ -54,6 +54,40 @@ void Replica::own_snapshot_stored(const SnapshotMetadata& metadata, bool stored)
     CONCORDAT_FAILPOINT("log.snapshot.used");
 }
 
+/// Removes the payloads of finished transactions from the disk. It closes the last segment, takes a
+/// snapshot behind it, and deletes all earlier segments. Slow followers get the trailing entries
+/// from memory.
+void Replica::sweep() {
+    const Milliseconds interval = options_.sweep_interval;
+    if (interval == 0 || is_installing_) {
+        return;
+    }
+    if (!next_sweep_) { // Members that start together take turns, so no majority pauses at once.
+        const auto& list = options_.list;
+        const auto earlier = static_cast<Milliseconds>(std::ranges::count_if(
+            list, [this](const VotingMember& one) { return node_of(one.id) < options_.node; }));
+        next_sweep_ = time() + interval - interval * earlier / (2 * list.size() + 1);
+    }
+    if (time() >= *next_sweep_) {
+        next_sweep_ = time() + interval;
+        is_sweeping_ |= swept_through_ != engine_->last_index();
+        swept_through_ = engine_->last_index();
+        if (is_sweeping_) {
+            disk_.add(DiskThread::CloseSegment{});
+        }
+    }
+    if (is_sweeping_ && engine_->applied_index() >= swept_through_) {
+        is_sweeping_ = false;
+        take_snapshot([this](const auto& taken) {
+            if (taken) {
+                disk_.add(DiskThread::Compact{taken->index});
+            } else {
+                swept_through_ = 0;
+            }
+        });
+    }
+}
+
 // ---------------------------------------------------------------- received
 
 void Replica::fulfil_one(InstallReceivedSnapshot& obligation) {

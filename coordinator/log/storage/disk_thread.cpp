@@ -150,6 +150,8 @@ bool DiskThread::perform(std::deque<Job>& jobs) {
             done.emplace_back(LogRestarted{});
         } else if (const auto* compact = std::get_if<Compact>(&job)) {
             fine = settle(storage_.compact(compact->through));
+        } else {
+            fine = settle(storage_.close_segment());
         }
         jobs.pop_front();
     }

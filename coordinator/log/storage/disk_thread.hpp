@@ -42,7 +42,8 @@ public:
     struct Compact {
         Index through = 0;
     };
-    using Job = std::variant<SaveHardState, Append, RestartLog, Compact>;
+    struct CloseSegment {};
+    using Job = std::variant<SaveHardState, Append, RestartLog, Compact, CloseSegment>;
 
     struct HardStateSaved {};
     struct Appended {

@@ -220,7 +220,9 @@ AppendOutcome Storage::append(std::span<const std::vector<Entry>> batches) {
             if (writer_ && !settle(flush(pending))) {
                 return outcome;
             }
-            if (auto started = start_segment(next_index_, bytes, false); !started) {
+            const auto capacity =
+                std::max<std::uint64_t>(options_.segment_bytes, segment_header_bytes + bytes);
+            if (auto started = start_segment(next_index_, capacity, false); !started) {
                 outcome.error = std::move(started.error());
                 return outcome;
             }
@@ -282,7 +284,7 @@ IoResult<void> Storage::flush_mark() {
     return in_order([&] { return mark_->write_lazily(mark()); }, [&] { return mark_->sync(); });
 }
 
-IoResult<void> Storage::start_segment(Index first_index, std::uint64_t least_bytes,
+IoResult<void> Storage::start_segment(Index first_index, std::uint64_t capacity,
                                       bool restarts_log) {
     if (writer_) {
         ++fsyncs_;
@@ -293,9 +295,7 @@ IoResult<void> Storage::start_segment(Index first_index, std::uint64_t least_byt
     const SegmentInfo& before = segments_.back();
     const SegmentHeader header{before.header.sequence + 1, first_index, before.end,
                                identity_.incarnation, restarts_log};
-    auto writer = SegmentWriter::create(
-        files_, options_.directory, header,
-        std::max<std::uint64_t>(options_.segment_bytes, segment_header_bytes + least_bytes));
+    auto writer = SegmentWriter::create(files_, options_.directory, header, capacity);
     if (!writer) {
         return std::unexpected(writer.error());
     }
@@ -328,7 +328,7 @@ IoResult<void> Storage::store_snapshot(const SnapshotMetadata& metadata, const S
 }
 
 IoResult<void> Storage::restart_log(Index next) {
-    if (auto started = start_segment(next, 0, true); !started) {
+    if (auto started = start_segment(next, options_.segment_bytes, true); !started) {
         return started;
     }
     next_index_ = next;
@@ -337,6 +337,15 @@ IoResult<void> Storage::restart_log(Index next) {
         result = remove_oldest_segment();
     }
     return result;
+}
+
+IoResult<void> Storage::close_segment() {
+    if (!writer_ || segments_.back().end == segment_header_bytes) {
+        return {};
+    }
+    const auto started = start_segment(next_index_, segment_header_bytes + writer_->room(), false);
+    // Without space the next append asks again.
+    return started || started.error().is_no_space() ? IoResult<void>{} : started;
 }
 
 IoResult<void> Storage::compact(Index through) {

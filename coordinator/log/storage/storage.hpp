@@ -119,6 +119,9 @@ public:
     IoResult<void> store_snapshot(const SnapshotMetadata& metadata, const SnapshotData& data);
     /// A stored snapshot replaces the whole log; the next entry is `next`.
     IoResult<void> restart_log(Index next);
+    /// Moves the room of the last segment into a new one, so that compact() can remove all entries
+    /// so far. It needs no more space than that.
+    IoResult<void> close_segment();
     /// Entries up to `through` are not needed any more.
     IoResult<void> compact(Index through);
     /// Makes the durable mark durable itself; for quiet moments.
@@ -161,7 +164,7 @@ private:
     recover_snapshot(const std::vector<std::string>& names);
     std::expected<void, std::string> recover_log(const std::vector<std::string>& names,
                                                  Recovered& recovered);
-    IoResult<void> start_segment(Index first_index, std::uint64_t least_bytes, bool restarts_log);
+    IoResult<void> start_segment(Index first_index, std::uint64_t capacity, bool restarts_log);
     IoResult<void> flush(std::string& pending);
     IoResult<void> sync_timed();
     IoResult<void> move_mark();

@@ -26,6 +26,7 @@
 #include <chrono>
 #include <cstdint>
 #include <expected>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -68,17 +69,22 @@ struct BranchRequest {
     std::string use{};
     /// Undos only: the time since the step was done, if that was in the same database.
     std::optional<std::chrono::seconds> step_age{};
+    bool wants_result = false; ///< a yes or a commit must have "result", if only null
+    /// Each key that the participant has declared. Nothing: the transaction has no value for it.
+    std::map<std::string, std::optional<std::string>> metadata{};
+    /// The headers that carry metadata, by their names in lower case, so that a branch keeps them.
+    std::map<std::string, std::string> headers{};
 };
 
-/// Body of an answer: {status, vote?, outcome?, reason?, kind?, result?, retry_after_ms?}. `status`
-/// repeats the HTTP status so that the answers of a batch carry it too.
+/// Body of an answer: {status, vote?, outcome?, reason?, kind?, code?, details?, result?,
+/// retry_after_ms?}. `status` repeats the HTTP status so that the answers of a batch carry it too.
 struct BranchAnswer {
     std::uint16_t status = 200;
     std::optional<Vote> vote;       ///< prepare: "yes" | "no" | "read_only"
     std::optional<Outcome> outcome; ///< commit-one-phase, learn, and whenever one is known
     std::string reason;             ///< for people, one line; "ballot" after a lost ballot 0
     std::optional<std::chrono::milliseconds> retry_after;
-    /// Of a committed branch: raw JSON text, "" = absent. Only sent after results_header.
+    /// Raw JSON text, "" = absent. Only sent after results_header or `wants_result`.
     std::string result{};
     /// Size of a result over max_result_bytes; `result` is empty then. Never sent.
     std::size_t refused_result_bytes = 0;
@@ -88,6 +94,8 @@ struct BranchAnswer {
     std::string use{};
     /// Prepared or committed. A decoded answer has both `use` and `state`, or neither.
     std::optional<BranchState> state{};
+    std::string code{};    ///< of a refusal, for the client's program
+    std::string details{}; ///< of a refusal: raw JSON text, "" = absent
 };
 
 struct BallotRequest { ///< promise: value absent; accept: value present

@@ -182,15 +182,19 @@ enum RequestMember : unsigned {
     m_reason,
     m_joined,
     m_use,
-    m_step_age
+    m_step_age,
+    m_wants_result,
+    m_metadata,
+    m_headers
 };
-constexpr std::array<std::string_view, 17> request_members{
+constexpr std::array<std::string_view, 20> request_members{
     "operation",    "epoch",        "attempt",
     "protocol",     "participant",  "payload",
     "participants", "quorum",       "coordinator_is_acceptor",
     "capability",   "coordinators", "xid",
     "branch",       "reason",       "joined",
-    "use",          "step_age"};
+    "use",          "step_age",     "wants_result",
+    "metadata",     "headers"};
 
 void read_request_member(JsonReader& reader, unsigned member, BranchRequest& request) {
     switch (static_cast<RequestMember>(member)) {
@@ -251,6 +255,24 @@ void read_request_member(JsonReader& reader, unsigned member, BranchRequest& req
     case m_step_age:
         request.step_age = std::chrono::seconds(reader.integer(0, INT64_MAX).value_or(0));
         break;
+    case m_wants_result:
+        request.wants_result = reader.boolean().value_or(false);
+        break;
+    case m_metadata:
+        reader.lenient_object([&](std::string_view key) {
+            auto& value = request.metadata[std::string(key)];
+            if (reader.next() == 'n') {
+                reader.raw();
+            } else {
+                value = reader.string();
+            }
+        });
+        break;
+    case m_headers:
+        reader.lenient_object([&](std::string_view name) {
+            read_string(reader, request.headers[std::string(name)]);
+        });
+        break;
     }
 }
 
@@ -285,8 +307,9 @@ std::string read_if_string(JsonReader& reader) {
 }
 
 void read_answer(JsonReader& reader, BranchAnswer& answer) {
-    static constexpr std::array<std::string_view, 9> names{
-        "status", "vote", "outcome", "reason", "result", "kind", "retry_after_ms", "use", "state"};
+    static constexpr std::array<std::string_view, 11> names{
+        "status",         "vote", "outcome", "reason", "result", "kind",
+        "retry_after_ms", "use",  "state",   "code",   "details"};
     const Members members = read_object(reader, names, [&](unsigned member) {
         switch (member) {
         case 0:
@@ -318,8 +341,14 @@ void read_answer(JsonReader& reader, BranchAnswer& answer) {
         case 7:
             answer.use = read_if_string(reader);
             break;
-        default:
+        case 8:
             answer.state = vocabulary::word_from<BranchState>(read_if_string(reader));
+            break;
+        case 9:
+            answer.code = read_if_string(reader);
+            break;
+        default:
+            answer.details = reader.raw().value_or("");
             break;
         }
     });

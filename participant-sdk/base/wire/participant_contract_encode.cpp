@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 namespace concordat::wire {
 
@@ -32,6 +33,26 @@ void append_peers(std::string& out, const std::vector<Peer>& peers) {
         object.end();
     }
     out += ']';
+}
+
+template <class Map>
+void append_map(std::string& out, ObjectWriter& object, std::string_view name, const Map& map) {
+    if (map.empty()) {
+        return;
+    }
+    object.key(name);
+    char separator = '{';
+    for (const auto& [key, stored] : map) {
+        out += std::exchange(separator, ',');
+        append_json_string(out, key);
+        out += ':';
+        if (const std::optional<std::string_view> value = stored) {
+            append_json_string(out, *value);
+        } else {
+            out += "null";
+        }
+    }
+    out += '}';
 }
 
 void append_request(std::string& out, const BranchRequest& request, bool with_key) {
@@ -85,6 +106,11 @@ void append_request(std::string& out, const BranchRequest& request, bool with_ke
     if (request.step_age && request.step_age->count() >= 0) {
         object.number("step_age", static_cast<std::uint64_t>(request.step_age->count()));
     }
+    if (request.wants_result) {
+        object.boolean("wants_result", true);
+    }
+    append_map(out, object, "metadata", request.metadata);
+    append_map(out, object, "headers", request.headers);
     object.end();
 }
 
@@ -104,6 +130,13 @@ void append_answer(std::string& out, const BranchAnswer& answer) {
     append_reason(object, answer.reason);
     if (answer.kind) {
         object.text("kind", name_of(*answer.kind));
+    }
+    if (!answer.code.empty()) {
+        object.text("code", answer.code);
+    }
+    if (!answer.details.empty()) {
+        object.key("details");
+        out += answer.details;
     }
     if (!answer.result.empty()) {
         object.key("result");

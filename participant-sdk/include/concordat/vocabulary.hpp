@@ -144,6 +144,12 @@ inline constexpr std::string_view settled_mark = "settled";      ///< the whole 
 inline constexpr std::string_view undone_mark = "undone";        ///< the whole text
 /// The whole text. Leaders up to 0.9.0 could settle a step by an abort.
 inline constexpr std::string_view aborted_mark = "the transaction was aborted";
+/// Begins a second line, which has the refusal's code and details.
+inline constexpr std::string_view details_mark = "\n{\"code\": ";
+
+[[nodiscard]] constexpr std::string_view without_details(std::string_view reason) noexcept {
+    return reason.substr(0, reason.find(details_mark));
+}
 
 /// The kind of a stored reason, or of an answer without a `kind`.
 [[nodiscard]] constexpr RefusalKind kind_of_reason(std::string_view reason) noexcept {

@@ -254,8 +254,9 @@ std::vector<ParticipantCall> BranchCalls::take() {
     }
     while (QueuedCall* next = scheduler_.take(turn_.now())) {
         VolatileBranch& branch = next->transaction->branches[next->branch.value()];
-        const bool brings_result =
-            branch.step == StepState::running || branch.step == StepState::reserving;
+        const bool brings_result = branch.step == StepState::running ||
+                                   branch.step == StepState::reserving ||
+                                   (branch.spec.wants_result && begins_work(branch.operation));
         if (branch.lane->is_awaited) {
             put_off(branch, branch.plain ? awaited_api_error : awaited_service_error);
         } else if (must_park(branch)) {
@@ -276,7 +277,7 @@ std::vector<ParticipantCall> BranchCalls::take() {
             put_off(branch, "participant '" + paused->spec.participant.value() + "' is paused");
             room_.recount(*branch.transaction);
         } else if (brings_result && !live_.may_get_result(*branch.transaction)) {
-            put_off(branch, "the results of other sagas fill transactions.max_pending_size");
+            put_off(branch, "the results of other transactions fill transactions.max_pending_size");
         } else {
             depart(branch, false, calls);
         }
@@ -353,9 +354,11 @@ void BranchCalls::describe(VolatileBranch& branch, const SharedDefinition& defin
     call.traceparent = transaction.begin.traceparent;
     call.tracestate = transaction.begin.tracestate;
     call.timeout = branch.spec.call_timeout.value_or(definition->call_timeout);
-    if (branch.plain || !definition->metadata_headers.empty()) {
+    if (branch.plain || definition->wants_metadata()) {
         call.metadata = metadata_of(transaction);
     }
+    call.wants_result = branch.spec.wants_result &&
+                        (begins_work(branch.operation) || branch.operation == Operation::seal);
     transaction.driver->fill(branch, call);
 }
 
@@ -554,6 +557,7 @@ Duration BranchCalls::plain_pause(const VolatileBranch& branch, Duration back_of
 }
 
 void BranchCalls::again_after(VolatileBranch& branch, std::string detail, Duration delay) {
+    detail.resize(vocabulary::without_details(detail).size()); // the refusal is not final
     live_.note(*branch.transaction, EventKind::call_failed, &branch, detail);
     branch.last_error = std::move(detail);
     pause(branch, delay);

@@ -35,14 +35,26 @@ bool passes_time_filters(const ListRequest& request, const TransactionRecord& re
            (!request.since || at() >= *request.since) && (!request.until || at() < *request.until);
 }
 
-bool passes_name_filters(const ListRequest& request, const Begin& begin) {
+bool has_result(const ListRequest& request, const TransactionRecord& record) {
+    for (std::size_t i = 0; i < std::max(record.steps.size(), record.results.size()); ++i) {
+        const SharedBytes result = visible_result(record, i);
+        if (result && request.result_matches != nullptr &&
+            request.result_matches(*result, request.search)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool passes_name_filters(const ListRequest& request, const TransactionRecord& record) {
+    const Begin& begin = record.begin;
     const auto is_wanted = [&request](const BranchSpec& branch) {
         return branch.participant == *request.participant;
     };
     return begin.xid.value().starts_with(request.xid_prefix) &&
            (request.metadata.empty() || has_metadata(begin.metadata, request.metadata)) &&
            (request.search.empty() || begin.xid.value().starts_with(request.search) ||
-            has_metadata(begin.metadata, request.search)) &&
+            has_metadata(begin.metadata, request.search) || has_result(request, record)) &&
            (!request.participant || std::ranges::any_of(begin.branches, is_wanted));
 }
 
@@ -124,7 +136,7 @@ bool passes_filters(const ListRequest& request, const TransactionRecord& record,
                     const VolatileTransaction* known, const Turn& turn) {
     if (!passes_state_filters(request, record) ||
         !passes_time_filters(request, record, turn.wall()) ||
-        !passes_name_filters(request, record.begin)) {
+        !passes_name_filters(request, record)) {
         return false;
     }
     if (is_finished(record.state)) {

@@ -4,6 +4,7 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
+#include <map>
 #include <string_view>
 #include <tuple>
 
@@ -19,6 +20,30 @@ auto rank_of_commits(const TransactionRecord& record) {
     const Begin& begin = record.begin;
     const WallTime at = record.steps.empty() ? decision_of(record).at : begin.created_at;
     return std::tuple{at, record.begun_index, std::string_view{begin.xid.value()}};
+}
+
+bool has_old_texts(const TransactionRecord& record, WallTime before) {
+    const Begin& begin = record.begin;
+    return record.finished_at < before &&
+           (!begin.metadata.empty() || !begin.idempotency_key.empty() ||
+            !begin.tracestate.empty() || !decision_of(record).detail.empty() ||
+            !record.results.empty() ||
+            std::ranges::any_of(
+                record.steps, [](const StepRecord& step) { return step.result != nullptr; }));
+}
+
+LastCommits::Record without_texts(TransactionRecord record) {
+    record.begin.metadata.clear();
+    record.begin.idempotency_key.clear();
+    record.begin.tracestate.clear();
+    record.results.clear();
+    if (record.decision) {
+        record.decision->detail.clear();
+    }
+    for (StepRecord& step : record.steps) {
+        step.result = nullptr;
+    }
+    return std::make_shared<const TransactionRecord>(std::move(record));
 }
 
 } // namespace
@@ -50,6 +75,22 @@ void LastCommits::remember(const ParticipantName& participant, const Record& rec
         known = record;
     }
     latest_end_ = std::max(latest_end_, record->finished_at.value_or(WallTime{}));
+}
+
+void LastCommits::drop_texts(WallTime before) {
+    std::map<Record, Record> copies; // participants go on sharing a record
+    for (auto& [participant, record] : records_) {
+        if (has_old_texts(*record, before)) {
+            Record& copy = copies[record];
+            copy = copy ? copy : without_texts(*record);
+            record = copy;
+        }
+    }
+}
+
+bool LastCommits::has_texts(WallTime before) const {
+    return std::ranges::any_of(
+        records_, [before](const auto& item) { return has_old_texts(*item.second, before); });
 }
 
 const TransactionRecord* LastCommits::of(const ParticipantName& participant) const {

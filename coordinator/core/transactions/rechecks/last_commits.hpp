@@ -22,6 +22,9 @@ public:
     void remember(const Record& record);
     /// Records were forgotten that remember() has not seen.
     void note_gap() noexcept { has_gap_ = true; }
+    /// Removes what clients and services have written from the records that have ended earlier.
+    void drop_texts(WallTime before);
+    [[nodiscard]] bool has_texts(WallTime before) const;
 
     /// Null: none is known. Without a gap, no commit of the participant is forgotten then.
     [[nodiscard]] const TransactionRecord* of(const ParticipantName& participant) const;

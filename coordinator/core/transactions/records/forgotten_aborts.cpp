@@ -17,10 +17,14 @@ void ForgottenAborts::remember(Record aborted) {
     records_.emplace(xid, aborted);
     order_.push_back(std::move(aborted));
     while (order_.size() > most_ || (order_.size() > 1 && text_bytes_ > most_text_bytes_)) {
-        const Record oldest = order_.front();
-        order_.pop_front();
-        let_go(*oldest);
+        forget_oldest();
     }
+}
+
+void ForgottenAborts::forget_oldest() {
+    const Record oldest = order_.front();
+    order_.pop_front();
+    let_go(*oldest);
 }
 
 void ForgottenAborts::drop(const Xid& xid) {

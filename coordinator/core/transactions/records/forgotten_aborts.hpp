@@ -35,6 +35,7 @@ public:
     }
 
     void remember(Record aborted);
+    void forget_oldest();
     /// The xid is used anew.
     void drop(const Xid& xid);
     [[nodiscard]] const TransactionRecord* find(const Xid& xid) const;

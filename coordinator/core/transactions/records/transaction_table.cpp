@@ -28,6 +28,13 @@ void prefetch(const TransactionRecord& record) noexcept {
 /// So many times fewer names are kept of sagas with plain steps alone.
 constexpr std::size_t share_of_plain_names = 8;
 
+/// Records for each Expire, so that a full history does not hold the node up.
+constexpr std::size_t most_expired = 4'000;
+
+bool has_ended_before(const FinishedRecords& records, WallTime before) {
+    return !records.empty() && records.front()->finished_at < before;
+}
+
 bool may_repeat_plain_calls(const TransactionRecord& record) {
     return record.begin.nonce != 0 && !record.steps.empty() &&
            std::ranges::any_of(record.begin.branches, [](const BranchSpec& branch) {
@@ -173,6 +180,40 @@ Applied TransactionTable::take(LogIndex index, StepEnded&& ended) {
     return {Applied::Effect::changed, record};
 }
 
+Applied TransactionTable::take(LogIndex, BranchResult&& returned) {
+    TransactionRecord* record = find_to_change(returned.xid);
+    if (record == nullptr || is_decided(record->state) ||
+        returned.branch >= record->begin.branches.size()) {
+        return {Applied::Effect::no_effect, record};
+    }
+    if (record->steps.empty()) {
+        record->results.resize(record->begin.branches.size());
+        record->results[returned.branch] = std::move(returned.result);
+    } else {
+        record->steps[returned.branch].result = std::move(returned.result);
+    }
+    return {Applied::Effect::changed, record};
+}
+
+Applied TransactionTable::take(LogIndex, const Expire& expire) {
+    std::size_t left = most_expired;
+    for (; left > 0 && has_ended_before(finished_, expire.before); --left) {
+        forget_oldest();
+    }
+    for (left += most_expired; left > 0 && has_ended_before(aborts_.capture(), expire.before);
+         --left) {
+        aborts_.forget_oldest();
+    }
+    last_commits_.drop_texts(expire.before);
+    expired_before_ = std::max(expired_before_, expire.before);
+    return {};
+}
+
+bool TransactionTable::has_texts_before(WallTime before) const {
+    return has_ended_before(finished_, before) || has_ended_before(aborts_.capture(), before) ||
+           last_commits_.has_texts(before);
+}
+
 Applied TransactionTable::take(LogIndex index, const LeaderEpoch& epoch) {
     epoch_ = Epoch{index.value()};
     leader_ = epoch.leader;
@@ -250,6 +291,19 @@ const Decide& decision_of(const TransactionRecord& record) {
     return *record.decision;
 }
 
+SharedBytes visible_result(const TransactionRecord& record, std::size_t branch) {
+    const auto is = [&record](Outcome outcome) {
+        return record.decision && record.decision->outcome == outcome;
+    };
+    if (record.steps.empty()) {
+        return is(Outcome::committed) && branch < record.results.size() ? record.results[branch]
+                                                                        : nullptr;
+    }
+    const StepRecord& step = record.steps[branch];
+    const bool is_released = record.begin.branches[branch].step->hold && is(Outcome::aborted);
+    return step.how == StepEnd::refused || is_released ? nullptr : step.result;
+}
+
 std::size_t text_bytes(const TransactionRecord& record) noexcept {
     // These weights decide which records all nodes forget, so they must not follow sizeof.
     constexpr std::size_t of_branch = 128;
@@ -265,6 +319,9 @@ std::size_t text_bytes(const TransactionRecord& record) noexcept {
     for (const StepRecord& step : record.steps) {
         bytes += step.result ? step.result->size() : 0;
     }
+    for (const SharedBytes& result : record.results) {
+        bytes += result ? result->size() : 0;
+    }
     if (begin.joined) {
         for (const BranchSpec& branch : begin.branches) {
             bytes += branch.step->joined ? weight::of(*branch.step->joined) : 0;
@@ -276,7 +333,9 @@ std::size_t text_bytes(const TransactionRecord& record) noexcept {
 void TransactionTable::forget_oldest() {
     const auto place = transactions_.find(finished_.front()->begin.xid);
     finished_.pop_front();
-    prefetch(*finished_.front()); // the next one to be forgotten; the newest always stays
+    if (!finished_.empty()) {
+        prefetch(*finished_.front()); // the next one to be forgotten
+    }
     CONCORDAT_ASSERT(place != transactions_.end() && is_finished(place->second->state));
     const TransactionRecord& record = *place->second;
     const Decide& decision = decision_of(record);
@@ -343,7 +402,10 @@ const TransactionRecord* TransactionTable::find_by_key(std::string_view idempote
 }
 
 WallTime TransactionTable::complete_since() const {
-    const bool has_forgotten = !finished_.empty() && (names_.size() > 0 || names_.is_full());
+    if (finished_.empty()) {
+        return expired_before_;
+    }
+    const bool has_forgotten = names_.size() > 0 || names_.is_full();
     return has_forgotten ? finished_.front()->finished_at.value_or(WallTime{}) : WallTime{};
 }
 
@@ -368,6 +430,7 @@ void TransactionTable::capture(SnapshotContent& content) const {
             std::make_shared<const TransactionRecord>(*transactions_.at(Xid{std::string(xid)})));
     }
     content.finished = finished_;
+    content.expired_before = expired_before_;
     content.names = names_.capture();
     content.plain_names = plain_names_.capture();
     content.aborts = aborts_.capture();
@@ -384,6 +447,7 @@ void TransactionTable::restore(SnapshotContent& content) {
     aborted_.clear();
     finished_ = {};
     finished_bytes_ = 0;
+    expired_before_ = content.expired_before;
     by_key_.clear();
     transactions_.clear();
     epoch_ = content.epoch;

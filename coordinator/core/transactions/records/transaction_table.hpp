@@ -108,6 +108,9 @@ struct TransactionRecord {
     /// Orders the transactions of one entry, so that a new leader resumes them in the order in
     /// which they began. It differs between nodes, and snapshots lack it.
     std::uint32_t arrival = 0;
+    /// Two-phase and three-phase commit: by branch, and empty until one has a result.
+    std::vector<SharedBytes> results{};
+    bool is_outcome_only = false; ///< It stands in for a forgotten record, and is never stored.
 };
 
 using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
@@ -117,6 +120,10 @@ using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
 
 /// Of metadata, details and results, and of the branches and steps of a large record.
 [[nodiscard]] std::size_t text_bytes(const TransactionRecord& record) noexcept;
+
+/// What readers see of a branch's or a step's result, or null. Prepared work has it only with its
+/// commit, and a step on hold until its abort.
+[[nodiscard]] SharedBytes visible_result(const TransactionRecord& record, std::size_t branch);
 
 /// The coordinator group is one more acceptor iff the participants are even in number, so that the
 /// number of acceptors is odd.
@@ -142,6 +149,8 @@ public:
     Applied take(LogIndex index, const LeaderEpoch& epoch);
     Applied take(LogIndex index, const StepBegun& begun);
     Applied take(LogIndex index, StepEnded&& ended);
+    Applied take(LogIndex index, BranchResult&& returned);
+    Applied take(LogIndex index, const Expire& expire);
 
     /// What exceeds them is dropped when the next transaction ends.
     void set_limits(const RetentionLimits& limits);
@@ -172,6 +181,8 @@ public:
     [[nodiscard]] const std::set<std::string_view>& finished(Outcome outcome) const noexcept {
         return outcome == Outcome::committed ? committed_ : aborted_;
     }
+    /// Whether an Expire with this time would forget something.
+    [[nodiscard]] bool has_texts_before(WallTime before) const;
     /// No record is missing that ended later.
     [[nodiscard]] WallTime complete_since() const;
     /// In the order of their end.
@@ -206,6 +217,7 @@ private:
     /// The same as in transactions_, oldest first. They never change: snapshots share them.
     FinishedRecords finished_;
     std::size_t finished_bytes_ = 0;
+    WallTime expired_before_{};
     /// By their idempotency keys, which the records hold.
     std::unordered_map<std::string_view, const TransactionRecord*> by_key_;
     FinishedNames names_;

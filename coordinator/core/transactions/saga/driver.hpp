@@ -153,6 +153,8 @@ private:
     void take_answer(VolatileBranch& branch, CallResult& result);
     void found(VolatileBranch& branch, StepResult&& finding);
     void again_later(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] bool keep_held_result(VolatileBranch& branch, SharedBytes result);
+    void log_later(VolatileTransaction& transaction, StepNote note);
     void lacks_result(VolatileBranch& branch, std::string why);
     void acknowledged(VolatileBranch& branch);
     void succeeded(VolatileBranch& branch, SharedBytes result);

@@ -16,12 +16,15 @@ void share(SharedBytes& own, const SharedBytes& recorded) {
 
 } // namespace
 
-std::size_t bytes_of_results(const VolatileTransaction& saga) noexcept {
+std::size_t bytes_of_results(const VolatileTransaction& transaction) noexcept {
     std::size_t bytes = 0;
-    for (const SharedBytes& result : saga.saga->results) {
-        bytes += weight::of(result);
+    if (transaction.saga) {
+        for (const SharedBytes& result : transaction.saga->results) {
+            bytes += weight::of(result);
+        }
     }
-    for (const VolatileBranch& branch : saga.branches) {
+    for (const VolatileBranch& branch : transaction.branches) {
+        bytes += weight::of(branch.result);
         bytes += branch.plain ? 2 * weight::of(branch.plain->poll_target) : 0;
     }
     return bytes;

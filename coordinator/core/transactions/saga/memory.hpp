@@ -10,7 +10,7 @@
 namespace concordat::core {
 
 /// Results of steps and targets of polls. They arrive after the saga was accepted.
-[[nodiscard]] std::size_t bytes_of_results(const VolatileTransaction& saga) noexcept;
+[[nodiscard]] std::size_t bytes_of_results(const VolatileTransaction& transaction) noexcept;
 
 /// Drops the leader's own copies of the steps, payloads and results that the record has too.
 void share_texts(VolatileTransaction& saga, const TransactionRecord& record);

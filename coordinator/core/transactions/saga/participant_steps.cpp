@@ -135,7 +135,7 @@ StepResult ParticipantSteps::hold_answered(const VolatileBranch& branch, CallRes
                          (refusal != nullptr && refusal->outcome == Outcome::committed &&
                           is_of_lost_group(*branch.transaction, state_));
     if (is_held) { // one that is committed already was so by a group that is lost
-        return {.kind = StepResult::Kind::held};
+        return {.kind = StepResult::Kind::held, .result = vote != nullptr ? vote->result : nullptr};
     }
     if (vote == nullptr && decided == nullptr && refusal == nullptr) {
         return no_answer();

@@ -12,9 +12,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 namespace concordat::core {
+
+using StepNote = std::variant<StepEnded, BranchResult>;
 
 /// Why a saga begins no further step, or a single branch is sealed.
 struct TurnedBack {
@@ -62,7 +65,7 @@ struct Saga {
     std::optional<TurnedBack> turned_back; ///< no step is begun any more
     std::optional<StepSet> commit_waits;   ///< interactive: its program has asked to commit these
     std::vector<SharedBytes> results;      ///< by step
-    std::vector<StepEnded> not_logged;
+    std::vector<StepNote> not_logged;
     StepSet needs_help = 0; ///< refused after the decision, or done with a result of no use
     /// Closed steps that may have been done and undone, or settled.
     StepSet may_be_undone = 0;

@@ -98,6 +98,10 @@ void SagaDriver::found(VolatileBranch& branch, StepResult&& finding) {
         }
         return;
     case StepResult::Kind::held:
+        if (branch.spec.wants_result && !keep_held_result(branch, std::move(finding.result))) {
+            return;
+        }
+        clear_attention(branch);
         move_to(branch, StepState::held);
         branch.last_error.clear();
         live_.note(transaction, EventKind::voted_yes, &branch);
@@ -115,6 +119,33 @@ void SagaDriver::found(VolatileBranch& branch, StepResult&& finding) {
         succeeded(undo_of(transaction, step_of(branch)), nullptr);
         return;
     }
+}
+
+/// A missing or changed result must not count as a refusal, because an earlier leader may have done
+/// the pivot. So the saga turns back, which seals the pivot first, and the step is asked again.
+bool SagaDriver::keep_held_result(VolatileBranch& branch, SharedBytes result) {
+    VolatileTransaction& transaction = *branch.transaction;
+    SharedBytes& kept = transaction.saga->results[step_of(branch)];
+    if (transaction.decision || (kept && (!result || *result == *kept))) {
+        return true;
+    }
+    if (result && !kept) {
+        kept = result;
+        live_.keep_results(transaction);
+        log_later(transaction, BranchResult{transaction.xid, step_of(branch), std::move(result)});
+        return true;
+    }
+    const std::string why =
+        kept ? "its result has changed, so its database has lost the step" : result_is_missing;
+    const std::optional<TurnedBack>& turned_back = transaction.saga->turned_back;
+    if (turned_back && turn_.now() >= turned_back->gives_up_at) {
+        ask_for_help(branch, why);
+    }
+    CallResult unknown{{}, CallResult::Unknown{why}};
+    again_later(branch, unknown);
+    abort(transaction, DecisionReason::participant_refused,
+          branch.spec.participant.value() + ": " + why);
+    return false;
 }
 
 void SagaDriver::again_later(VolatileBranch& branch, CallResult& result) {
@@ -165,6 +196,7 @@ void SagaDriver::acknowledged(VolatileBranch& branch) {
     ++figures_.steps[static_cast<std::size_t>(commits ? StepEnd::done : StepEnd::undone)];
     move_to(branch, commits ? StepState::confirmed : StepState::closed);
     branch.last_error.clear();
+    clear_attention(branch);
     live_.note(*branch.transaction, EventKind::acknowledged, &branch);
     advance(*branch.transaction);
 }

@@ -81,9 +81,8 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
         branch.participant = spec.participant;
         branch.step = spec.step->name;
         branch.joined = spec.step->joined;
-        if (const StepRecord& step = record.steps[i]; step.how != StepEnd::refused) {
-            branch.result = step.result;
-        } else if (step.result) {
+        branch.result = visible_result(record, i);
+        if (const StepRecord& step = record.steps[i]; step.how == StepEnd::refused && step.result) {
             branch.last_error = *step.result;
         }
         branch.phase = phase_of(record.steps[i], spec.step->hold, record.state);
@@ -106,7 +105,9 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
             branch.waits_for_room = waits_for_room(action);
             branch.attempts = shown.tries;
             branch.last_error = shown.last_error;
-            branch.result = known->saga->results[i];
+            if (!spec.step->hold || known->decision != Outcome::aborted) {
+                branch.result = known->saga->results[i];
+            }
             if ((known->saga->in_doubt & step_bit(i)) != 0) {
                 branch.phase = BranchPhase::in_doubt;
                 branch.is_undo = &shown == &undo;

@@ -89,7 +89,10 @@ void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
 
 void TwoPhaseDriver::prepare_answered(VolatileBranch& branch, CallResult& result) {
     if (auto* vote = std::get_if<CallResult::Voted>(&result.answer)) {
-        voted(branch, vote->vote, std::move(vote->reason));
+        if (vote->vote == Vote::no || keep_result(branch, std::move(vote->result)) ||
+            !abort_without_result(branch)) {
+            voted(branch, vote->vote, std::move(vote->reason));
+        }
     } else if (auto* refused = std::get_if<CallResult::Refused>(&result.answer)) {
         voted(branch, Vote::no, std::move(refused->reason));
     } else if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
@@ -108,6 +111,28 @@ void TwoPhaseDriver::prepare_answered(VolatileBranch& branch, CallResult& result
     } else if (!branch.transaction->decision) {
         calls_.again_later(branch, result);
     }
+}
+
+bool TwoPhaseDriver::keep_result(VolatileBranch& branch, SharedBytes result) {
+    if (!branch.spec.wants_result) {
+        return true;
+    }
+    branch.result = std::move(result);
+    live_.keep_results(*branch.transaction);
+    return branch.result != nullptr;
+}
+
+/// An earlier use of the xid may have committed. Then the vote counts, and the result stays
+/// unknown.
+bool TwoPhaseDriver::abort_without_result(VolatileBranch& branch) {
+    VolatileTransaction& transaction = *branch.transaction;
+    branch.vote = VoteState::yes; // so that the abort reaches it
+    if (transaction.decision || !may_abort(transaction)) {
+        return false;
+    }
+    decide(transaction, Outcome::aborted, DecisionReason::participant_refused,
+           branch.spec.participant.value() + ": " + result_is_missing);
+    return true;
 }
 
 void TwoPhaseDriver::voted(VolatileBranch& branch, Vote vote, std::string reason) {
@@ -141,11 +166,13 @@ void TwoPhaseDriver::one_phase_answered(VolatileBranch& branch, CallResult& resu
         acknowledged(branch, VoteState::committed);
     } else if (auto* vote = std::get_if<CallResult::Voted>(&result.answer)) {
         // It may have prepared only: then COMMIT is delivered like any other.
+        keep_result(branch, std::move(vote->result));
         voted(branch, vote->vote, std::move(vote->reason));
     } else if (auto* refused = std::get_if<CallResult::Refused>(&result.answer)) {
         voted(branch, Vote::no, std::move(refused->reason));
     } else if (auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
         if (decided->outcome == Outcome::committed) {
+            keep_result(branch, decided->result.value_or(nullptr));
             acknowledged(branch, VoteState::committed);
         } else {
             voted(branch, Vote::no, std::move(decided->reason));
@@ -173,6 +200,7 @@ void TwoPhaseDriver::seal_answered(VolatileBranch& branch, CallResult& result) {
             branch.operation = Operation::commit_one_phase;
         }
     } else if (decided->outcome == Outcome::committed) {
+        keep_result(branch, decided->result.value_or(nullptr));
         acknowledged(branch, VoteState::committed);
     } else {
         branch.may_be_prepared = false;

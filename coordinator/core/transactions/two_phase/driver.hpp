@@ -99,6 +99,9 @@ private:
     void proof_answered(VolatileBranch& branch, CallResult& result);
 
     void prepare_answered(VolatileBranch& branch, CallResult& result);
+    /// False if the branch was asked for a result, and has none.
+    bool keep_result(VolatileBranch& branch, SharedBytes result);
+    [[nodiscard]] bool abort_without_result(VolatileBranch& branch);
     void one_phase_answered(VolatileBranch& branch, CallResult& result);
     void seal_answered(VolatileBranch& branch, CallResult& result);
     void delivery_answered(VolatileBranch& branch, CallResult& result);

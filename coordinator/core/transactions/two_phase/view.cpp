@@ -73,6 +73,7 @@ void show_branches(TransactionView& view, const TransactionRecord& record,
     for (std::size_t i = 0; i < view.branches.size(); ++i) {
         BranchView& branch = view.branches[i];
         branch.participant = record.begin.branches[i].participant;
+        branch.result = visible_result(record, i);
         if (known != nullptr && i < known->branches.size()) {
             branch.phase = phase_of(known->branches[i].vote);
             branch.attempts = known->branches[i].tries;
