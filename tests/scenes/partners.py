@@ -95,7 +95,7 @@ class ProxiedNode(Stub):
 
 
 class Peer(Stub):
-    """The participant `peer`, with endpoints that the scenes write. A step returns its payload, and refuses "no"."""
+    """The participant `peer`, with endpoints that the scenes write. Work returns its payload, and a step refuses "no"."""
 
     def __init__(self, node):
         super().__init__(self._respond)
@@ -113,9 +113,10 @@ class Peer(Stub):
         if (operation, payload) not in self.calls[xid]:
             self.calls[xid].append((operation, payload))
         if operation == "prepare":
-            return 200, {"status": 200, "vote": "yes"}
+            return 200, {"status": 200, "vote": "yes"} | ({"result": payload} if request.body.get("wants_result") else {})
         if operation in ("abort", "seal") or payload == "no":
-            return 200, {"status": 200, "outcome": "aborted", "reason": "sold out"}
+            refusal = {"reason": "sold out", "code": "no_stock", "details": {"left": 2}}
+            return 200, {"status": 200, "outcome": "aborted"} | refusal
         return 200, {"status": 200, "outcome": "committed"} | ({"result": payload} if payload else {})
 
     def call(self, handler, method="POST"):
