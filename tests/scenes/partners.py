@@ -113,7 +113,9 @@ class Peer(Stub):
         if (operation, payload) not in self.calls[xid]:
             self.calls[xid].append((operation, payload))
         if operation == "prepare":
-            return 200, {"status": 200, "vote": "yes"} | ({"result": payload} if request.body.get("wants_result") else {})
+            return 200, {"status": 200, "vote": "yes"} | (
+                {"result": payload} if request.body.get("wants_result") else {}
+            )
         if operation in ("abort", "seal") or payload == "no":
             refusal = {"reason": "sold out", "code": "no_stock", "details": {"left": 2}}
             return 200, {"status": 200, "outcome": "aborted"} | refusal

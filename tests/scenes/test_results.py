@@ -62,6 +62,7 @@ def test_a_node_collects_results_in_each_protocol(play, node):
         def work(name, *actions):
             return call_for(store, False, ["insert", name], ["echo", name], *actions) | {"result": True}
 
+        node.register(f"{store.participant}-seats", store.url)
         for protocol in ("2pc", "3pc"):
             xid = new_id()
             node.ask("PUT", xid, protocol=protocol, branches=[work(f"{xid}-a"), work(f"{xid}-b")])
@@ -93,6 +94,11 @@ def test_a_saga_function_gets_held_results_and_codes(play_clients, node, peer):
         xid = new_id()
         actions = [["hold-result", "peer", {"seat": 17}], ["code-of", ["step", "peer", "no"]]]
         for _ in range(2):
-            told = store.post("/saga", xid=xid, do=actions, coordinators=[node.url], deadline_ms=60_000, timeout_ms=300_000)
-            assert (told.json["result"], told.json["value"]) == ("committed", [{"seat": 17}, ["no_stock", {"left": 2}]]), told.text
+            told = store.post(
+                "/saga", xid=xid, do=actions, coordinators=[node.url], deadline_ms=60_000, timeout_ms=300_000
+            )
+            assert (told.json["result"], told.json["value"]) == (
+                "committed",
+                [{"seat": 17}, ["no_stock", {"left": 2}]],
+            ), told.text
             node.outcome(xid)

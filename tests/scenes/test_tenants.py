@@ -43,7 +43,9 @@ def login_of(store):
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(1, tmp_path_factory.mktemp("tenants"), {"log.fsync": "false"} | secret_files.node_settings()) as cluster:
+    with Cluster(
+        1, tmp_path_factory.mktemp("tenants"), {"log.fsync": "false"} | secret_files.node_settings()
+    ) as cluster:
         cluster.start()
         yield cluster
 
@@ -167,9 +169,13 @@ def test_a_tenant_changes_only_its_own_rows(play_on_postgres):
         store.end("commit", xid, **acme)
         store.work("commit-one-phase", new_id(), pay(xid, 8), **acme)
         reserved = new_id()
-        store.until_answered("prepare", reserved, **seats(store, reserve=[pay(xid, 16)], confirm=[pay(xid, 32)]), **acme)
+        store.until_answered(
+            "prepare", reserved, **seats(store, reserve=[pay(xid, 16)], confirm=[pay(xid, 32)]), **acme
+        )
         store.group.outcomes[reserved] = "committed"
-        wait_until(lambda: balances(store, xid) == [63, 0], "recovery confirms", explain=lambda: str(balances(store, xid)))
+        wait_until(
+            lambda: balances(store, xid) == [63, 0], "recovery confirms", explain=lambda: str(balances(store, xid))
+        )
         for _ in range(stage.POOL):  # No connection of the pool keeps the setting.
             repeat(lambda: store.post("/sql", sql=pay(xid, 100)[1]))
         assert balances(store, xid) == [63, 0]
