@@ -14,7 +14,11 @@ LAST_OPTIONAL_KEYWORD = re.compile(r"(.*, \*(?:, .*)?), \w+: [^=:]+=(?:[\w.]+|\(
 
 
 def earlier_forms(line):
-    """A Python function still takes all earlier calls if it gains a keyword-only parameter with a default."""
+    """A Python function still takes all earlier calls if it gains a keyword-only parameter with a default.
+
+    It also does if its earlier form has become one of its overloads.
+    """
+    yield line.removesuffix(" @overload")
     yield line
     if found := LAST_OPTIONAL_KEYWORD.fullmatch(line):
         yield from earlier_forms(found[1].removesuffix(", *") + found[2])

@@ -22,6 +22,13 @@ async def perform(saga, action, *arguments):
             return await resolved(saga.step("peer", arguments[0], compensation=sdk.SAME_PAYLOAD, name=arguments[0]))
         case "hold":
             return await resolved(saga.hold(*arguments))
+        case "hold-result":
+            return await resolved(saga.hold(*arguments, result_type=object))
+        case "code-of":
+            try:
+                await perform(saga, *arguments[0])
+            except sdk.Refused as refusal:
+                return [refusal.code, refusal.details]
         case "or":
             try:
                 return await perform(saga, *arguments[0])

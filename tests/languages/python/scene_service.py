@@ -127,6 +127,12 @@ class Scenes:
                 sdk.current_branch().after_abort(lambda: application.note(f"{name}:abort"))
             case "refuse", [reason]:
                 raise sdk.Refused(reason)
+            case "refuse", [reason, code, details]:
+                raise sdk.Refused(reason, code=code, details=details)
+            case "note-tenant", [name]:
+                branch = sdk.current_branch()
+                note = f"{name}:{branch.metadata.get('tenant') or '-'}:{branch.header('X-Tenant') or '-'}"
+                await self.perform(tx, "sql", "INSERT INTO note VALUES ('{}')".format(note.replace("'", "''")))
             case "conflict", _:
                 raise sdk.Conflict
             case "later", [milliseconds]:
@@ -271,12 +277,23 @@ class Scenes:
             done = await resolved(getattr(client, method)(xid, **(submission if method in ("submit", "start") else {})))
             done = await resolved(done.result()) if method == "start" else done
         except sdk.Aborted as error:
-            return {"result": "conflict" if error.is_conflict else "aborted", "xid": error.xid}
+            refusal = {"code": error.code, "details": error.details}
+            return {"result": "conflict" if error.is_conflict else "aborted", "xid": error.xid} | refusal
         except (sdk.OutcomeUnknown, sdk.NotBegun) as error:
             return {"result": RESULTS[type(error)], "xid": error.xid, "error": error.reason}
         if done is None:
             return {"result": "not_found"}
-        return {"result": done.outcome, "xid": done.xid, "completed": done.completed, "results": done.results}
+        told = {"result": done.outcome, "xid": done.xid, "completed": done.completed, "results": done.results}
+        if isinstance(done, sdk.Committed):
+            told["branch_results"] = [result_of(done, number) for number in range(len(submission.get("branches", ())))]
+        return told
+
+
+def result_of(done, branch):
+    try:
+        return [done.result_of(branch, object)]
+    except KeyError:
+        return []
 
 
 class Server(socketserver.ThreadingMixIn, WSGIServer):

@@ -45,6 +45,7 @@ class Branch:
     is_step: whether the call belongs to a saga.
     is_undo: whether the function undoes a step.
     results: the results of the steps that this step `uses`, by their names.
+    metadata: the transaction's value for each key that the service declares, or None. It is empty in joined work.
     """
 
     def __init__(self, call: Call, state: BranchState) -> None:
@@ -56,11 +57,12 @@ class Branch:
         self.is_undo = call.is_undo
         has_results = self.is_step and isinstance(call.payload, dict) and call.payload.keys() == {"payload", "results"}
         self.results: dict[str, Any] = numbers.for_types(call.payload["results"]) if has_results else {}
+        self.metadata: dict[str, str | None] = {}
         self._headers = call.headers
         self._state = state
 
     def header(self, name: str) -> str | None:
-        """Returns a header of the coordinator's call, or None. Headers carry the transaction's metadata."""
+        """Returns a header of the coordinator's call, or None. Confirm and release get the prepare's mapped headers."""
         return self._headers.get(name.lower())
 
     def publish(

@@ -40,6 +40,7 @@ class Call:
     capability: str | None = None
     headers: Mapping[str, str] = field(default_factory=dict)  # with names in lower case
     _dumped: str | None = field(default=None, init=False, repr=False, compare=False)
+    _role: str | None = field(default=None, repr=False)  # under which a test runs the function
 
     @property
     def is_work(self) -> bool:
@@ -50,6 +51,14 @@ class Call:
     def is_vote(self) -> bool:
         """Whether the call asks for the vote on joined work, which a request has already done."""
         return self.operation == "prepare" and self.body.get("joined") is True
+
+    @property
+    def _wants_result(self) -> bool:
+        return self.is_work and self.body.get("wants_result") is True
+
+    @property
+    def _metadata(self) -> dict[str, str | None]:
+        return self.body.get("metadata") or {}
 
     @property
     def participant(self) -> str:
@@ -75,8 +84,8 @@ class Call:
     @property
     def _claim_context(self) -> str:
         """What a claim needs of the context. It may stand in the text of a statement, so it has no capability."""
-        needed = {name: self.body[name] for name in ("operation", "use", "step_age") if name in self.body}
-        return json.dumps(needed | self._step)
+        needed = ("operation", "use", "step_age", "wants_result")
+        return json.dumps({name: self.body[name] for name in needed if name in self.body} | self._step)
 
     @property
     def _step(self) -> dict[str, int | None]:

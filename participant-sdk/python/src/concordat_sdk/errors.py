@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import timedelta
+from typing import Any
 
 CONFLICT_MARK = "retryable: "
 CONFLICT_STATES = ("40001", "40P01", "55P03", "57014")
@@ -21,7 +22,18 @@ POOL_TYPES = {"psycopg_pool.PoolTimeout", "psycopg_pool.TooManyRequests", "sqlal
 
 
 class Refused(Exception):
-    """Raise it in a function to abort the transaction or the saga. Clients can read the reason."""
+    """Raise it in a function to abort the transaction or the saga. Clients can read the reason, `code` and `details`.
+
+    `code` has at most 64 characters. `details` is encoded as a result is.
+    """
+
+    code: str | None = None
+    details: Any = None
+
+    def __init__(self, *args: object, code: str | None = None, details: Any = None) -> None:
+        super().__init__(*args)
+        if code is not None or details is not None:  # a subclass may have set its own
+            self.code, self.details = code, details
 
 
 class Conflict(Refused):

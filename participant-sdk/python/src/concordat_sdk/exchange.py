@@ -39,14 +39,14 @@ XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 class Submission(TypedDict, total=False):
     """The keyword arguments of `submit` and `start`. Branches, steps and locks have the members of the API.
 
-    branches: work that takes effect together, as `{"participant", "payload"}`.
+    branches: work that takes effect together, as `{"participant", "payload"}`. `"result": True` asks for a result.
     steps: the steps of a saga.
     locks: locks that the transaction holds.
     protocol: "2pc", "3pc" or "saga". Default: "saga" with steps, else the coordinators' default.
     timeout: the seconds after which an undecided transaction aborts.
     wait_for: "completion" waits for all participants until the deadline, "decision" only for the outcome, and "begun"
         for neither. By default the client waits for completion, but only briefly after the decision.
-    metadata: strings by which operators find the transaction. Participants can get them as headers.
+    metadata: strings by which operators find the transaction. Participants get the keys that they declare.
     conflict_retries: how often the work runs again after a conflict, under the xids `XID.2`, `XID.3` and so on.
     """
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import functools
 import ssl
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
 from concordat_sdk._internal.doubts import check_switch
@@ -47,6 +47,9 @@ class Options(TypedDict, total=False):
     prepared_transactions: False for a service that has only sagas and reservations. It then needs neither
         max_prepared_transactions on PostgreSQL, nor XA on MySQL. Default: True.
     ignored_tables: tables on MySQL that are not InnoDB, and that no branch writes.
+    metadata: the keys of a transaction's metadata that the functions get in `current_branch().metadata`.
+    settings: local settings of PostgreSQL for the functions, with the key of each value: `{"app.tenant": "tenant"}`.
+        These keys count as `metadata`. Work without such a value is refused.
     strict: has no effect, because each violation is an error. False raises ValueError.
     """
 
@@ -69,6 +72,8 @@ class Options(TypedDict, total=False):
     decision_store: Store[Any] | AsyncStore[Any] | None
     prepared_transactions: bool
     ignored_tables: Collection[str]
+    metadata: Collection[str]
+    settings: Mapping[str, str]
     strict: bool
 
 
@@ -96,11 +101,15 @@ class Settings:
     strict: bool = True
     token_file: str | None = None
     instance_url: str | None = None
+    metadata: Collection[str] = ()  # with the keys of `settings`
+    settings: Mapping[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         check_switch(self.strict)
-        if isinstance(self.ignored_tables, str):
-            raise TypeError("ignored_tables is a list, not one text: write ['search_index']")
+        for name in ("ignored_tables", "metadata"):
+            if isinstance(text := getattr(self, name), str):
+                raise TypeError(f"{name} is a list, not one text: write [{text!r}]")
+        object.__setattr__(self, "metadata", sorted({*self.metadata, *self.settings.values()}))
         for name in ("prepared_transactions", "batches"):
             if not isinstance(value := getattr(self, name), bool):
                 raise TypeError(f"{name} must be True or False, not {value!r}")

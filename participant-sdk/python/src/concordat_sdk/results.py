@@ -9,6 +9,7 @@ from typing import Any, Literal, TypeVar
 from concordat_sdk._internal import codec, numbers, outages
 
 T = TypeVar("T")
+_NOT_ASKED = 'a branch or a held step must ask for it with "result": True, and any other step must return one'
 
 
 class TransactionError(Exception):
@@ -24,12 +25,14 @@ class TransactionError(Exception):
 
 
 class Aborted(TransactionError):
-    """The transaction has no effect, or its steps are undone."""
+    """The transaction has no effect, or its steps are undone. `code` and `details` are the refusal's, or None."""
 
-    def __init__(self, xid: str, reason: str = "", conflict: bool | None = None) -> None:
+    def __init__(
+        self, xid: str, reason: str = "", conflict: bool | None = None, *, code: str | None = None, details: Any = None
+    ) -> None:
         super().__init__(xid, reason)
         self.args = (xid, reason, conflict)
-        self._conflict = conflict
+        self.code, self.details, self._conflict = code, details, conflict
 
     @property
     def is_conflict(self) -> bool:
@@ -75,9 +78,16 @@ class Committed:
     completed: bool = True
     outcome: Literal["committed", "undecided"] = "committed"
 
-    def result_of(self, step: str, kind: type[T]) -> T:
-        """Returns a step's result as this type. Raises KeyError if there is none, or ValueError if it does not fit."""
-        result: T = codec.decode((self.results | _results_in(self.answer))[step], kind, step)
+    def result_of(self, step: str | int, kind: type[T]) -> T:
+        """Returns the result of a step by its name, or of a branch by its number, as this type.
+
+        Raises KeyError if it is absent, or ValueError if it does not fit.
+        """
+        found = _results_in(self.answer, "branch") | self.results | _results_in(self.answer)
+        if step not in found:
+            why = "the record has expired" if self.answer.get("details_expired") else _NOT_ASKED
+            raise KeyError(f"{self.xid} has no result for {step!r}: {why}")
+        result: T = codec.decode(found[step], kind, str(step))
         return result
 
 
@@ -98,9 +108,22 @@ class Status:
     is_conflict: bool
     answer: dict[str, Any]
 
+    @property
+    def code(self) -> str | None:
+        """The code of the refusal that has aborted the transaction."""
+        return self.answer.get("code")
 
-def _results_in(answer: Mapping[str, Any]) -> dict[str, Any]:
-    return {one["step"]: one["result"] for one in answer.get("branches") or () if "step" in one and "result" in one}
+    @property
+    def details(self) -> Any:
+        """The details of that refusal as a JSON value, or None."""
+        return numbers.for_types(self.answer.get("details"))
+
+    def _error(self) -> Aborted:
+        return Aborted(self.xid, self.reason, self.is_conflict, code=self.code, details=self.details)
+
+
+def _results_in(answer: Mapping[str, Any], key: str = "step") -> dict[Any, Any]:
+    return {one[key]: one["result"] for one in answer.get("branches") or () if key in one and "result" in one}
 
 
 def read_status(xid: str, answer: Mapping[str, Any]) -> Status:
@@ -116,6 +139,6 @@ def read_status(xid: str, answer: Mapping[str, Any]) -> Status:
 def result_of(status: Status) -> Committed:
     """Returns the result of a submission. Raises Aborted."""
     if status.outcome == "aborted":
-        raise Aborted(status.xid, status.reason, status.is_conflict)
+        raise status._error()
     outcome: Literal["committed", "undecided"] = "committed" if status.outcome == "committed" else "undecided"
     return Committed(status.xid, status.results, status.answer, status.completed, outcome)

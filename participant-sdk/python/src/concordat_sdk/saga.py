@@ -6,9 +6,9 @@ import datetime
 import enum
 import threading
 from collections.abc import Callable, Coroutine, Mapping
-from typing import Any, NoReturn, TypeVar, overload
+from typing import Any, NoReturn, TypeVar, cast, overload
 
-from concordat_sdk._internal import codec, outages, tracing
+from concordat_sdk._internal import codec, numbers, outages, tracing
 from concordat_sdk._internal.http_calls import Response
 from concordat_sdk._internal.interactive import Interactive
 from concordat_sdk.concurrency import call_function, run
@@ -66,7 +66,7 @@ class _Run:
             self._count += not given
             self._names.add(name)
             self._under_way.add(name)
-        return self._perform(name, f"step {name} ({participant})", step, kind)
+        return self._perform(name, f"step {name} ({participant})", step, kind, "result" in members)
 
     def stop(self, ending: TransactionError) -> NoReturn:
         """Unwinds the function. The first ending counts."""
@@ -85,8 +85,10 @@ class _Run:
                 raise ending from None
             if not all(isinstance(one, Refused) for one in leaves):  # an outer saga has stopped
                 raise
-            self._require_decision(await self._transaction.abort(str(leaves[0])), "aborted")
-            raise Aborted(self.xid, str(leaves[0]), isinstance(leaves[0], Conflict)) from leaves[0]
+            first = cast("Refused", leaves[0])
+            self._require_decision(await self._transaction.abort(str(first)), "aborted")
+            is_conflict = isinstance(first, Conflict)
+            raise Aborted(self.xid, str(first), is_conflict, code=first.code, details=first.details) from first
         if ending := self._close():
             raise ending
         response = await self._transaction.commit(self._done)
@@ -95,7 +97,7 @@ class _Run:
         self._require_decision(response, "committed")
         return result
 
-    async def _perform(self, name: str, title: str, step: str, kind: Any) -> Any:
+    async def _perform(self, name: str, title: str, step: str, kind: Any, asks: bool) -> Any:
         if self._ending:
             self.stop(self._ending)
         try:
@@ -116,7 +118,10 @@ class _Run:
             self._under_way.remove(name)
             if phase == "refused":
                 reason = response.body.get("last_error") or f"{title} was refused"
-                raise (Conflict if reason.startswith(CONFLICT_MARK) else Refused)(reason)
+                code, details = response.body.get("code"), numbers.for_types(response.body.get("details"))
+                raise (Conflict if reason.startswith(CONFLICT_MARK) else Refused)(reason, code=code, details=details)
+            if asks and "result" not in response.body:
+                self.stop(SagaStopped(self.xid, f"the answer for {title} lacks the result"))
             self._done.append(name)
         return codec.decode(response.body.get("result"), kind, f"the result of {title}")
 
@@ -132,7 +137,7 @@ class _Run:
         if response.status in (200, 409) and "outcome" not in response.body:
             response = await self._transaction.read()
         status = read_status(self.xid, response.body)
-        return Aborted(self.xid, status.reason, status.is_conflict) if status.outcome == "aborted" else None
+        return status._error() if status.outcome == "aborted" else None
 
     def _require_decision(self, response: Response, outcome: str) -> None:
         if response.is_success and response.body["outcome"] == outcome:
@@ -177,9 +182,18 @@ class Saga(_Saga):
         """
         return run(self._run.step(participant, payload, _undone_with(compensation), result_type, name))
 
-    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> None:
-        """Prepares or reserves work, which then commits or aborts with the saga. Raises Refused."""
-        run(self._run.step(participant, payload, {"hold": True}, Any, name))
+    @overload
+    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> None: ...
+
+    @overload
+    def hold(self, participant: str, payload: Any, *, name: str | None = None, result_type: type[T]) -> T: ...
+
+    def hold(self, participant: str, payload: Any, *, name: str | None = None, result_type: Any = None) -> Any:
+        """Prepares or reserves work, which then commits or aborts with the saga. Raises Refused.
+
+        With `result_type` it asks for the work's result, and returns it as `step` does.
+        """
+        return run(self._run.step(participant, payload, _held(result_type), result_type or Any, name))
 
 
 class AsyncSaga(_Saga):
@@ -201,9 +215,17 @@ class AsyncSaga(_Saga):
         """Performs a step as `Saga.step` does. Cancelling it stops the run."""
         return self._run.step(participant, payload, _undone_with(compensation), result_type, name)
 
-    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> Coroutine[Any, Any, None]:
+    @overload
+    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> Coroutine[Any, Any, None]: ...
+
+    @overload
+    def hold(
+        self, participant: str, payload: Any, *, name: str | None = None, result_type: type[T]
+    ) -> Coroutine[Any, Any, T]: ...
+
+    def hold(self, participant: str, payload: Any, *, name: str | None = None, result_type: Any = None) -> Any:
         """Prepares or reserves work as `Saga.hold` does."""
-        return self._run.step(participant, payload, {"hold": True}, Any, name)
+        return self._run.step(participant, payload, _held(result_type), result_type or Any, name)
 
 
 async def run_saga(
@@ -231,6 +253,10 @@ async def run_saga(
             if error.xid == xid and opened.body.get("outcome") == "committed" and not opened.body.get("branches"):
                 raise AlreadyCommitted(xid, "the saga is already committed, and its results are forgotten") from None
             raise
+
+
+def _held(result_type: Any) -> dict[str, Any]:
+    return {"hold": True, "result": True} if result_type else {"hold": True}
 
 
 def _undone_with(compensation: Any) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import forks, routes, secret, tracing
+from concordat_sdk._internal import forks, routes, schema_floor, secret, tracing
 from concordat_sdk._internal.admissions import Admission
 from concordat_sdk._internal.batches import INTERRUPTED, Batches, read_batch
 from concordat_sdk._internal.facts import FactsRequest
@@ -56,6 +56,8 @@ class Service(Generic[Tx]):
     def __init__(self, store: Adapter, settings: Settings) -> None:
         if not isinstance(settings.coordinators, str):  # start() rejects a string
             settings = replace(settings, coordinators=list(settings.coordinators))
+        if settings.settings and store.is_mysql():
+            raise ValueError("the option settings needs PostgreSQL: on MySQL use metadata")
         self.metrics = metrics.Metrics(metrics.SERVICE_SERIES)
         self.reply_headers = (
             {"Concordat-Batch": "requests", "Concordat-Batch-Prepares": "1"} if settings.batches else {}
@@ -122,9 +124,9 @@ class Service(Generic[Tx]):
         """Decorates the work of a participant: `function(tx, payload)`.
 
         The function runs in a transaction of the store, and must neither commit nor roll back. It may raise Refused,
-        Conflict or TryLater. Its return value is the result of a saga's step. A payload that is annotated with a
-        dataclass or a Pydantic model is converted. Raises ValueError for a name that is taken, and TypeError if the
-        function is `async def` in a blocking service or the reverse.
+        Conflict or TryLater. Its return value is the result of a saga's step, or of a branch that asks for it. A
+        payload that is annotated with a dataclass or a Pydantic model is converted. Raises ValueError for a name that
+        is taken, and TypeError if the function is `async def` in a blocking service or the reverse.
         """
         return self._decorator(self._functions.works, name)
 
@@ -217,6 +219,8 @@ class Service(Generic[Tx]):
         settings = self._settings
         if problem := secret.secret_problem(settings.secret_file) or await self._runtime.database.check():
             return problem
+        if settings.metadata and not ((info := self._runtime.database.info) and info.keeps_results):
+            return schema_floor.TOO_OLD_FOR.format("the options metadata and settings")
         if settings.name and not self._member.exchange(""):
             return NO_COORDINATORS
         needs_secret = settings.secret_file is None and (settings.name or self._functions.names())

@@ -14,14 +14,17 @@ import json
 import unittest
 import uuid
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Self
 
 from concordat_sdk._internal import codec
 from concordat_sdk.calls import FIRST_UNDO_BRANCH, Call, Reply
+from concordat_sdk.concurrency import run
 from concordat_sdk.dev_node import DevNode
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused, TryLater
 from concordat_sdk.joining.rehearsal import RECEIPT, AsyncJoinedRehearsal, JoinedRehearsal
 from concordat_sdk.participants import AsyncParticipants, Participants
+from concordat_sdk.service import Service
 
 __all__ = [
     "RECEIPT",
@@ -43,32 +46,51 @@ INSIDE_ATOMIC = (
 )
 
 
-def _call(operation: str, participant: str, xid: str, payload: Any = None, headers: Headers = None) -> Call:
+def _call(first: Call, operation: str, payload: Any = None) -> Call:
     """The payload passes through JSON, as it does between a client and a service."""
-    body = {"operation": operation, "epoch": 1, "participant": participant, "participants": [], "coordinators": []}
-    body["payload"] = json.loads(codec.encode(payload))
-    sent = {name.lower(): value for name, value in (headers or {}).items()}
-    if operation == "commit-one-phase":
-        sent["concordat-results"] = "1"
-    return Call(operation, xid, 0, body, headers=sent)
+    members = {"operation": operation, "payload": json.loads(codec.encode(payload))}
+    return replace(first, operation=operation, body=first.body | members)
 
 
-def _new_call(operation: str, participant: str, payload: Any, headers: Headers) -> Call:
-    return _call(operation, participant, f"test-{uuid.uuid4()}", payload, headers)
+class _Calls:
+    """Makes the first call of each branch."""
+
+    def __init__(self, service: Service[Any], metadata: Headers, role: str | None) -> None:
+        if role and service._store.is_mysql():
+            raise ValueError("a role needs PostgreSQL")
+        self._service, self._role = service, role
+        self._metadata = {key: (metadata or {}).get(key) for key in service._settings.metadata}
+
+    async def new(self, operation: str, participant: str, payload: Any, headers: Headers) -> Call:
+        if self._role:
+            schema, role = (await self._service._runtime.database.schema_info()).schema, self._role.replace('"', '""')
+            await self._service._store.query(f'GRANT INSERT ON {schema}.concordat_outbox TO "{role}"', (), None)
+        body = {
+            "epoch": 1,
+            "participant": participant,
+            "participants": [],
+            "coordinators": [],
+            "metadata": self._metadata,
+        }
+        sent = {name.lower(): value for name, value in (headers or {}).items()}
+        if operation == "commit-one-phase":
+            sent["concordat-results"] = "1"
+        return _call(
+            Call(operation, f"test-{uuid.uuid4()}", 0, body, headers=sent, _role=self._role), operation, payload
+        )
 
 
 def _undo_call(step: Call, result: Any, payload: Any) -> Call:
     undone = {"compensates": "step", "branch": 0, "payload": step.payload if payload is None else payload}
-    call = _call("commit-one-phase", step.participant, step.xid, undone | {"result": result}, step.headers)
-    call.branch = FIRST_UNDO_BRANCH
-    return call
+    return replace(_call(step, "commit-one-phase", undone | {"result": result}), branch=FIRST_UNDO_BRANCH)
 
 
 def _checked(reply: Reply) -> dict[str, Any]:
     body: dict[str, Any] = json.loads(reply.body)
     reason = body.get("reason", "")
     if body.get("vote") == "no" or (body.get("outcome") == "aborted" and "reason" in body):
-        raise (Conflict if reason.startswith(CONFLICT_MARK) else Refused)(reason)
+        kind = Conflict if reason.startswith(CONFLICT_MARK) else Refused
+        raise kind(reason, code=body.get("code") or None, details=body.get("details"))
     if reply.status == 503:
         raise TryLater(body["retry_after_ms"] / 1000, reason)
     if reply.status != 200:
@@ -95,8 +117,7 @@ class Branch:
             self._end("abort")
 
     def _end(self, operation: str) -> None:
-        call = _call(operation, self._prepare.participant, self.xid, headers=self._prepare.headers)
-        _checked(self._service.carry_out(call))
+        _checked(self._service.carry_out(_call(self._prepare, operation)))
         self.is_open = False
 
 
@@ -120,9 +141,13 @@ class Rehearsal:
     As a context manager it aborts the branches that are still open at the end of the block. In a method of a
     `unittest.TestCase` it also does so after the test. The methods raise Refused, Conflict or TryLater as the function
     does. `headers` are those that `current_branch().header` returns.
+
+    `metadata` is that of each transaction. On PostgreSQL the functions run under the `role`, so that row-level security
+    applies. The role gets the privilege to publish events, and keeps it.
     """
 
-    def __init__(self, service: Participants[Any]) -> None:
+    def __init__(self, service: Participants[Any], *, metadata: Headers = None, role: str | None = None) -> None:
+        self._calls = _Calls(service, metadata, role)
         self._service = service
         self._branches: list[Branch] = []
 
@@ -142,7 +167,7 @@ class Rehearsal:
     def prepare(self, participant: str, payload: Any, *, headers: Headers = None) -> Branch:
         """Prepares a branch, or reserves. Raises RuntimeError inside Django's `atomic`."""
         self._require_own_transaction()
-        call = _new_call("prepare", participant, payload, headers)
+        call = run(self._calls.new("prepare", participant, payload, headers))
         _checked(self._service.carry_out(call))
         self._branches.append(Branch(self._service, call))
         if test := _running_test():
@@ -151,7 +176,7 @@ class Rehearsal:
 
     def step(self, participant: str, payload: Any, *, headers: Headers = None) -> Step:
         """Performs a step of a saga, which commits at once."""
-        call = _new_call("commit-one-phase", participant, payload, headers)
+        call = run(self._calls.new("commit-one-phase", participant, payload, headers))
         return Step(self._service, call, _checked(self._service.carry_out(call)).get("result"))
 
     def _require_own_transaction(self) -> None:
@@ -187,8 +212,7 @@ class AsyncBranch:
             await self._end("abort")
 
     async def _end(self, operation: str) -> None:
-        call = _call(operation, self._prepare.participant, self.xid, headers=self._prepare.headers)
-        _checked(await self._service.carry_out(call))
+        _checked(await self._service.carry_out(_call(self._prepare, operation)))
         self.is_open = False
 
 
@@ -209,7 +233,8 @@ class AsyncStep:
 class AsyncRehearsal:
     """Does for AsyncParticipants what `Rehearsal` does. Use it with `async with`."""
 
-    def __init__(self, service: AsyncParticipants[Any]) -> None:
+    def __init__(self, service: AsyncParticipants[Any], *, metadata: Headers = None, role: str | None = None) -> None:
+        self._calls = _Calls(service, metadata, role)
         self._service = service
         self._branches: list[AsyncBranch] = []
 
@@ -222,14 +247,14 @@ class AsyncRehearsal:
 
     async def prepare(self, participant: str, payload: Any, *, headers: Headers = None) -> AsyncBranch:
         """Prepares a branch, or reserves."""
-        call = _new_call("prepare", participant, payload, headers)
+        call = await self._calls.new("prepare", participant, payload, headers)
         _checked(await self._service.carry_out(call))
         self._branches.append(AsyncBranch(self._service, call))
         return self._branches[-1]
 
     async def step(self, participant: str, payload: Any, *, headers: Headers = None) -> AsyncStep:
         """Performs a step of a saga, which commits at once."""
-        call = _new_call("commit-one-phase", participant, payload, headers)
+        call = await self._calls.new("commit-one-phase", participant, payload, headers)
         return AsyncStep(self._service, call, _checked(await self._service.carry_out(call)).get("result"))
 
     async def commit(self, participant: str, payload: Any) -> None:

@@ -9,6 +9,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
 
+from concordat_sdk._internal import schema_floor
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.connections import DecisionConnections
 from concordat_sdk._internal.doubts import Doubts
@@ -24,6 +25,7 @@ from concordat_sdk.store import Adapter, Value
 INSTALL = "run the application's migrations, or concordat schema apply --database URL"
 MAX_INTEGER = 2**31 - 1
 PING = "SELECT 1"
+_SHARES_POOL = "the result of a prepare needs a connection outside the pool of the work: set decision_store"
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,7 @@ class SchemaInfo:
     prefix: str  # the database's share of the ids of prepared transactions
     confirm: bool  # answers must wait for a synchronous standby
     refusal: str | None  # why the service prepares no transaction
+    keeps_results: bool  # and returns the metadata of a reservation
 
 
 class Attempt(ABC):
@@ -76,6 +79,10 @@ class Attempt(ABC):
         """Does what `end_joined` does, after `_open_part`. Raises AlreadyJoined."""
         raise NotImplementedError
 
+    async def _keep_result(self, call: Call, result: str) -> None:
+        """Stores the result of a claimed branch, before `prepare`."""
+        raise NotImplementedError
+
     async def _limit_idle_time(self, milliseconds: int) -> None:
         """Lets the database end the session if it stays idle. The limit ends with the attempt."""
         raise NotImplementedError
@@ -101,8 +108,8 @@ class Attempt(ABC):
         """Claims a reservation. Returns None if the function must not run. Commit and abort get the `payload`."""
 
     @abstractmethod
-    async def leave_reservation(self, call: Call, payload: str | None) -> None:
-        """Does for a reservation what `leave` does. Only a prepare passes the payload."""
+    async def leave_reservation(self, call: Call, payload: str | None, *, result: str | None = None) -> None:
+        """Does for a reservation what `leave` does. Only a prepare passes the payload and a result."""
 
     @abstractmethod
     async def join(self, xid: str, participant: str, access: str) -> bool:
@@ -174,6 +181,15 @@ class Database(ABC):
         if self.info is None:
             raise Unavailable(problem)
         return self.info
+
+    async def _require_results(self, prepares: bool) -> None:
+        """Raises Refused if the result of a prepare or a reservation cannot be stored."""
+        if not (await self.schema_info()).keeps_results:
+            await self._read_info()  # the schema may have been upgraded meanwhile
+        if not (await self.schema_info()).keeps_results:
+            raise Refused(schema_floor.TOO_OLD_FOR.format("results"))
+        if prepares and self._connections._uses_pool and self._settings.decision_store is None:
+            raise Refused(_SHARES_POOL)
 
     async def is_alive(self, tx: Any) -> bool:
         """Tells whether the server still answers on the connection of `tx`."""

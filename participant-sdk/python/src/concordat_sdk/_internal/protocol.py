@@ -12,7 +12,7 @@ from concordat_sdk._internal.database import Database
 from concordat_sdk._internal.entries import Entries
 from concordat_sdk._internal.functions import Function, Functions, Reservation
 from concordat_sdk._internal.open_branches import OpenBranches
-from concordat_sdk._internal.work import ReservationWork, Stage, Work
+from concordat_sdk._internal.work import ReservationWork, Stage, Work, encode_result
 from concordat_sdk.calls import COMMITTED, Call, Reply, later, member, rejection
 from concordat_sdk.concurrency import Scheduler, pause
 from concordat_sdk.errors import Conflict, Refused, TryLater, Unavailable, describe, error_code, first_line, message
@@ -49,8 +49,11 @@ class Protocol:
 
     def announce(self, call: Call) -> None:
         """Lets a prepare share the statement for its record."""
-        if call.operation == "prepare" and self._reservation(call) is None:
+        if call.operation == "prepare" and self._reservation(call) is None and not self._missing_keys(call):
             self.entries.announce(call)
+
+    def _missing_keys(self, call: Call) -> list[str]:
+        return [key for key in self._database._settings.metadata if key not in call._metadata]
 
     async def answer(self, call: Call) -> Reply:
         """Carries out a call."""
@@ -62,6 +65,12 @@ class Protocol:
             return self._count_vote(await self._vote(call))
         if not call.is_work and call.operation not in ("commit", "abort"):
             return await self._database.serve(call)
+        if call.is_work and (missing := self._missing_keys(call)):
+            remedy = f"concordat participant set {call.participant} --metadata-keys"
+            keys = ",".join(self._database._settings.metadata)
+            return later(
+                f"the call lacks the metadata {missing[0]}: let the service register, or run {remedy} {keys}", 1
+            )
         if call.operation == "abort" and (rejected := await self._database._check_abort(call)):
             return rejected
         if not self.uses_pool(call):
@@ -176,10 +185,9 @@ class Protocol:
         is_unproven = work.stage is Stage.COMMITTED and not self._database.store.has_guard
         if work.stage is Stage.TAKEN or is_unproven or (await self._database.schema_info()).confirm:
             return await self._database.answer(call)
-        if call.operation == "prepare":
-            return work._with_use(YES, "prepared")
-        reply = Reply(200, f'{COMMITTED.body[:-1]}, "result": {work.result}}}') if work.result else COMMITTED
-        return work._with_use(reply, "committed")
+        reply, state = (YES, "prepared") if call.operation == "prepare" else (COMMITTED, "committed")
+        reply = Reply(200, f'{reply.body[:-1]}, "result": {work.result}}}') if work.result else reply
+        return work._with_use(reply, state)
 
     async def _answer_error(self, call: Call, stage: Stage, error: Exception) -> Reply:
         if isinstance(error, TryLater):
@@ -187,7 +195,12 @@ class Protocol:
         if isinstance(error, Refused):
             reason = first_line(str(error))
             reason = errors.as_conflict(reason) if isinstance(error, Conflict) else reason
-            return await self._database.answer(call, reason)
+            members = {"code": first_line(str(error.code))} if error.code else {}
+            try:
+                members |= {} if error.details is None else {"details": encode_result(error.details)}
+            except TypeError, ValueError:
+                reason += " (its details cannot be sent as JSON)"
+            return await self._database.answer(replace(call, body=call.body | members), reason)
         if stage is Stage.ENDING and self._database.store.is_lost(error):
             raise error
         code = error_code(error)

@@ -134,9 +134,7 @@ class Recovery:
             for name in filter(None, [*self._runtime.functions.names(), settings.name]):
                 subject = f"{name} in the group {group}" if group else name
                 if self._serves and settings.url and subject not in self._registrations:
-                    self._registrations[subject] = Registration(
-                        name, settings.url, coordinators, settings._token, wants_secret=settings.secret_file is None
-                    )
+                    self._registrations[subject] = Registration(name, coordinators, settings)
 
     async def _attempt(self, kind: str, subject: str, task: Coroutine[Any, Any, None]) -> None:
         troubles = self._troubles.setdefault(kind, {})

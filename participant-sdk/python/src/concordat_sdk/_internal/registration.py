@@ -5,16 +5,20 @@ from __future__ import annotations
 import ipaddress
 import json
 from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from concordat_sdk._internal.http_calls import Response
 from concordat_sdk._internal.identity import database_header
 from concordat_sdk._internal.secret import REMEDY
-from concordat_sdk._internal.token import Token
+
+if TYPE_CHECKING:
+    from concordat_sdk.options import Settings
 
 LONGEST_PAUSE = 5  # polls between two attempts
 MOST_SECRETS = 256  # that failed attempts may add up to
 NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secret_file"
+NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes, and let the service register"
 
 
 def _address(url: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
@@ -38,18 +42,18 @@ def check_url(url: str | None, coordinators: list[str]) -> None:
 class Registration:
     """The first registration replaces what the group has. Renewals never undo what an operator has done."""
 
-    def __init__(
-        self, name: str, url: str, coordinators: list[str], token: str | Token | None, wants_secret: bool
-    ) -> None:
+    def __init__(self, name: str, coordinators: list[str], settings: Settings) -> None:
         # Why the service is not ready. None while the group is down, because ballots must still reach the service.
         self.problem: str | None = f"{name} is not registered yet"
         self._failure: dict[str, object] | None = None  # of the last attempt, for the facts
         self._name = name
         self.secrets: list[str] = []  # one for each shard. Other threads read the list, so it is only replaced.
-        self._wants_secret = wants_secret
-        self._body = json.dumps({"base_url": url} | ({"wants_secret": True} if wants_secret else {}))
+        self._wants_secret, self._keys = settings.secret_file is None, settings.metadata
+        members = {"base_url": settings.url, "wants_secret": self._wants_secret, "metadata_keys": self._keys}
+        self._body = json.dumps({name: value for name, value in members.items() if value})
+        self._undeclared: str | None = None  # the problem, if a node has answered and none knows the keys
         self._coordinators = coordinators
-        self._token = token if isinstance(token, Token) else Token(token)
+        self._token = settings._token
         self._ids = ""  # of the database
         self._is_registered = False
         self._pause = 1
@@ -74,7 +78,7 @@ class Registration:
             response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
             self._take_secrets(response)
             if 200 <= response.status < 300:
-                self._is_registered, self._failure = True, None
+                self._is_registered, self._failure, self._undeclared = True, None, None
                 self.problem = f"{self._name} {NO_SECRET}" if self._lacks_secret() else None
                 return
             if self._is_registered and response.body.get("code") == "participant-not-found":
@@ -89,7 +93,9 @@ class Registration:
             # An operator may have registered the participant, but only a registration brings a secret.
             if response.status == 403 and not is_known and not self._wants_secret:
                 is_known = (await request("GET", url, self._token.header())).status == 200
-        self.problem = self._problem_after(status, refusal, is_known) if refusal else None
+        if self._keys and status and not self._is_registered:
+            self._undeclared = f"{self._name} {NO_KEYS} ({refusal or why})"
+        self.problem = self._undeclared or (self._problem_after(status, refusal, is_known) if refusal else None)
         self._failure = {"status": status, "error": str(refusal or why)}
         verb = "renews" if self._is_registered else "registers"
         raise ConnectionError(f"no coordinator {verb} this participant: {refusal or why}")

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import enum
 import json
+import logging
 from typing import Any
 
 from concordat_sdk._internal import codec, numbers
@@ -15,6 +16,8 @@ from concordat_sdk.branch import BranchState
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import Refused, TryLater, Unavailable, error_code, message
 from concordat_sdk.store import resolved
+
+log = logging.getLogger("concordat")
 
 _MAX_RESULT_BYTES = 16384
 
@@ -42,12 +45,13 @@ class Work:
         self.state = BranchState(call, database)
         self.stage = Stage.CONNECTING
         self.error: Exception | None = None
-        self.result: str | None = None  # of a step, as JSON
+        self.result: str | None = None  # as JSON
         self._use: str | None = None
         self._needs_entry = False  # the prepare is not recorded yet
         self._answer: Reply | None = None  # if the record has kept the work from running
         self._database = database
         self._function = function
+        self._metadata = call._metadata
         self._prepares = call.operation == "prepare"
         self._arguments = [call.payload]
         if call.is_undo:
@@ -66,6 +70,8 @@ class Work:
                 return
             if self._prepares and attempt.info.refusal:
                 raise Refused(attempt.info.refusal)
+            if self.call._wants_result and self.call.operation == "prepare":
+                await self._database._require_results(self._prepares)
             async with self._transaction(attempt) as tx:
                 try:
                     await self._transact(attempt, tx)
@@ -93,6 +99,7 @@ class Work:
         if not await self._claim(attempt):
             self.stage, self._answer = Stage.TAKEN, attempt._answer
             return
+        await self._apply_metadata(tx)
         self.stage, self._use = Stage.WORKING, attempt._use
         database, work = self._database, self.state._work
         inner = database._inner(attempt._server(), work, is_function=True) if database.store.has_guard else None
@@ -101,12 +108,32 @@ class Work:
         if work.failure is not None:
             raise work.failure
         await self.state.write_remaining(tx)
+        if self._prepares and self.result:
+            await attempt._keep_result(self.call, self.result)
         self.stage = Stage.ENDING
         if self._prepares:
             await attempt.prepare()
             self.stage = Stage.PREPARED
         else:
             await self._leave(attempt)
+
+    async def _apply_metadata(self, tx: Any) -> None:
+        """Gives the metadata to the branch, and the settings to the transaction."""
+        call, options = self.call, self._database._settings
+        if missing := ", ".join(key for key in options.metadata if key not in self._metadata):
+            if call.operation != "abort":  # the leader's call may have the key
+                raise TryLater(1, f"the reservation was made without the metadata {missing}, and this call lacks it")
+            log.warning("%s/%s is released without the metadata %s", call.xid, call.branch, missing)
+        metadata = self.state.branch.metadata = dict.fromkeys(options.metadata) | self._metadata
+        values = ["role", call._role] if call._role else []
+        for name, key in options.settings.items():
+            if value := metadata[key]:
+                values = [name, value, *values]
+            elif call.is_work:
+                raise Refused(f"the transaction needs a value for the metadata {key}")
+        if values:
+            setting = ", ".join(["pg_catalog.set_config(%s, %s, true)"] * (len(values) // 2))
+            await self._database.store.query(f"SELECT {setting}", values, tx)
 
     async def _call_function(self) -> None:
         if isinstance(self._function, Refused):
@@ -117,8 +144,9 @@ class Work:
             if self._database.store.is_async and (task := asyncio.current_task()) and task.cancelling():
                 raise
             raise RuntimeError("the function awaited a task that was cancelled") from error
-        if result is not None and self.call.operation == "commit-one-phase" and not self.call.is_undo:
-            self.result = _encode_result(result)
+        is_step = self.call.operation == "commit-one-phase" and not self.call.is_undo
+        if self.call._wants_result or (is_step and result is not None):
+            self.result = encode_result(result)
 
     async def _explain(self, error: Exception, tx: Any) -> Exception:
         """Unwraps the error of a task group. For a store without a guard, finds out whether the connection broke."""
@@ -157,13 +185,15 @@ class ReservationWork(Work):
             return False
         if self.call.operation != "prepare":
             self._arguments = [numbers.loads(claimed["payload"] or "null")]
+            self._metadata = self._metadata | (claimed.get("metadata") or {})
+            self.state.branch._headers = {**self.call.headers, **(claimed.get("headers") or {})}
         return True
 
     async def _leave(self, attempt: Attempt) -> None:
-        await attempt.leave_reservation(self.call, self._payload)
+        await attempt.leave_reservation(self.call, self._payload, result=self.result)
 
 
-def _encode_result(result: object) -> str:
+def encode_result(result: object) -> str:
     """The limit counts bytes of UTF-8. Escapes take more, but pass a connection with any character set."""
     text = codec.encode(result)
     if len(text) > _MAX_RESULT_BYTES:

@@ -87,6 +87,9 @@ class MysqlAttempt(Attempt):
     async def claim(self, call: Call) -> bool:
         return await self._claim("claim", call) is not None
 
+    async def _keep_result(self, call: Call, result: str) -> None:
+        await self._call("keep_result", call.xid, call.branch, result, False)
+
     async def prepare(self) -> None:
         """A read-only server still prepares, and its successor may never learn of that. So a check surrounds it."""
         check = f"SELECT {FAILS_IF_READ_ONLY}"
@@ -99,8 +102,10 @@ class MysqlAttempt(Attempt):
     async def claim_reservation(self, call: Call) -> Any:
         return await self._claim("claim_reservation", call, numbers.dumps(call.payload))
 
-    async def leave_reservation(self, call: Call, payload: str | None) -> None:
+    async def leave_reservation(self, call: Call, payload: str | None, *, result: str | None = None) -> None:
         await self._call("leave_reservation", call.operation, call.xid, call.branch)
+        if result:
+            await self._call("keep_result", call.xid, call.branch, result, True)
         await self._commit()
 
     async def join(self, xid: str, participant: str, access: str) -> bool:

@@ -122,7 +122,7 @@ class Mysql(Database):
             self._has_warned = True
             log.warning("%s", ready["warning"])
         refusal = None if ready["xa"] else ready["refusal"]
-        self.info = SchemaInfo("", ready["tag"], False, refusal)
+        self.info = SchemaInfo("", ready["tag"], False, refusal, "keep_result" in self._revisions._highest)
         self.awaits_repair = not ready["xa"] and ready["refusal"] == ready["problem"]
         return ready["problem"]  # type: ignore[no-any-return]
 
