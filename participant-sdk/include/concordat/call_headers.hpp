@@ -10,8 +10,8 @@
 namespace concordat {
 
 /// Within the function that does, undoes, confirms or releases a branch. The name's case does not
-/// count. Nothing: the call has no such header, or no coordinator has called, as when a service
-/// ends a branch in doubt by itself. Any thread.
+/// count. A reservation keeps the headers that carry metadata, so its recovery has them too.
+/// Nothing: there is no such header. Any thread.
 [[nodiscard]] std::optional<std::string> call_header(std::string_view name);
 
 } // namespace concordat

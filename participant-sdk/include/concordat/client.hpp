@@ -72,6 +72,7 @@ struct BranchOrder {
     std::string participant{};                          ///< registered name
     std::string payload{};                              ///< JSON text, passed through untouched
     std::optional<std::chrono::milliseconds> timeout{}; ///< per call to this participant
+    bool result = false;                                ///< asks for the result of its work
 };
 
 /// How a step of a saga is undone. What is empty is the step's own.
@@ -97,6 +98,7 @@ struct StepOrder {
     std::vector<std::string> uses{}; ///< earlier steps whose results it gets, and comes after
     bool pivot = false; ///< the point of no return: those behind it are tried until they are done
     std::optional<std::chrono::milliseconds> delay{}; ///< from the end of the steps before it
+    bool result = false; ///< asks for the result of a step on hold. Other steps always give theirs
 };
 
 enum class WaitFor : std::uint8_t {
@@ -143,8 +145,10 @@ struct BranchStatus {
     std::string participant;
     std::string state; ///< as the API names it
     std::string last_error;
-    std::string step{};   ///< of a saga: its name
-    std::string result{}; ///< of a saga: JSON text, or empty
+    std::string step{};    ///< of a saga: its name
+    std::string result{};  ///< JSON text of a step, or of a branch that was asked; empty: absent
+    std::string code{};    ///< of its refusal
+    std::string details{}; ///< of its refusal: JSON text, or empty
 };
 
 struct TransactionStatus {
@@ -157,6 +161,9 @@ struct TransactionStatus {
     std::uint64_t changed_index = 0; ///< grows with every change
     bool waits_for_locks = false;
     std::optional<bool> conflict{}; ///< as the node sent it; call is_conflict() instead
+    std::string code{};             ///< of the refusal that has aborted it
+    std::string details{};          ///< of that refusal: JSON text, or empty
+    bool details_expired = false;   ///< only the outcome is still known, and no result
 };
 
 /// Aborted, and only because another transaction was in the way: a deadlock, a lock that was not
@@ -184,6 +191,7 @@ struct ParticipantRegistration {
     std::optional<std::uint32_t> max_concurrent_calls{};
     /// From Participant::database_ids(). With them, calls for this name reach no other database.
     std::vector<std::string> database_ids{};
+    std::vector<std::string> metadata_keys{}; ///< are added to those that the cluster has
 };
 
 struct CutOptions {

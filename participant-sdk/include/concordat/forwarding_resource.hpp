@@ -65,6 +65,12 @@ public:
     std::expected<std::string, NotDone> database_facts() override {
         return inner_->database_facts();
     }
+    std::expected<std::string, NotDone> stored_result(const BranchKey& key) override {
+        return inner_->stored_result(key);
+    }
+    [[nodiscard]] std::vector<std::string> metadata_keys() const override {
+        return inner_->metadata_keys();
+    }
 
 private:
     std::shared_ptr<Resource> inner_;

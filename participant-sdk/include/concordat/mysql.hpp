@@ -176,13 +176,15 @@ private:
 /// is no, even if the work catches the exception.
 class MysqlBranch {
 public:
-    /// Payload, result and session must outlive it.
+    /// Payload, result, session and metadata must outlive it.
     MysqlBranch(BranchKey key, std::string_view payload, MysqlBranchSession& session,
-                std::string_view result = {}, bool is_step = false)
+                std::string_view result = {}, bool is_step = false,
+                const BranchMetadata* metadata = nullptr)
         : key_(std::move(key)),
           payload_(payload),
           result_(result),
           is_step_(is_step),
+          metadata_(metadata),
           session_(&session) {}
     [[nodiscard]] const BranchKey& key() const noexcept { return key_; }
     /// JSON text as the client sent it; valid during the call.
@@ -191,6 +193,11 @@ public:
     [[nodiscard]] std::string_view result() const noexcept { return result_; }
     /// The work is a step of a saga, or the undo of one.
     [[nodiscard]] bool is_step() const noexcept { return is_step_; }
+    /// The transaction's value for a key that the service has declared. Nothing: it has none, or
+    /// the work is joined.
+    [[nodiscard]] std::optional<std::string> metadata(const std::string& key) const {
+        return metadata_ != nullptr && metadata_->contains(key) ? metadata_->at(key) : std::nullopt;
+    }
 
     /// Runs the statement, and all that add() has put off, in one round trip. Throws
     /// MysqlException.
@@ -223,6 +230,7 @@ private:
     std::string_view payload_;
     std::string_view result_;
     bool is_step_ = false;
+    const BranchMetadata* metadata_;
     MysqlBranchSession* session_;
 };
 

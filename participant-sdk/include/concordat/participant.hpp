@@ -100,6 +100,9 @@ struct ParticipantOptions {
     /// Lists the registrations whose last attempt failed, for `concordat check`. It is called from
     /// a thread of the SDK, and must not block or throw. Service sets it.
     std::function<std::vector<FailedRegistration>()> failed_registrations{};
+    /// The keys of the transaction's metadata that handlers need. Work gets 503 until the
+    /// registration has them too: see ParticipantRegistration::metadata_keys.
+    std::vector<std::string> metadata{};
 };
 
 /// Since start, except the gauges.

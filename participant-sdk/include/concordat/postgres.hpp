@@ -30,7 +30,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -76,6 +78,10 @@ struct PostgresOptions {
     /// False for a service that takes only steps of sagas, and none on hold. It is then ready
     /// whatever the server's max_prepared_transactions is.
     bool needs_prepared_transactions = true;
+    /// Settings of PostgreSQL, each with the key of the metadata that is its value while a handler
+    /// runs: {{"app.tenant", "tenant"}}. The keys count as declared. Work without a value is
+    /// refused.
+    std::map<std::string, std::string> settings{};
 };
 
 struct PostgresError {
@@ -103,20 +109,24 @@ public:
 /// A branch while the service's work runs.
 class PostgresBranch {
 public:
-    /// For the service's own tests, too. Payload, result and transaction must outlive it.
+    /// For the service's own tests, too. Payload, result, transaction and metadata must outlive it.
     PostgresBranch(BranchKey key, std::string_view payload, pqxx::transaction_base& transaction,
-                   std::string_view result = {}, bool is_step = false)
+                   std::string_view result = {}, bool is_step = false,
+                   const BranchMetadata* metadata = nullptr)
         : key_(std::move(key)),
           payload_(payload),
           result_(result),
           is_step_(is_step),
+          metadata_(metadata),
           transaction_(&transaction) {}
     PostgresBranch(BranchKey key, std::string_view payload, BranchSession& session,
-                   std::string_view result = {}, bool is_step = false)
+                   std::string_view result = {}, bool is_step = false,
+                   const BranchMetadata* metadata = nullptr)
         : key_(std::move(key)),
           payload_(payload),
           result_(result),
           is_step_(is_step),
+          metadata_(metadata),
           session_(&session) {}
     [[nodiscard]] const BranchKey& key() const noexcept { return key_; }
     /// JSON text as the client sent it; valid during the call.
@@ -127,6 +137,11 @@ public:
     /// events that it publishes, and stays so although the saga may abort. Not for steps on hold,
     /// which wait for the decision as all other branches do.
     [[nodiscard]] bool is_step() const noexcept { return is_step_; }
+    /// The transaction's value for a key that the service has declared. Nothing: it has none, or
+    /// the work is joined or local.
+    [[nodiscard]] std::optional<std::string> metadata(const std::string& key) const {
+        return metadata_ != nullptr && metadata_->contains(key) ? metadata_->at(key) : std::nullopt;
+    }
 
     /// Runs one statement, and all that add() has put off before it, in one round trip. Each text
     /// is prepared once for a session, which serves many branches: this is the fast way. What the
@@ -168,6 +183,7 @@ private:
     std::string_view payload_;
     std::string_view result_;
     bool is_step_ = false;
+    const BranchMetadata* metadata_ = nullptr;
     pqxx::transaction_base* transaction_ = nullptr;
     BranchSession* session_ = nullptr;
 };

@@ -22,12 +22,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 namespace concordat {
+
+/// The metadata that a participant has declared, by key. Nothing: the transaction has no value.
+using BranchMetadata = std::map<std::string, std::optional<std::string>>;
 
 /// What a branch must remember beside its data, to be finished without its coordinator.
 struct BranchContext {
@@ -40,6 +44,8 @@ struct BranchContext {
     std::vector<std::string> coordinators{}; ///< base URLs to inquire at
     /// Tells the uses of one xid apart: `GROUP-RUN.NONCE.DIGEST`, or empty. See FirstUse.
     std::string use{};
+    BranchMetadata metadata{};
+    std::map<std::string, std::string> headers{}; ///< that carry metadata, with names in lower case
     bool operator==(const BranchContext&) const = default;
 };
 
@@ -55,6 +61,10 @@ struct PrepareOrder {
     /// For an undo: the time since its step was done in this store. While the store surely keeps
     /// outcomes of that age, it refuses the undo unless the step is committed.
     std::optional<std::chrono::seconds> step_age{};
+    /// The client asks for the result. The store keeps it with the work, `null` if there is none,
+    /// and votes yes in place of read-only.
+    bool wants_result = false;
+    bool is_one_phase = false; ///< its result is kept even if nobody asks for it
 };
 
 /// The use under which a prepared or committed branch did its work. A store need not keep uses. It
@@ -85,9 +95,11 @@ struct NotDone {
 struct VoteCast {
     Vote vote = Vote::no;
     std::string reason{}; ///< of a no; see escaped_reason()
-    /// For a step of a saga, JSON text of at most 16 KiB: what its undo and later steps get.
+    /// JSON text of at most 16 KiB, for a client that asks, and for a step's undo and later steps.
     std::string result{};
-    FirstUse first_use{}; ///< set by the Resource, not by the work
+    FirstUse first_use{};  ///< set by the Resource, not by the work
+    std::string code{};    ///< of a no, for the client's program
+    std::string details{}; ///< of a no: JSON text, or empty
 };
 
 /// What a Resource stores and returns when the service's work refuses with `reason`. A stored
@@ -95,6 +107,8 @@ struct VoteCast {
 /// be taken for one gets the prefix "refused: ". One that begins with "retryable: " stays a
 /// conflict. Do not pass AcceptorState::reason: store that as it is.
 [[nodiscard]] std::string escaped_reason(std::string reason);
+/// The same for a no that may have a code and details. They become a second line of the text.
+[[nodiscard]] std::string stored_reason(const VoteCast& no);
 
 /// Result of commit_one_phase: the branch is finished either way.
 struct OnePhaseResult {
@@ -217,6 +231,14 @@ public:
     /// For `concordat check`: the JSON text of concordat_facts(), or empty if the store has no such
     /// function. An error's reason names the remedy. A resource that wraps another passes it on.
     virtual std::expected<std::string, NotDone> database_facts() { return {}; }
+    /// The result of a prepared or committed branch, or empty. It is asked for if a call wants the
+    /// result, and the answer of the store lacks it. A resource that wraps another passes it on.
+    virtual std::expected<std::string, NotDone> stored_result(const BranchKey& /*key*/) {
+        return {};
+    }
+    /// The keys that the store needs beside ParticipantOptions::metadata. A resource that wraps
+    /// another passes it on.
+    [[nodiscard]] virtual std::vector<std::string> metadata_keys() const { return {}; }
 };
 
 } // namespace concordat

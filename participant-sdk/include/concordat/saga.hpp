@@ -57,6 +57,9 @@ public:
     /// A step that is only prepared now, and commits or aborts with the saga.
     [[nodiscard]] TransactionResult<void> hold(std::string participant, std::string payload,
                                                std::string name = {}) const;
+    /// hold() that asks for the step's result, which is JSON text.
+    [[nodiscard]] TransactionResult<std::string>
+    hold_for_result(std::string participant, std::string payload, std::string name = {}) const;
     [[nodiscard]] const Xid& xid() const noexcept;
     /// When the first run has opened the saga. Use it instead of the clock.
     [[nodiscard]] std::chrono::system_clock::time_point started() const noexcept;

@@ -53,6 +53,8 @@ struct ServiceOptions {
     /// client() then reaches no coordinator: give the list to Groups::open().
     std::vector<Group> groups{};
     bool strict = false; ///< `true` calls set_strict(), and `false` has no effect
+    /// The keys of the transaction's metadata that handlers read with `branch.metadata(key)`.
+    std::vector<std::string> metadata{};
 };
 
 class Service {

@@ -12,12 +12,20 @@
 #include <concordat/postgres.hpp>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace concordat::testing {
+
+/// What a coordinator's call brings beside the payload.
+struct Call {
+    BranchMetadata metadata{};
+    std::map<std::string, std::string> headers{}; ///< for call_header()
+    bool result = false; ///< the client asks for the result, so a yes has it
+};
 
 /// A new database, in which the service's functions run exactly as they do in production, with real
 /// commits and hooks. The destructor drops it. Use it from one thread at a time.
@@ -27,19 +35,27 @@ class TemporaryDatabase {
 public:
     /// `server` names any database of the server, and a role with CREATEDB. The new database gets
     /// Concordat's tables, and then runs the SQL of `tables`. Throws std::runtime_error.
-    explicit TemporaryDatabase(const PostgresOptions& server, const std::string& tables = {});
+    ///
+    /// With a `role`, handlers run under it, so row-level security applies. It may read and write
+    /// all tables, unless `tables` revokes that. A missing role is created, and stays on the
+    /// server.
+    explicit TemporaryDatabase(const PostgresOptions& server, const std::string& tables = {},
+                               const std::string& role = {});
     ~TemporaryDatabase();
     TemporaryDatabase(const TemporaryDatabase&) = delete;
     TemporaryDatabase& operator=(const TemporaryDatabase&) = delete;
 
     /// Prepares a branch of two-phase commit, and commits it after a yes.
-    [[nodiscard]] VoteCast vote(const PostgresWork& work, std::string_view payload);
+    [[nodiscard]] VoteCast vote(const PostgresWork& work, std::string_view payload,
+                                const Call& call = {});
     /// Runs a step of a saga. A yes has the step's result.
-    [[nodiscard]] VoteCast step(const PostgresWork& work, std::string_view payload);
+    [[nodiscard]] VoteCast step(const PostgresWork& work, std::string_view payload,
+                                const Call& call = {});
     /// Runs the undo of a step that gave `result`.
     [[nodiscard]] VoteCast undo(const PostgresWork& work, std::string_view payload,
-                                std::string_view result = {});
-    /// As Service::query(): to fill tables, and to see what has become of them.
+                                std::string_view result = {}, const Call& call = {});
+    /// As Service::query(), under the owner's role: to fill tables, and to see what has become of
+    /// them.
     StatementResult query(const Statement& statement);
     /// The connection string of the new database, for a Service or for torment().
     [[nodiscard]] const std::string& url() const noexcept;

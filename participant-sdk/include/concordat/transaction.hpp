@@ -39,10 +39,16 @@ struct TransactionError {
     bool already_committed = false;
     /// The cause is not the request's, but for example a paused participant or a missing leader.
     bool is_outage = false;
+    std::string code{};    ///< of a refusal, or of the one that has aborted the transaction
+    std::string details{}; ///< of that refusal: JSON text, or empty
 
     /// The result with which a function aborts its transaction.
-    [[nodiscard]] static std::unexpected<TransactionError> refusal(std::string reason) {
-        return std::unexpected(TransactionError{Kind::refused, std::move(reason)});
+    [[nodiscard]] static std::unexpected<TransactionError>
+    refusal(std::string reason, std::string code = {}, std::string details = {}) {
+        return std::unexpected(TransactionError{.kind = Kind::refused,
+                                                .detail = std::move(reason),
+                                                .code = std::move(code),
+                                                .details = std::move(details)});
     }
 };
 

@@ -255,6 +255,15 @@ struct Parts<std::function<Returned(Branch, Payload, Result)>> {
     }
 };
 
+template <class Result>
+[[nodiscard]] TransactionResult<Result> step_result(const TransactionResult<std::string>& text) {
+    if (!text) {
+        return TransactionResult<Result>(std::unexpect, text.error());
+    }
+    return TransactionResult<Result>(
+        std::in_place, read<Result>(*text, "the step's result", /*checks_numbers=*/true));
+}
+
 } // namespace typing
 
 /// Reads JSON text as typed() does, for example the body of a request. Throws
@@ -273,7 +282,7 @@ template <class Work>
     return typing::Parts<decltype(std::function{work})>::wrap(std::move(work));
 }
 
-/// With a result for a saga.
+/// With a result.
 template <class Result>
     requires(!std::convertible_to<const Result&, std::string>)
 [[nodiscard]] VoteCast vote_yes(const Result& result) {
@@ -286,6 +295,21 @@ template <std::same_as<char> Char>
 }
 [[nodiscard]] inline VoteCast vote_yes(const nlohmann::json& result) {
     return vote_yes(result.dump());
+}
+
+/// With details for the client's program. They are converted as the result of vote_yes() is.
+template <class Details>
+    requires(!std::convertible_to<const Details&, std::string>)
+[[nodiscard]] VoteCast vote_no(std::string reason, std::string code, const Details& details) {
+    return vote_no(std::move(reason), std::move(code), nlohmann::json(details).dump());
+}
+template <std::same_as<char> Char>
+[[nodiscard]] VoteCast vote_no(std::string reason, std::string code, const Char* details) {
+    return vote_no(std::move(reason), std::move(code), std::string(details));
+}
+[[nodiscard]] inline VoteCast vote_no(std::string reason, std::string code,
+                                      const nlohmann::json& details) {
+    return vote_no(std::move(reason), std::move(code), details.dump());
 }
 
 /// sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1", "lamp", 3). Values are of any
@@ -301,9 +325,30 @@ template <class Payload>
     return nlohmann::json(payload).dump();
 }
 
+/// `order` has the other members: branch("orders", cart, {.result = true}).
 template <class Payload>
-[[nodiscard]] BranchOrder branch(std::string participant, const Payload& payload) {
-    return {.participant = std::move(participant), .payload = nlohmann::json(payload).dump()};
+[[nodiscard]] BranchOrder branch(std::string participant, const Payload& payload,
+                                 BranchOrder order = {}) {
+    order.participant = std::move(participant);
+    order.payload = payload_of(payload);
+    return order;
+}
+
+/// The result of a branch or a step, by its number. Error: a sentence that says why it is absent. A
+/// result that does not fit throws std::invalid_argument.
+template <class Result = nlohmann::json>
+[[nodiscard]] std::expected<Result, std::string> result_of(const TransactionStatus& status,
+                                                           std::size_t number) {
+    using Found = std::expected<Result, std::string>;
+    if (number < status.branches.size() && !status.branches[number].result.empty()) {
+        return Found(std::in_place, typing::read<Result>(status.branches[number].result,
+                                                         "the result", /*checks_numbers=*/true));
+    }
+    const char* const why = status.details_expired ? "the record of the transaction has expired"
+                            : status.outcome != Outcome::committed
+                                ? "the transaction has not committed"
+                                : "it was not asked for with `.result = true`, or is not known";
+    return Found(std::unexpect, "branch " + std::to_string(number) + " has no result: " + why);
 }
 
 /// The payload for a handler of Service::operation(): branch("wallet", operation("charge", order)).
@@ -316,12 +361,16 @@ template <class Payload>
 template <class Result = nlohmann::json, class Payload>
 [[nodiscard]] TransactionResult<Result> typed_step(const Saga& saga, std::string participant,
                                                    const Payload& payload, const Saga::Undo& undo) {
-    const auto text = saga.step(std::move(participant), nlohmann::json(payload).dump(), undo);
-    if (!text) {
-        return TransactionResult<Result>(std::unexpect, text.error());
-    }
-    return TransactionResult<Result>(
-        std::in_place, typing::read<Result>(*text, "the step's result", /*checks_numbers=*/true));
+    return typing::step_result<Result>(
+        saga.step(std::move(participant), payload_of(payload), undo));
+}
+
+/// The same for Saga::hold_for_result().
+template <class Result = nlohmann::json, class Payload>
+[[nodiscard]] TransactionResult<Result> typed_hold(const Saga& saga, std::string participant,
+                                                   const Payload& payload) {
+    return typing::step_result<Result>(
+        saga.hold_for_result(std::move(participant), payload_of(payload)));
 }
 
 } // namespace concordat

@@ -14,13 +14,22 @@ namespace concordat {
 [[nodiscard]] inline VoteCast vote_yes() {
     return {Vote::yes, {}};
 }
-/// `result`, JSON text of at most 16 KiB, is for sagas: the undo of this step gets it, and so do
-/// the steps that use it.
+/// `result`, JSON text of at most 16 KiB, goes to a client that asks for it. In a saga, the undo
+/// of this step gets it too, and so do the steps that use it.
 [[nodiscard]] inline VoteCast vote_yes(std::string result) {
     return {Vote::yes, {}, std::move(result)};
 }
 [[nodiscard]] inline VoteCast vote_no(std::string reason) {
     return {Vote::no, std::move(reason)};
+}
+/// The client's program gets `code`, of at most 64 characters, and `details`, JSON text of at most
+/// 16 KiB.
+[[nodiscard]] inline VoteCast vote_no(std::string reason, std::string code,
+                                      std::string details = {}) {
+    return {.vote = Vote::no,
+            .reason = std::move(reason),
+            .code = std::move(code),
+            .details = std::move(details)};
 }
 /// Nothing was changed; the branch needs no second phase. What was changed nevertheless is rolled
 /// back, whatever becomes of the transaction. Locked rows are free again.

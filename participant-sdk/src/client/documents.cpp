@@ -21,6 +21,9 @@ void append_branch(std::string& out, const BranchOrder& branch) {
     if (branch.timeout) {
         object.text("timeout", write_duration(*branch.timeout));
     }
+    if (branch.result) {
+        object.boolean("result", true);
+    }
     object.end();
 }
 
@@ -84,6 +87,9 @@ void append_step(std::string& out, const StepOrder& step) {
     if (step.delay) {
         object.text("delay", write_duration(*step.delay));
     }
+    if (step.result) {
+        object.boolean("result", true);
+    }
     if (step.pivot) {
         object.boolean("pivot", true);
     }
@@ -138,6 +144,10 @@ BranchStatus read_branch(JsonReader& reader) {
             branch.step = read_text(reader);
         } else if (name == "result") {
             branch.result = reader.raw().value_or("");
+        } else if (name == "code") {
+            branch.code = read_text(reader);
+        } else if (name == "details") {
+            branch.details = reader.raw().value_or("");
         } else {
             reader.raw();
         }
@@ -273,6 +283,10 @@ std::string write_registration(const ParticipantRegistration& where, bool wants_
     if (where.max_concurrent_calls) {
         object.number("max_concurrent_calls", *where.max_concurrent_calls);
     }
+    if (!where.metadata_keys.empty()) {
+        object.key("metadata_keys");
+        append_names(out, where.metadata_keys);
+    }
     if (wants_secret) {
         object.boolean("wants_secret", true);
     }
@@ -294,6 +308,12 @@ ClientResult<TransactionStatus> read_transaction(std::string_view body) {
             status.reason = read_text(reader);
         } else if (name == "detail") {
             status.detail = read_text(reader);
+        } else if (name == "code") {
+            status.code = read_text(reader);
+        } else if (name == "details") {
+            status.details = reader.raw().value_or("");
+        } else if (name == "details_expired") {
+            status.details_expired = reader.boolean().value_or(false);
         } else if (name == "conflict") {
             status.conflict = reader.boolean();
         } else if (name == "log_index") {

@@ -57,11 +57,11 @@ std::string with_counts(std::string object, const PartCounts& counts) {
     return object + '}';
 }
 
-std::string why_aborted(const TransactionStatus& status) {
-    if (!status.detail.empty()) {
-        return status.detail;
-    }
-    return "the transaction is aborted" + (status.reason.empty() ? "" : ": " + status.reason);
+std::unexpected<TransactionError> InteractiveSaga::aborted(const TransactionStatus& status) const {
+    const std::string general =
+        "the transaction is aborted" + (status.reason.empty() ? "" : ": " + status.reason);
+    return error_of(status, TransactionError::Kind::aborted,
+                    status.detail.empty() ? general : status.detail);
 }
 
 Call InteractiveSaga::request(std::string method, std::string body) const {
@@ -165,7 +165,7 @@ TransactionResult<void> InteractiveSaga::commit(const std::vector<std::string>& 
                      status.error().detail);
     }
     if (status->outcome == Outcome::aborted) {
-        return error(TransactionError::Kind::aborted, why_aborted(*status));
+        return aborted(*status);
     }
     return {};
 }

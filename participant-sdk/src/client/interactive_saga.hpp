@@ -58,6 +58,17 @@ public:
                                                 .is_outage = is_outage});
     }
 
+    /// An error with the code and the details of a refusal.
+    [[nodiscard]] std::unexpected<TransactionError>
+    error_of(const auto& refusal, TransactionError::Kind kind, std::string detail) const {
+        auto failure = error(kind, std::move(detail));
+        failure.error().code = refusal.code;
+        failure.error().details = refusal.details;
+        return failure;
+    }
+    /// The error for a transaction that the coordinators have aborted.
+    [[nodiscard]] std::unexpected<TransactionError> aborted(const TransactionStatus& status) const;
+
     /// As a part of the calling thread's trace.
     [[nodiscard]] ClientResult<Answer> open(const TransactionOptions& options, bool joined) const;
     [[nodiscard]] ClientResult<TransactionStatus> read() const;
@@ -87,8 +98,5 @@ private:
     const ClientOptions& options_;
     const Xid xid_;
 };
-
-/// For people: why the coordinators have aborted the transaction.
-[[nodiscard]] std::string why_aborted(const TransactionStatus& status);
 
 } // namespace concordat::client

@@ -29,7 +29,7 @@ TransactionResult<void> SagaRun::run(const std::function<TransactionResult<void>
     }
     // Another kind comes from another transaction, and must not pass for this saga's outcome.
     return result.error().kind == Kind::refused
-               ? abort(result.error().detail)
+               ? abort(result.error())
                : requests_.error(Kind::stopped, result.error().detail,
                                  inbox::must_wait(result.error()));
 }
@@ -43,7 +43,7 @@ TransactionResult<void> SagaRun::open(const TransactionOptions& options) {
                                status.error().detail, inbox::must_wait(status.error()));
     }
     if (status->outcome == Outcome::aborted) {
-        return requests_.error(Kind::aborted, why_aborted(*status));
+        return requests_.aborted(*status);
     }
     is_forgotten_ = status->outcome == Outcome::committed && status->branches.empty();
     started_ = read_creation_time(answer->body);
@@ -100,17 +100,21 @@ TransactionResult<std::string> SagaRun::result_of(const StepOrder& order) const 
     const BranchPhase phase = phase_of(*step);
     if (phase == BranchPhase::done || phase == BranchPhase::prepared ||
         phase == BranchPhase::committing || phase == BranchPhase::committed) {
+        if (order.result && step->result.empty()) {
+            return requests_.error(Kind::stopped, about + "its result is not known");
+        }
         return step->result.empty() ? "null" : step->result;
     }
-    return phase == BranchPhase::refused ? requests_.error(Kind::refused, step->last_error)
-                                         : aborted_or_stopped(about + "it is " + step->state);
+    return phase == BranchPhase::refused
+               ? requests_.error_of(*step, Kind::refused, step->last_error)
+               : aborted_or_stopped(about + "it is " + step->state);
 }
 
 std::unexpected<TransactionError> SagaRun::aborted_or_stopped(std::string why,
                                                               bool is_outage) const {
     const auto status = requests_.read();
     return status && status->outcome == Outcome::aborted
-               ? requests_.error(Kind::aborted, why_aborted(*status))
+               ? requests_.aborted(*status)
                : requests_.error(Kind::stopped, std::move(why), is_outage);
 }
 
@@ -123,16 +127,16 @@ std::optional<TransactionError> SagaRun::close() {
     return under_way_ > 0 ? end_ : std::nullopt;
 }
 
-TransactionResult<void> SagaRun::abort(const std::string& reason) const {
+TransactionResult<void> SagaRun::abort(const TransactionError& refusal) const {
     const auto status = requests_.abort(deadline_);
     if (!status) { // another run may commit
         return requests_.error(Kind::unknown, status.error().detail);
     }
     if (status->outcome == Outcome::committed) {
-        return requests_.error(Kind::stopped,
-                               "another run has committed what this one refuses: " + reason);
+        return requests_.error(Kind::stopped, "another run has committed what this one refuses: " +
+                                                  refusal.detail);
     }
-    return requests_.error(Kind::aborted, reason);
+    return requests_.error_of(refusal, Kind::aborted, refusal.detail);
 }
 
 } // namespace client
@@ -153,6 +157,15 @@ TransactionResult<void> Saga::hold(std::string participant, std::string payload,
                                   .payload = std::move(payload),
                                   .hold = true});
     return held ? TransactionResult<void>() : std::unexpected(held.error());
+}
+
+TransactionResult<std::string> Saga::hold_for_result(std::string participant, std::string payload,
+                                                     std::string name) const {
+    return run_->step({.name = std::move(name),
+                       .participant = std::move(participant),
+                       .payload = std::move(payload),
+                       .hold = true,
+                       .result = true});
 }
 
 const Xid& Saga::xid() const noexcept {

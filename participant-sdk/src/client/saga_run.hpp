@@ -41,7 +41,7 @@ private:
     aborted_or_stopped(std::string why, bool is_outage = false) const;
     /// Refuses later steps. Returns the error that takes the place of a decision.
     std::optional<TransactionError> close();
-    [[nodiscard]] TransactionResult<void> abort(const std::string& reason) const;
+    [[nodiscard]] TransactionResult<void> abort(const TransactionError& refusal) const;
 
     const InteractiveSaga requests_;
     const std::chrono::milliseconds deadline_;

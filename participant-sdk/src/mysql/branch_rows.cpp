@@ -143,9 +143,10 @@ std::expected<VoteCast, NotDone> vote_of(const Facts& facts, const PrepareOrder&
             facts.state == State::committed ? std::optional(Outcome::committed) : std::nullopt,
             facts.first_use()));
     }
-    return facts.state == State::read_only
-               ? vote_read_only()
-               : VoteCast{.vote = Vote::yes, .first_use = facts.first_use()};
+    return facts.state == State::read_only ? vote_read_only()
+                                           : VoteCast{.vote = Vote::yes,
+                                                      .result = facts.reason,
+                                                      .first_use = facts.first_use()};
 }
 
 std::expected<OnePhaseResult, NotDone> outcome_of(const Facts& facts) {

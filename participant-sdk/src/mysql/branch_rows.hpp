@@ -27,7 +27,7 @@ enum class Phases : std::uint8_t { one, two };
 /// What the database says about a branch.
 struct Facts {
     State state = State::fresh;
-    std::string reason{}; ///< of an abort, or the result of a step
+    std::string reason{}; ///< of an abort, or else the result
     std::uint64_t epoch = 0;
     std::string work{};    ///< digest of the payload; empty: unknown
     std::string context{}; ///< as store::encode_context() writes it

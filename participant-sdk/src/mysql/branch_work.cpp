@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
+#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/store/answers.hpp"
 
 #include <fmt/format.h>
@@ -222,7 +223,9 @@ std::optional<VoteCast> call_work(const MysqlWork& work, const store::ErrorSink&
                                   WorkSession& session, const store::WorkOrder& order,
                                   std::optional<NotDone>& later) {
     try {
-        MysqlBranch branch(order.key, order.payload, session, order.result, order.is_step);
+        MysqlBranch branch(order.key, order.payload, session, order.result, order.is_step,
+                           order.metadata());
+        const participant::CallScope call(order.context);
         return work(branch);
     } catch (const TryLater& wish) {
         return vote_no("later: " + later.emplace(store::answer_to(wish)).reason);
@@ -286,7 +289,11 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
     BranchWorkSession statements(session, pool, std::move(plan.claim), std::move(plan.observe));
     std::optional<NotDone> later;
     const auto cast = call_work(work, errors, statements, order, later);
-    VoteCast vote = cast ? store::checked(errors, order.key, *cast) : vote_yes();
+    VoteCast vote =
+        cast ? store::checked(errors, order.key, *cast, order.keeps_result) : vote_yes();
+    if (order.wants_result && vote.result.empty()) {
+        vote.result = "null";
+    }
     store::Hooks hooks = statements.take_hooks();
     if (!statements.failure() && vote.vote == Vote::yes && statements.send(plan.end(vote))) {
         plan.hooks = std::move(hooks);
@@ -317,7 +324,10 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
         vote = vote.vote == Vote::no ? vote : vote_no(reason_of(*failure));
     }
     vote.reason = wire::plain_text(escaped_reason(vote.reason), wire::max_reason_characters);
-    vote.result.clear();
+    vote.reason = stored_reason(vote);
+    if (!order.wants_result) {
+        vote.result.clear();
+    }
     std::erase_if(hooks, [&](const store::Hook& hook) {
         return vote.vote != Vote::no || hook.after == Outcome::committed;
     });

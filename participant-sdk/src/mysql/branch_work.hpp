@@ -41,7 +41,7 @@ struct Worked {
         lost, ///< the connection broke with `error`; with its `is_lost` the effect is unknown
     };
     End end = End::lost;
-    VoteCast vote{};
+    VoteCast vote{}; ///< after `rolled_back`, its reason is the text to store
     SqlError error{};
     NotDone later{}; ///< the answer after `put_off`
 };

@@ -14,6 +14,7 @@
 #include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
+#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
@@ -191,7 +192,7 @@ private:
     Worked work(Queries claim) {
         const auto end = [this](const VoteCast& vote) {
             Queries queries;
-            if (phases_ == Phases::one && !vote.result.empty()) {
+            if (order_.wants_result || (phases_ == Phases::one && !vote.result.empty())) {
                 queries.push_back(update_row(order_.key, "reason = " + mysql::quoted(vote.result)));
             }
             if (commits_at_once()) {
@@ -200,14 +201,10 @@ private:
             queries.push_back({"COMMIT"});
             return queries;
         };
-        const store::WorkOrder wanted{.key = order_.key,
-                                      .payload = undo_ ? undo_->payload : order_.payload,
-                                      .result = undo_ ? undo_->result : std::string_view(),
-                                      .is_step = order_.is_step};
         const MysqlWork undoing = store::undo_or_refusal(work_.undo);
         const client::HandlerScope in_handler;
-        return run_work(session_, pool_, undo_ ? undoing : work_.reserve, wanted,
-                        {std::move(claim), end, hooks_});
+        return run_work(session_, pool_, undo_ ? undoing : work_.reserve,
+                        store::work_order(order_, undo_), {std::move(claim), end, hooks_});
     }
 
     Found finish(Worked worked) {
@@ -234,21 +231,23 @@ private:
         }
         const bool is_no = vote.vote == Vote::no;
         const std::string call = sql_set_call(session_, order_, is_no);
-        Reservation after{.facts = {.use = order_.context.use}, .is_open = is_no && row->is_open};
+        Reservation after{
+            .facts = {.reason = is_no ? vote.reason : vote.result, .use = order_.context.use},
+            .is_open = is_no && row->is_open};
         Queries queries;
         const auto write = [&](State state, std::string_view word, std::string_view more) {
             after.facts.state = state;
             queries = {update_row(order_.key, set_state(word, more)), {"COMMIT"}};
         };
+        const std::string reason = "reason = " + mysql::quoted(after.facts.reason);
+        const std::string and_result = order_.wants_result ? ", " + reason : "";
         if (is_no) { // what has begun stays open until it is released
-            after.facts.reason = vote.reason;
-            const std::string reason = "reason = " + mysql::quoted(vote.reason);
             write(State::aborted, "aborted", row->is_open ? reason : reason + ", " + call);
         } else if (phases_ == Phases::one) {
-            write(State::committed, "committed", set_closed_step());
+            write(State::committed, "committed", set_closed_step() + and_result);
             queries = take_effect({queries.front()}, order_.key, order_.payload);
-        } else if (order_.context.protocol == Protocol::three_phase) {
-            write(State::prepared, "reserved", set_open(true)); // it is needed as an acceptor
+        } else if (store::keeps_reader(order_)) {
+            write(State::prepared, "reserved", set_open(true) + and_result);
         } else {
             write(State::read_only, "read_only", fmt::format("{}, {}", closed, call));
         }
@@ -471,8 +470,15 @@ private:
         }
         const std::string payload = row.payload.value_or("");
         const MysqlSecondPhase& function = commits ? work_.confirm : work_.release;
+        const bool runs_function = function && row.payload;
+        const auto context = runs_function
+                                 ? participant::context_of_decision(key, row.facts.context, decided)
+                                 : BranchContext{};
+        if (!context) {
+            return std::unexpected(context.error());
+        }
         const auto work = [&](MysqlBranch& branch) {
-            if (function && row.payload) {
+            if (runs_function) {
                 function(branch);
             }
             return vote_yes();
@@ -483,7 +489,8 @@ private:
         store::Hooks hooks;
         const Worked worked = [&] {
             const client::HandlerScope in_handler;
-            return run_work(session, pool_, work, {.key = key, .payload = payload},
+            return run_work(session, pool_, work,
+                            {.key = key, .payload = payload, .context = &*context},
                             {{}, end, hooks});
         }();
         if (worked.end == Worked::End::done) {

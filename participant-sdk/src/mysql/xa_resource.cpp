@@ -256,21 +256,17 @@ private:
         claim.push_back(branch.insert("committed", "", sql_call(branch, order, phases, false)));
         const auto end = [&](const VoteCast& vote) {
             Queries result;
-            if (phases == Phases::one && !vote.result.empty()) {
+            if (order.wants_result || (phases == Phases::one && !vote.result.empty())) {
                 result.push_back({fmt::format("UPDATE concordat_outcome SET reason = {} WHERE {}",
                                               mysql::quoted(vote.result), sql_where(order.key))});
             }
             return ending(branch, order, phases, std::move(result));
         };
         const auto undo = store::undo_in(order.key, order.payload);
-        const store::WorkOrder wanted{.key = order.key,
-                                      .payload = undo ? undo->payload : order.payload,
-                                      .result = undo ? undo->result : std::string_view(),
-                                      .is_step = order.is_step};
         const MysqlWork undoing = store::undo_or_refusal(undo_);
         const client::HandlerScope in_handler;
-        return run_work(branch.session(), pool_, undo ? undoing : work_, wanted,
-                        {std::move(claim), end, hooks});
+        return run_work(branch.session(), pool_, undo ? undoing : work_,
+                        store::work_order(order, undo), {std::move(claim), end, hooks});
     }
 
     /// Records a no or a read-only vote before it leaves. Another call may have taken the branch
@@ -283,18 +279,19 @@ private:
         }
         const bool is_no = vote.vote == Vote::no;
         const std::string call = sql_call(branch, order, phases, is_no);
-        Facts facts{
-            .reason = is_no ? vote.reason : "", .epoch = order.epoch, .use = order.context.use};
+        Facts facts{.reason = is_no ? vote.reason : vote.result,
+                    .epoch = order.epoch,
+                    .use = order.context.use};
         Queries queries;
-        // Three-phase commit needs a reader as an acceptor, so there it is prepared without work.
-        if (is_no || (phases == Phases::two && order.context.protocol != Protocol::three_phase)) {
+        if (is_no || (phases == Phases::two && !store::keeps_reader(order))) {
             facts.state = is_no ? State::aborted : State::read_only;
             queries = branch.and_end(
                 {branch.insert(is_no ? "aborted" : "read_only", facts.reason, call)}, Phases::one);
         } else {
             facts.state = phases == Phases::two ? State::prepared : State::committed;
-            queries = ending(branch, order, phases,
-                             {{keeps_dumps_waiting}, branch.insert("committed", "", call)});
+            queries =
+                ending(branch, order, phases,
+                       {{keeps_dumps_waiting}, branch.insert("committed", facts.reason, call)});
         }
         if (const auto done = branch.session().ask(queries); !done) {
             return std::unexpected(effect_unknown(done.error()));

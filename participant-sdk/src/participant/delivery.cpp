@@ -1,9 +1,11 @@
 #include "participant-sdk/src/participant/delivery.hpp"
 
 #include "participant-sdk/base/failpoint/failpoint.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 #include "participant-sdk/src/participant/acceptor.hpp"
 #include "participant-sdk/src/participant/reasons.hpp"
+#include "participant-sdk/src/store/branch_context.hpp"
 
 #include <fmt/format.h>
 
@@ -17,20 +19,15 @@ namespace concordat::participant {
 namespace {
 
 PrepareOrder order_of(wire::BranchRequest&& request, const BranchKey& key) {
-    PrepareOrder order{
-        .key = key, .epoch = request.epoch, .payload = std::move(request.payload), .context = {}};
-    BranchContext& context = order.context;
-    context.participant = std::move(request.participant);
-    context.protocol = request.protocol;
-    context.peers = std::move(request.participants);
-    context.quorum = request.quorum;
-    context.coordinator_is_acceptor = request.coordinator_is_acceptor;
-    context.capability = std::move(request.capability);
-    context.coordinators = std::move(request.coordinators);
-    context.use = std::move(request.use);
-    order.step_age = request.step_age;
-    order.is_step = request.is_step && request.operation == wire::Operation::commit_one_phase;
-    return order;
+    const bool is_one_phase = request.operation == wire::Operation::commit_one_phase;
+    return {.key = key,
+            .epoch = request.epoch,
+            .payload = std::move(request.payload),
+            .context = store::take_context(request),
+            .is_step = request.is_step && is_one_phase,
+            .step_age = request.step_age,
+            .wants_result = request.wants_result,
+            .is_one_phase = is_one_phase};
 }
 
 wire::BranchAnswer refusal(std::string reason) {
@@ -86,7 +83,7 @@ wire::BranchAnswer Delivery::answer_of(const NotDone& failure) {
 wire::BranchAnswer Delivery::answer_to_work(const NotDone& failure) {
     wire::BranchAnswer answer = answer_of(failure);
     if (failure.kind == NotDone::Kind::refused) { // coordinators take it for a no
-        set_refusal(answer, failure.reason);
+        set_refusal(answer, wire::plain_text(failure.reason, wire::max_reason_characters));
     }
     return answer;
 }
@@ -107,7 +104,20 @@ bool Delivery::announce(std::vector<wire::BranchRequest>&& prepares) {
 
 wire::BranchAnswer Delivery::run(wire::BranchRequest&& request, bool is_announced) {
     const bool has_use = !request.use.empty();
+    const bool is_prepare = request.operation == wire::Operation::prepare;
+    const std::uint16_t branch = request.branch;
+    const auto asked = request.wants_result ? Xid::parse(request.xid) : std::nullopt;
     wire::BranchAnswer answer = carry_out(std::move(request), is_announced);
+    const bool has_worked = answer.vote == Vote::yes || answer.outcome == Outcome::committed;
+    if (asked && answer.status == 200 && has_worked && answer.result.empty()) {
+        auto stored = resource_.stored_result({*asked, branch});
+        if (!stored) { // "later" would say that nothing is done
+            return answer_of({NotDone::Kind::unknown, std::move(stored.error().reason)});
+        }
+        answer.result = std::move(*stored);
+    } else if (!asked && is_prepare) {
+        answer.result.clear();
+    }
     if (!has_use) { // as the SQL functions do, it names the first use only to a call with a use
         answer.use.clear();
         answer.state.reset();
@@ -207,11 +217,14 @@ wire::BranchAnswer Delivery::answer_to_vote(const std::expected<VoteCast, NotDon
     switch (cast->vote) {
     case Vote::yes:
         ++counters_.votes_yes;
+        answer.result = cast->result;
         set_use(answer, cast->first_use.use, cast->first_use.state);
         break;
     case Vote::no:
         ++counters_.votes_no;
-        set_refusal(answer, cast->reason);
+        // The Resource of a service may return the work's own vote.
+        set_refusal(answer, cast->code.empty() && cast->details.empty() ? cast->reason
+                                                                        : stored_reason(*cast));
         break;
     case Vote::read_only:
         ++counters_.votes_read_only;

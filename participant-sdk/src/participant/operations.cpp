@@ -19,6 +19,12 @@ constexpr std::size_t commits_at_a_time = 4;
 // They wait for the disk once, together.
 constexpr std::size_t pre_commits_at_a_time = 16;
 
+bool brings_work(const wire::BranchRequest& order) {
+    return order.operation == wire::Operation::prepare
+               ? !order.joined
+               : order.operation == wire::Operation::commit_one_phase;
+}
+
 tracing::Span begin_span(const wire::BranchRequest& order, TraceContext&& trace) {
     const std::string name = tracing::is_on()
                                  ? std::string(name_of(order.operation)) + " " + order.participant
@@ -46,11 +52,14 @@ Operations::Operations(Resource& resource, Delivery& delivery, Counters& counter
     : delivery_(delivery),
       counters_(counters),
       retry_after_(options.retry_after),
+      keys_(resource.metadata_keys()),
       preparers_(resource, std::max<std::size_t>(1, options.workers), options.max_queued),
       finishers_("finish", std::max<std::size_t>(1, options.workers), options.max_queued),
       voters_("vote", std::max<std::size_t>(1, options.workers / 2), options.max_queued),
       repetitions_(options.max_queued),
-      patience_(options.batch_patience) {}
+      patience_(options.batch_patience) {
+    keys_.insert(keys_.end(), options.metadata.begin(), options.metadata.end());
+}
 
 void Operations::stop() {
     preparers_.stop();
@@ -78,6 +87,15 @@ void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, CallHead
 }
 
 bool Operations::needs_no_run(const wire::BranchRequest& order, const Tell& tell) {
+    if (std::string missing =
+            brings_work(order) ? missing_metadata(keys_, order.metadata, order.participant) : "";
+        !missing.empty()) {
+        ++counters_.later;
+        wire::BranchAnswer answer = not_begun();
+        answer.reason = std::move(missing);
+        tell(answer);
+        return true;
+    }
     if (order.operation == wire::Operation::prepare) {
         return repetitions_.join(order, tell);
     }
@@ -97,9 +115,13 @@ void Operations::run_now(Job&& job, bool is_announced) {
     about.epoch = job.order.epoch;
     about.capability = job.order.capability;
     about.use = job.order.use;
-    const CallScope call(job.headers);
-    const wire::BranchAnswer done =
-        run_traced(std::move(job.order), std::move(job.trace), is_announced);
+    about.metadata = job.order.metadata;
+    const bool gets_result = job.order.is_step || job.order.wants_result;
+    const CallScope call({keys_, {&about, 1}, job.headers});
+    wire::BranchAnswer done = run_traced(std::move(job.order), std::move(job.trace), is_announced);
+    if (!gets_result) {
+        done.result.clear();
+    }
     if (is_prepare) {
         if (done.vote == Vote::yes) {
             preparers_.note_prepared(about.xid);
@@ -131,6 +153,7 @@ void Operations::run_together(Jobs&& jobs) {
         spans.push_back(begin_span(job.order, std::move(job.trace)));
         orders.push_back(std::move(job.order));
     }
+    const CallScope call({.keys = keys_, .requests = orders});
     const std::vector<wire::BranchAnswer> answers = delivery_.run_all(orders);
     for (std::size_t at = 0; at < jobs.size(); ++at) {
         end_span(spans[at], answers[at]);
@@ -152,17 +175,11 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
     Jobs commits;
     Jobs pre_commits;
     for (std::size_t index = 0; index < orders.size(); ++index) {
-        const bool is_step = orders[index].is_step;
-        Job job{.order = std::move(orders[index]),
-                .trace = std::move(traces[index]),
-                .tell =
-                    [batch, index, is_step](wire::BranchAnswer done) {
-                        if (!is_step) {
-                            done.result.clear(); // only a saga keeps results
-                        }
-                        batch->set(index, std::move(done));
-                    },
-                .index = index};
+        Job job{
+            .order = std::move(orders[index]),
+            .trace = std::move(traces[index]),
+            .tell = [batch, index](wire::BranchAnswer done) { batch->set(index, std::move(done)); },
+            .index = index};
         if (needs_no_run(job.order, job.tell)) {
             static_cast<void>(batch->begin(index)); // it is not dropped, whatever it waits for
         } else if (job.order.operation == wire::Operation::prepare && !job.order.joined) {
@@ -265,8 +282,7 @@ wire::BranchAnswer Operations::still_running(wire::Operation operation) const {
 
 bool Operations::hand_over(Job&& job, std::move_only_function<void(Job&&)> run) {
     const bool is_prepare = job.order.operation == wire::Operation::prepare;
-    const bool is_work =
-        is_prepare ? !job.order.joined : job.order.operation == wire::Operation::commit_one_phase;
+    const bool is_work = brings_work(job.order);
     const std::string xid = is_work ? job.order.xid : std::string();
     auto task = [job = std::move(job), run = std::move(run)]() mutable { run(std::move(job)); };
     return is_work ? preparers_.submit(xid, std::move(task))

@@ -40,8 +40,13 @@ public:
                    PendingBatch::Answer answer);
     /// Other work that never waits behind prepares. False: overloaded() is the answer.
     [[nodiscard]] bool finish(WorkerPool::Task&& task) {
-        return finishers_.submit(std::move(task));
+        return finishers_.submit([this, task = std::move(task)]() mutable {
+            const CallScope call({.keys = keys_});
+            task();
+        });
     }
+    /// The declared keys of metadata.
+    [[nodiscard]] std::span<const std::string> keys() const { return keys_; }
     [[nodiscard]] wire::BranchAnswer overloaded();
 
     /// Begins no more prepares until resume(), and waits so long at most for those that run.
@@ -63,7 +68,7 @@ private:
     using Jobs = std::vector<Job>;
     using BatchPointer = std::shared_ptr<PendingBatch>;
 
-    /// True: it is a repetition, and `tell` has or gets the answer.
+    /// True: it is a repetition or lacks metadata, and `tell` has or gets the answer.
     bool needs_no_run(const wire::BranchRequest& order, const Tell& tell);
     void run_now(Job&& job, bool is_announced = false);
     [[nodiscard]] wire::BranchAnswer run_traced(wire::BranchRequest&& order, TraceContext&& trace,
@@ -81,6 +86,7 @@ private:
     Delivery& delivery_;
     Counters& counters_;
     const std::chrono::milliseconds retry_after_;
+    std::vector<std::string> keys_;
     Preparers preparers_;
     WorkerPool finishers_;
     WorkerPool voters_; ///< for joined steps, whose votes poll and must not delay decisions

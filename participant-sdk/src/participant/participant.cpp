@@ -212,6 +212,7 @@ public:
 
     std::size_t recover_now() {
         const std::lock_guard lock(looking_);
+        const participant::CallScope call({.keys = operations_.keys()});
         return recovery_.look();
     }
 
@@ -372,12 +373,7 @@ private:
             return;
         }
         order->is_step = is_about_steps(request);
-        const auto tell = [answer, is_step = order->is_step](wire::BranchAnswer done) {
-            if (!is_step) {
-                done.result.clear(); // only a saga keeps results
-            }
-            answer(response_of(done));
-        };
+        const auto tell = [answer](const wire::BranchAnswer& done) { answer(response_of(done)); };
         operations_.run(std::move(*order), tracing::read_headers(request.headers),
                         participant::own_headers_of(request), tell);
     }
@@ -442,6 +438,7 @@ private:
     /// True when the next look should follow at once.
     bool look_on() {
         const std::lock_guard lock(looking_);
+        const participant::CallScope call({.keys = operations_.keys()});
         (void)recovery_.look();
         return recovery_.has_more();
     }

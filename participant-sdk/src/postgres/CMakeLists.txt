@@ -34,6 +34,7 @@ concordat_add_library(
         protocol/lock_waits.cpp
         protocol/prepared_branches.cpp
         protocol/reserved_branches.cpp
+        protocol/result_store.cpp
         resources.cpp
         schema/schema.cpp
         schema/schema_upgrade.cpp

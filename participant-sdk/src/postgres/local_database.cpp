@@ -21,9 +21,10 @@ std::unexpected<TransactionError> not_committed(ErrorKind kind, std::string deta
     return std::unexpected(TransactionError{kind, std::move(detail)});
 }
 
-std::unexpected<TransactionError> refusal_or_conflict(const std::string& reason) {
-    const bool is_conflict = reason.starts_with(vocabulary::conflict_mark);
-    return not_committed(is_conflict ? ErrorKind::aborted : ErrorKind::refused, reason);
+std::unexpected<TransactionError> refusal_or_conflict(const VoteCast& no) {
+    const bool is_conflict = no.reason.starts_with(vocabulary::conflict_mark);
+    return is_conflict ? not_committed(ErrorKind::aborted, no.reason)
+                       : TransactionError::refusal(no.reason, no.code, no.details);
 }
 
 // The caller's reset rolls back what this leaves open.
@@ -33,7 +34,7 @@ TransactionResult<void> end_local(Connection& connection, const Worked& worked,
         return not_committed(ErrorKind::aborted, worked.later->reason);
     }
     if (worked.vote.vote == Vote::no) {
-        return refusal_or_conflict(worked.vote.reason);
+        return refusal_or_conflict(worked.vote);
     }
     if (!connection.is_in_transaction()) {
         return not_committed(ErrorKind::refused, work_had_failed);
@@ -55,7 +56,7 @@ TransactionResult<void> end_local(Connection& connection, const Worked& worked,
     }
     return sqlstate::is_unavailable(error.sqlstate)
                ? not_committed(ErrorKind::aborted, reason_of(error))
-               : refusal_or_conflict(reason_of(error));
+               : refusal_or_conflict(vote_no(reason_of(error)));
 }
 
 } // namespace

@@ -8,7 +8,6 @@
 
 #include <concordat/postgres.hpp>
 
-#include <functional>
 #include <utility>
 
 namespace concordat {
@@ -20,7 +19,7 @@ PostgresResource::open(PostgresOptions options, PostgresWork work, PostgresWork 
     }
     return postgres::prepared_branches(
         options, postgres::libpq_sessions(options),
-        postgres::on_libpq(std::move(work), std::move(undo), options.on_error),
+        postgres::on_libpq(std::move(work), std::move(undo), options),
         postgres::on_libpq(options.after_commit));
 }
 
@@ -29,19 +28,11 @@ ReservationResource::open(PostgresOptions options, ReservationWork work) {
     if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
-    const auto reserve = postgres::on_libpq(std::move(work.reserve), work.undo, options.on_error,
-                                            postgres::PutOff::is_sent);
-    const auto second_phase = [&](const PostgresSecondPhase& function) {
-        const auto unless_undo = [function](PostgresBranch& branch) {
-            if (!store::undo_in(branch.key(), branch.payload())) {
-                function(branch);
-            }
-        };
-        return std::bind_front(postgres::run_second_phase, unless_undo, options.on_error);
-    };
     return postgres::reserved_branches(
         options, postgres::libpq_sessions(options),
-        {reserve, second_phase(work.confirm), second_phase(work.release), work.release_when_begun},
+        {postgres::on_libpq(std::move(work.reserve), work.undo, options, postgres::PutOff::is_sent),
+         postgres::second_phase_on_libpq(work.confirm, options),
+         postgres::second_phase_on_libpq(work.release, options), work.release_when_begun},
         postgres::on_libpq(options.after_commit));
 }
 

@@ -80,14 +80,15 @@ bool is_uncallable(const std::string& url, const std::vector<std::string>& coord
 
 Registration::Registration(std::string name, std::string url, const ClientOptions& client,
                            std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids,
-                           TakeSecrets take_secrets)
+                           TakeSecrets take_secrets, std::vector<std::string> metadata_keys)
     : name_(std::move(name)),
       url_(std::move(url)),
       coordinators_(client.coordinators),
       token_(client.bearer_token, client.token_file),
       outbound_(std::move(outbound)),
       read_ids_(std::move(read_ids)),
-      take_secrets_(std::move(take_secrets)) {}
+      take_secrets_(std::move(take_secrets)),
+      metadata_keys_(std::move(metadata_keys)) {}
 
 // A registration without ids would free the name for any other database.
 bool Registration::read_ids() {
@@ -111,9 +112,10 @@ participant::OutboundResult Registration::ask(const std::string& coordinator,
         .method = method,
         .target = "/v1/participants/" + name_ + (is_registered_ ? "?renew=true" : ""),
         .headers = participant::headers_with(token_),
-        .body = method == "PUT"
-                    ? client::write_registration({.base_url = url_}, take_secrets_ != nullptr)
-                    : ""};
+        .body = method == "PUT" ? client::write_registration(
+                                      {.base_url = url_, .metadata_keys = metadata_keys_},
+                                      take_secrets_ != nullptr)
+                                : ""};
     if (method == "PUT" && !ids_.empty()) {
         call.headers.emplace_back(wire::database_header, ids_);
     }
@@ -148,6 +150,10 @@ std::string Registration::why_no_secret() const {
 std::string Registration::why_refused(int status, const std::string& refusal) const {
     if (lacks_secret() && refusal.contains("wants_secret")) { // a node before 0.10.0
         return why_no_secret() + ". " + refusal;
+    }
+    if (!metadata_keys_.empty() && (status == 503 || refusal.contains("metadata_keys"))) {
+        return "the service's keys of metadata are not registered: start and upgrade all nodes. " +
+               refusal;
     }
     return "the service is not registered: " + refusal +
            (lacks_secret() && status == 403
@@ -218,12 +224,14 @@ void Registration::attempt(const std::stop_token& stop) {
         }
     }
     timeout_ = later_timeout;
-    const bool is_ready = (is_known && !lacks_secret()) || refusal.empty();
+    const bool lacks_keys = !metadata_keys_.empty() && !is_registered_ && status != 0;
+    const bool is_ready = !lacks_keys && ((is_known && !lacks_secret()) || refusal.empty());
     const std::string& why = refusal.empty() ? failure : refusal;
     const std::string problem = is_ready ? "" : why_refused(status, why);
     set_problem(problem, {{status, why}});
-    const bool needs_file = lacks_secret() && (status == 400 || status == 403);
-    log_failure(needs_file ? problem : with_setting(status, why), is_ready);
+    const bool has_remedy = (lacks_secret() && (status == 400 || status == 403)) ||
+                            (lacks_keys && (status == 400 || status == 503));
+    log_failure(has_remedy ? problem : with_setting(status, why), is_ready);
 }
 
 void Registration::log_failure(const std::string& why, bool is_ready) {

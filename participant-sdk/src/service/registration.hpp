@@ -10,7 +10,8 @@
 //
 // Readiness: a service is not ready while the group refuses its first registration, withholds the
 // secret that it needs, or another database has its name. It is ready if the group is down, because
-// a load balancer must then pass on the ballots of its peers.
+// a load balancer must then pass on the ballots of its peers. With keys of metadata, it is not
+// ready while nodes answer and its first registration has not succeeded.
 //
 // Threading: attempt() from one thread, the other members from any. Errors are logged, each one
 // once.
@@ -46,7 +47,7 @@ public:
 
     Registration(std::string name, std::string url, const ClientOptions& client,
                  std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids,
-                 TakeSecrets take_secrets = {});
+                 TakeSecrets take_secrets = {}, std::vector<std::string> metadata_keys = {});
 
     /// Asks one node after the other. A removed service goes on asking, because its name may be
     /// registered again, and then has another secret.
@@ -76,6 +77,7 @@ private:
     const std::unique_ptr<participant::Outbound> outbound_;
     const ReadIds read_ids_;
     const TakeSecrets take_secrets_;
+    const std::vector<std::string> metadata_keys_;
     std::vector<std::string> secrets_;        ///< the oldest first
     std::string ids_;                         ///< as the header has them
     std::chrono::milliseconds timeout_{1000}; ///< short at first, because readiness waits for it

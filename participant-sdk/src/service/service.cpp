@@ -260,7 +260,8 @@ void Service::Impl::start_registrations(Participant& participant) {
         service::Registration& registration =
             *registrations_.emplace_back(std::make_unique<service::Registration>(
                 options.name, options.advertise, group, participant::make_http_outbound(group.tls),
-                [&participant] { return participant.database_ids(); }, std::move(take_secrets)));
+                [&participant] { return participant.database_ids(); }, std::move(take_secrets),
+                options.participant.metadata));
         threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
             for (registration.attempt(stop); !wait(next); registration.attempt(stop)) {

@@ -29,7 +29,7 @@ namespace service {
 
 class Service::Impl {
 public:
-    explicit Impl(ServiceOptions given) : options(std::move(given)) { declare(); }
+    explicit Impl(ServiceOptions given);
 
     ServiceOptions options;
     service::Settings settings;

@@ -61,6 +61,17 @@ std::string service::about(std::string_view setting, std::string_view detail) {
     return line;
 }
 
+Service::Impl::Impl(ServiceOptions given) : options(std::move(given)) {
+    std::vector<std::string>& keys = options.participant.metadata;
+    keys.insert(keys.end(), options.metadata.begin(), options.metadata.end());
+    for (const auto& [name, key] : options.postgres.settings) {
+        if (std::ranges::find(keys, key) == keys.end()) {
+            keys.push_back(key);
+        }
+    }
+    declare();
+}
+
 void Service::Impl::declare() {
     const auto listen = [this](const std::string& text) -> std::string {
         const auto parsed = service::parse_listen(text);
@@ -179,6 +190,10 @@ std::string Service::Impl::check() const {
     if (const std::string why = postgres::why_unreadable(options.postgres.url);
         !why.empty() && other_database() == nullptr) {
         return "SERVICE_DATABASE or --database " + why;
+    }
+    if (!options.postgres.settings.empty() && other_database() != nullptr) {
+        return "postgres.settings need PostgreSQL: declare the keys in `metadata`, and read them "
+               "with branch.metadata()";
     }
     for (const std::string& url : options.client.coordinators) {
         if (const auto parsed = transport::parse_base_url(url); !parsed) {

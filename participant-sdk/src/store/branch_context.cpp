@@ -1,7 +1,5 @@
 #include "participant-sdk/src/store/branch_context.hpp"
 
-#include "participant-sdk/base/wire/participant_contract.hpp"
-
 #include <utility>
 
 namespace concordat::store {
@@ -17,6 +15,8 @@ std::string encode_context(const BranchContext& context, vocabulary::Operation o
     request.capability = context.capability;
     request.coordinators = context.coordinators;
     request.use = context.use;
+    request.metadata = context.metadata;
+    request.headers = context.headers;
     return wire::encode(request);
 }
 
@@ -27,19 +27,20 @@ bool is_one_phase(std::string_view text) {
 
 std::optional<BranchContext> decode_context(std::string_view text) {
     auto request = wire::decode_request("x", 0, text);
-    if (!request) {
-        return std::nullopt;
-    }
-    BranchContext context;
-    context.participant = std::move(request->participant);
-    context.protocol = request->protocol;
-    context.peers = std::move(request->participants);
-    context.quorum = request->quorum;
-    context.coordinator_is_acceptor = request->coordinator_is_acceptor;
-    context.capability = std::move(request->capability);
-    context.coordinators = std::move(request->coordinators);
-    context.use = std::move(request->use);
-    return context;
+    return request ? std::optional(take_context(*request)) : std::nullopt;
+}
+
+BranchContext take_context(wire::BranchRequest& request) {
+    return {.participant = std::move(request.participant),
+            .protocol = request.protocol,
+            .peers = std::move(request.participants),
+            .quorum = request.quorum,
+            .coordinator_is_acceptor = request.coordinator_is_acceptor,
+            .capability = std::move(request.capability),
+            .coordinators = std::move(request.coordinators),
+            .use = std::move(request.use),
+            .metadata = std::move(request.metadata),
+            .headers = std::move(request.headers)};
 }
 
 } // namespace concordat::store

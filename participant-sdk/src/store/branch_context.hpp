@@ -5,6 +5,8 @@
 //
 // Threading: pure.
 
+#include "participant-sdk/base/wire/participant_contract.hpp"
+
 #include <concordat/resource.hpp>
 #include <concordat/vocabulary.hpp>
 
@@ -21,5 +23,7 @@ encode_context(const BranchContext& context,
 [[nodiscard]] bool is_one_phase(std::string_view text);
 /// Nothing: the text is no context.
 [[nodiscard]] std::optional<BranchContext> decode_context(std::string_view text);
+/// Moves the context out of a call.
+[[nodiscard]] BranchContext take_context(wire::BranchRequest& request);
 
 } // namespace concordat::store

@@ -40,15 +40,28 @@ std::optional<wire::UndoOrder> undo_in(const BranchKey& key, std::string_view pa
     return key.branch < wire::first_undo_branch ? std::nullopt : wire::decode_undo(payload);
 }
 
+WorkOrder work_order(const PrepareOrder& order, const std::optional<wire::UndoOrder>& undo) {
+    return {.key = order.key,
+            .payload = undo ? undo->payload : order.payload,
+            .result = undo ? undo->result : std::string_view(),
+            .is_step = order.is_step,
+            .context = &order.context,
+            .wants_result = order.wants_result,
+            .keeps_result = order.wants_result || order.is_step || order.is_one_phase};
+}
+
 bool is_same_payload(std::string_view left, std::string_view right) {
     return left == right || (!left.empty() && !right.empty() &&
                              wire::canonical_value(left) == wire::canonical_value(right));
 }
 
-VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote) {
-    if (vote.vote == Vote::yes && !is_result(vote.result)) {
-        tell(errors, key, "no result for a saga: " + vote.result);
-        return vote_no("the result of the work is not JSON text of at most 16 KiB");
+VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote, bool needs_result) {
+    if (vote.vote != Vote::no && !is_result(vote.result)) {
+        if (needs_result) {
+            tell(errors, key, "not a result: " + vote.result);
+            return vote_no("the result of the work is not JSON text of at most 16 KiB");
+        }
+        vote.result.clear();
     }
     if (const std::string_view line = first_line(vote.reason); line != vote.reason) {
         tell(errors, key, vote.reason);

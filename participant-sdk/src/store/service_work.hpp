@@ -29,7 +29,29 @@ struct WorkOrder {
     std::string_view payload;
     std::string_view result{}; ///< an undo: what its step gave
     bool is_step = false;
+    const BranchContext* context = nullptr; ///< joined and local work has none
+    bool wants_result = false;
+    bool keeps_result = false; ///< so one that is too long or no JSON is a no
+
+    [[nodiscard]] const BranchMetadata* metadata() const {
+        return context != nullptr ? &context->metadata : nullptr;
+    }
 };
+
+/// The result refers to both arguments.
+[[nodiscard]] WorkOrder work_order(const PrepareOrder& order,
+                                   const std::optional<wire::UndoOrder>& undo);
+
+/// What to keep as the result of a vote that is no refusal.
+[[nodiscard]] inline std::string result_to_keep(const PrepareOrder& order, const VoteCast& vote) {
+    return order.wants_result && vote.result.empty() ? "null" : vote.result;
+}
+
+/// Whether a branch that has only read is prepared all the same. Three-phase commit needs it as an
+/// acceptor, and only a yes repeats a result.
+[[nodiscard]] inline bool keeps_reader(const PrepareOrder& order) {
+    return order.context.protocol == Protocol::three_phase || order.wants_result;
+}
 
 /// The undo that a branch with this payload is, if any.
 [[nodiscard]] std::optional<wire::UndoOrder> undo_in(const BranchKey& key,
@@ -48,8 +70,9 @@ template <class Work>
 [[nodiscard]] bool is_same_payload(std::string_view left, std::string_view right);
 
 /// The vote as coordinators may hear it: a reason of one line, a result that is JSON of at most
-/// 16 KiB; else it is a no. `errors` gets the rest.
-[[nodiscard]] VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote);
+/// 16 KiB. Another result is a no if it is needed, and else dropped. `errors` gets the rest.
+[[nodiscard]] VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote,
+                               bool needs_result = true);
 
 /// Thrown through the work if a statement of require() changes no row.
 struct Refusal : std::runtime_error {

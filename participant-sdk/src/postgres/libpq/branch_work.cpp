@@ -4,6 +4,7 @@
 #include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/client/joined_work.hpp"
+#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
@@ -12,6 +13,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <tuple>
@@ -312,6 +314,23 @@ LibpqConnection& libpq(Connection& connection) {
     return static_cast<LibpqConnection&>(connection);
 }
 
+/// Queues those of PostgresOptions::settings that have a value. Returns a key that has none.
+std::optional<std::string> queue_settings(Connection& connection, const PostgresOptions& options,
+                                          const BranchMetadata& metadata) {
+    std::optional<std::string> missing;
+    std::map<std::string, std::string> values;
+    for (const auto& [name, key] : options.settings) {
+        if (std::string value = metadata.contains(key) ? metadata.at(key).value_or("") : "";
+            value.empty()) {
+            missing = key;
+        } else {
+            values.emplace(name, std::move(value));
+        }
+    }
+    libpq(connection).queue_settings(values);
+    return missing;
+}
+
 } // namespace
 
 StatementResult run_alone(Connection& connection, const Statement& statement) {
@@ -343,8 +362,10 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
     const bool was_inside = std::exchange(runs_work, true);
     Worked worked = result_of(errors, order.key, [&] {
         LibpqBranchSession session(libpq(connection), hooks);
-        PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step);
-        VoteCast vote = store::checked(errors, order.key, work(branch));
+        PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step,
+                              order.metadata());
+        const participant::CallScope call(order.context);
+        VoteCast vote = store::checked(errors, order.key, work(branch), order.keeps_result);
         if (vote.vote != Vote::no) {
             session.finish(rest);
         }
@@ -366,18 +387,35 @@ bool is_inside_work() noexcept {
     return runs_work;
 }
 
-BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors, PutOff rest) {
-    return [work = std::move(work), undo = std::move(undo), errors = std::move(errors),
-            rest](Connection& connection, const PrepareOrder& order) {
-        store::WorkOrder wanted{
-            .key = order.key, .payload = order.payload, .is_step = order.is_step};
-        const client::HandlerScope in_handler;
-        if (const auto step = store::undo_in(order.key, order.payload)) {
-            wanted.payload = step->payload;
-            wanted.result = step->result;
-            return run_work(store::undo_or_refusal(undo), errors, connection, wanted, rest);
+BranchWork on_libpq(PostgresWork work, PostgresWork undo, const PostgresOptions& options,
+                    PutOff rest) {
+    return [work = std::move(work), undo = std::move(undo), options,
+            rest](Connection& connection, const PrepareOrder& order) -> Worked {
+        // Under row-level security, its writes would silently miss their rows.
+        if (const auto key = queue_settings(connection, options, order.context.metadata)) {
+            libpq(connection).drop_queue();
+            return vote_no("the transaction has no value for the metadata " + *key);
         }
-        return run_work(work, errors, connection, wanted, rest);
+        const auto step = store::undo_in(order.key, order.payload);
+        const store::WorkOrder wanted = store::work_order(order, step);
+        const client::HandlerScope in_handler;
+        return step ? run_work(store::undo_or_refusal(undo), options.on_error, connection, wanted,
+                               rest)
+                    : run_work(work, options.on_error, connection, wanted, rest);
+    };
+}
+
+BranchWork second_phase_on_libpq(PostgresSecondPhase work, const PostgresOptions& options) {
+    return [work = std::move(work), options](Connection& connection, const PrepareOrder& order) {
+        const auto unless_undo = [&work](PostgresBranch& branch) {
+            if (!store::undo_in(branch.key(), branch.payload())) {
+                work(branch);
+            }
+            return vote_yes();
+        };
+        std::ignore = queue_settings(connection, options, order.context.metadata);
+        const client::HandlerScope in_handler;
+        return run_work(unless_undo, options.on_error, connection, store::work_order(order, {}));
     };
 }
 
@@ -393,16 +431,6 @@ AfterCommit on_libpq(std::function<void(PqxxConnection&)> act) {
             connection.reset();
         }
     };
-}
-
-Worked run_second_phase(const PostgresSecondPhase& work, const ErrorSink& errors,
-                        Connection& connection, const BranchKey& key, std::string_view payload) {
-    const auto with_vote = [&work](PostgresBranch& branch) {
-        work(branch);
-        return vote_yes();
-    };
-    const client::HandlerScope in_handler;
-    return run_work(with_vote, errors, connection, {.key = key, .payload = payload});
 }
 
 } // namespace concordat::postgres

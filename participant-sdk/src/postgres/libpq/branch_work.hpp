@@ -22,8 +22,13 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 
 /// `work` on sessions of libpq_sessions(); `undo`, which may be empty, for branches that undo a
 /// step of a saga.
-[[nodiscard]] BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors,
+[[nodiscard]] BranchWork on_libpq(PostgresWork work, PostgresWork undo,
+                                  const PostgresOptions& options,
                                   PutOff rest = PutOff::waits_for_the_end);
+
+/// `confirm` or `release` on such sessions. The vote is yes if it returned, and else a no.
+[[nodiscard]] BranchWork second_phase_on_libpq(PostgresSecondPhase work,
+                                               const PostgresOptions& options);
 
 /// `act`, which may be empty, on sessions of libpq_sessions().
 [[nodiscard]] AfterCommit on_libpq(std::function<void(PqxxConnection&)> act);
@@ -33,10 +38,6 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 [[nodiscard]] Worked run_work(const PostgresWork& work, const ErrorSink& errors,
                               Connection& connection, const store::WorkOrder& order,
                               PutOff rest = PutOff::is_sent);
-/// Both on sessions of libpq_sessions(). The vote is yes if it returned, and else a no.
-[[nodiscard]] Worked run_second_phase(const PostgresSecondPhase& work, const ErrorSink& errors,
-                                      Connection& connection, const BranchKey& key,
-                                      std::string_view payload);
 
 /// Service::query() on a session of libpq_sessions() that has no transaction.
 [[nodiscard]] StatementResult run_alone(Connection& connection, const Statement& statement);

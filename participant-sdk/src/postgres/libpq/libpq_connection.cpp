@@ -194,6 +194,23 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
     work_.queue.push_back(std::move(request));
 }
 
+// queue() cannot see the names, and would keep all later statements of the work from the cache.
+void LibpqConnection::queue_settings(const std::map<std::string, std::string>& values) {
+    Command command;
+    for (const auto& [name, value] : values) {
+        const std::size_t before = command.values.size();
+        command.sql += fmt::format("{} set_config(${}, ${}, true)", before == 0 ? "SELECT" : ",",
+                                   before + 1, before + 2);
+        command.values.insert(command.values.end(), {name, value});
+        if (may_change_meaning("SET " + name)) {
+            lend();
+        }
+    }
+    if (!values.empty()) {
+        work_.queue.push_back({std::move(command)});
+    }
+}
+
 SqlDone LibpqConnection::send_queue() {
     guard(); // later it would cost a round trip
     const bool is_empty = work_.opening.empty() && work_.queue.empty();

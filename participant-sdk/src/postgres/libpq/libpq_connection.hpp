@@ -17,6 +17,7 @@
 #include <concordat/postgres.hpp>
 
 #include <expected>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -58,6 +59,8 @@ public:
     }
     /// Queues a statement of the service. With a `refusal`, it fails unless it changes a row.
     void queue(Command statement, std::optional<std::string> refusal = {});
+    /// Queues one statement that makes these settings until the transaction ends.
+    void queue_settings(const std::map<std::string, std::string>& values);
     void drop_queue() noexcept { work_.queue.clear(); }
     /// Sends the queue while the work goes on.
     [[nodiscard]] SqlDone send_queue();

@@ -152,7 +152,13 @@ public:
                       std::string_view detail) const;
     [[nodiscard]] std::string problem();
 
+    /// Commits a copy of the result of work that is about to be prepared, under the id of its
+    /// transaction. The caller holds a connection, so this one must not wait for the pool.
+    [[nodiscard]] SqlDone keep_result(const BranchKey& key, std::string_view result,
+                                      std::string_view attempt);
+
     /// See Resource.
+    [[nodiscard]] std::expected<std::string, NotDone> stored_result(const BranchKey& key);
     [[nodiscard]] std::expected<std::string, NotDone> database_facts();
     [[nodiscard]] std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier);
     /// Precedes an abort with a use, and refuses one for another use. It aborts an unknown branch,
@@ -202,15 +208,26 @@ public:
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) final {
         return store_.database_ids(earlier);
     }
+    std::expected<std::string, NotDone> stored_result(const BranchKey& key) final {
+        return store_.stored_result(key);
+    }
+    [[nodiscard]] std::vector<std::string> metadata_keys() const final { return keys_; }
     void wait_for_hooks() final { hooks_.wait(); }
 
 protected:
     StoredBranches(const PostgresOptions& options, SessionFactory sessions, Style style)
-        : store_(options, std::move(sessions), style) {}
+        : store_(options, std::move(sessions), style) {
+        for (const auto& [name, key] : options.settings) {
+            keys_.push_back(key);
+        }
+    }
 
     BranchStore store_;
     store::BranchHooks hooks_{
         [this](std::span<const BranchKey> keys) { return store_.outcomes(keys); }};
+
+private:
+    std::vector<std::string> keys_;
 };
 
 /// xid and branch, for `(xid, branch) = ($1::text, $2::integer)`: a prepared statement keeps the
@@ -233,6 +250,12 @@ inline constexpr const char* sql_begin_work = "SAVEPOINT concordat_work";
 inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_work";
 /// For the transaction of an undo: its step is aborted from now on. Nothing for other branches.
 [[nodiscard]] Commands mark_step_undone(const BranchKey& key, std::string_view payload);
+/// Keeps a result. Without an attempt it is that of a reservation, and belongs into its
+/// transaction.
+[[nodiscard]] Command copy_result(const BranchKey& key, std::string_view result,
+                                  std::optional<std::string> attempt = {});
+/// Adds the remedy to the reason of an error, if the database has no place for results.
+[[nodiscard]] std::string with_advice_on_results(std::string reason);
 /// Stores the uses of new branches, with an array for each column of row_of_use(). It violates a
 /// constraint if a branch has a use or an outcome.
 [[nodiscard]] Command insert_uses(Values arrays);

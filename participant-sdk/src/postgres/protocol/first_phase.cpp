@@ -14,7 +14,8 @@
 //
 // That is one round trip unless the work reads results. Then the connection also adds the guard of
 // libpq_connection.cpp, which keeps the work from committing. Serializable work follows a
-// savepoint, and a batch of orders shares the first commit.
+// savepoint, and a batch of orders shares the first commit. If the client asks for the result,
+// another connection commits a copy of it before the PREPARE.
 //
 // The claim becomes visible only if the branch commits. So the database shows each state:
 //
@@ -104,10 +105,14 @@ Command store_read_only(const BranchKey& key) {
             name_of_branch(key)};
 }
 
-Command store_result(const BranchKey& key, std::string_view result) {
-    return {"UPDATE concordat_outcome SET reason = $3::text "
-            "WHERE (xid, branch) = ($1::text, $2::integer)",
-            name_of_branch(key, {readable(result)})};
+// An insert finds the claim without a read, which would make serializable branches conflict.
+Command store_result(const PrepareOrder& order, std::string_view result) {
+    return {order.wants_result ? "INSERT INTO concordat_outcome (xid, branch, outcome, reason) "
+                                 "VALUES ($1::text, $2::integer, 'committed', $3::text) ON "
+                                 "CONFLICT (xid, branch) DO UPDATE SET reason = excluded.reason"
+                               : "UPDATE concordat_outcome SET reason = $3::text WHERE (xid, "
+                                 "branch) = ($1::text, $2::integer)",
+            name_of_branch(order.key, {readable(result)})};
 }
 
 // An earlier row is that of a prepare whose work was never done.
@@ -122,9 +127,8 @@ Command store_use_of_step(const PrepareOrder& order) {
 constexpr const char* connection_broke = "the connection to the database broke";
 constexpr const char* is_at_work = "the branch is being worked on";
 
-// In three-phase commit a reader stays, because it is needed as an acceptor.
 bool leaves_protocol(const PrepareOrder& order, Vote vote) {
-    return vote == Vote::read_only && order.context.protocol != Protocol::three_phase;
+    return vote == Vote::read_only && !store::keeps_reader(order);
 }
 
 // An unknown effect makes serve() try again at once.
@@ -210,10 +214,11 @@ std::optional<FirstPhase::Voted> FirstPhase::work_and_vote(const Call& call) {
     if (vote.vote != Vote::no && !call.connection.is_in_transaction()) {
         vote = vote_no(work_had_failed);
     }
+    vote.result = store::result_to_keep(call.order, vote);
 
     const bool agrees = vote.vote == Vote::yes || vote.vote == Vote::read_only;
     const SqlDone ended = !agrees                      ? call.connection.roll_back()
-                          : call.phases == Phases::two ? end_with_prepare(call, vote.vote)
+                          : call.phases == Phases::two ? end_with_prepare(call, vote)
                                                        : end_with_commit(call, vote);
     if (!ended && ended.error().source == SqlError::Source::opening) {
         return std::nullopt;
@@ -224,10 +229,10 @@ std::optional<FirstPhase::Voted> FirstPhase::work_and_vote(const Call& call) {
 
     Voted voted = VoteCast{.vote = Vote::yes, .first_use = {call.first_use, BranchState::prepared}};
     if (!agrees) {
-        voted = refuse(call, std::move(vote.reason));
+        voted = refuse(call, std::move(vote));
     } else if (!ended) {
         voted = vote_after_error(call, ended.error());
-    } else if (call.phases == Phases::one) {
+    } else if (call.phases == Phases::one || call.order.wants_result) {
         voted->result = std::move(vote.result);
     } else if (leaves_protocol(call.order, vote.vote)) {
         voted = vote_read_only();
@@ -244,10 +249,14 @@ std::optional<FirstPhase::Voted> FirstPhase::work_and_vote(const Call& call) {
     return voted;
 }
 
-SqlDone FirstPhase::end_with_prepare(const Call& call, Vote vote) {
+SqlDone FirstPhase::end_with_prepare(const Call& call, const VoteCast& vote) {
     const BranchKey& key = call.order.key;
-    Ending ending{.undo = vote == Vote::read_only ? undo_work(key) : Commands()};
-    if (leaves_protocol(call.order, vote)) {
+    if (SqlDone kept = call.order.wants_result ? keep_result(call, vote) : SqlDone(); !kept) {
+        return kept;
+    }
+    const bool is_undone = call.order.wants_result && !is_serializable_;
+    Ending ending{.undo = vote.vote == Vote::read_only && !is_undone ? undo_work(key) : Commands()};
+    if (leaves_protocol(call.order, vote.vote)) {
         // The vote is committed, because a repeated prepare must not end as a no. Peers in doubt
         // would take that for the outcome.
         ending.records.push_back(store_read_only(key));
@@ -258,6 +267,22 @@ SqlDone FirstPhase::end_with_prepare(const Call& call, Vote vote) {
     SqlDone prepared = call.connection.end(std::move(ending));
     CONCORDAT_FAILPOINT("branch.prepare_transaction.after");
     return prepared;
+}
+
+// The copy names the transaction that has the claim. Without a savepoint, a reader gets a new one
+// when its work is undone, so that happens here.
+SqlDone FirstPhase::keep_result(const Call& call, const VoteCast& vote) {
+    const BranchKey& key = call.order.key;
+    Rows attempt;
+    const Command read = into(attempt, {"SELECT pg_catalog.pg_current_xact_id()"});
+    SqlDone done = call.connection.execute({read});
+    if (done && vote.vote == Vote::read_only && !is_serializable_) {
+        done = call.connection.roll_back().and_then([&] {
+            return call.connection.begin_and_read(
+                {store_.begin(), claim(key, store_.gid(key)), read});
+        });
+    }
+    return done ? store_.keep_result(key, vote.result, attempt.text(0, 0)) : done;
 }
 
 // The work has agreed, but its last statements or the end of its transaction have failed.
@@ -287,28 +312,28 @@ FirstPhase::Voted FirstPhase::vote_after_error(const Call& call, const SqlError&
                                  error.sqlstate == sqlstate::out_of_memory)) {
         reason = "resource: " + reason + " (max_prepared_transactions)";
     }
-    return refuse(call, reason);
+    return refuse(call, vote_no(std::move(reason)));
 }
 
 // The tombstone is written before the no leaves, so that the coordinator and peers can rely on it.
-FirstPhase::Voted FirstPhase::refuse(const Call& call, std::string reason) {
+FirstPhase::Voted FirstPhase::refuse(const Call& call, VoteCast no) {
     const BranchKey& key = call.order.key;
     // Without a tombstone, another delivery may still commit in one phase.
     const auto unwritten = [&call](NotDone why) {
         return call.phases == Phases::one ? unknown(why.reason) : std::unexpected(std::move(why));
     };
-    if (reason.contains(sqlstate::lock_not_available) ||
-        reason.contains(sqlstate::query_canceled)) {
+    if (no.reason.contains(sqlstate::lock_not_available) ||
+        no.reason.contains(sqlstate::query_canceled)) {
         if (std::string cause = waits_.cause(key); !cause.empty()) {
-            reason = std::move(cause);
+            no.reason = std::move(cause);
         }
     }
     if (const SqlDone undone = call.connection.roll_back(); !undone) {
-        return unwritten(later(nothing_done(undone.error()).reason + ": " + reason));
+        return unwritten(later(nothing_done(undone.error()).reason + ": " + no.reason));
     }
-    reason = escaped_reason(std::move(reason));
     CONCORDAT_FAILPOINT("branch.refusal_tombstone.before");
-    const auto facts = store_.write_tombstone(call.connection, key, reason, tombstone_wait);
+    const auto facts =
+        store_.write_tombstone(call.connection, key, stored_reason(no), tombstone_wait);
     CONCORDAT_FAILPOINT("branch.refusal_tombstone.after");
     if (!facts || facts->outcome != Outcome::aborted) {
         return unwritten(facts ? later(is_at_work) : not_voted(facts.error()));
@@ -369,7 +394,7 @@ FirstPhase::Voted FirstPhase::prepare_known(Call call) {
         return repeat_vote(call, is_same_work);
     }
     return is_same_work ? work_and_vote(call).value_or(unknown(connection_broke))
-                        : refuse(call, other_work);
+                        : refuse(call, vote_no(other_work));
 }
 
 // A leader whose BEGIN was lost may have had other work done under the same xid. That is refused
@@ -429,7 +454,7 @@ SqlDone FirstPhase::end_with_commit(const Call& call, const VoteCast& vote) {
     const PrepareOrder& order = call.order;
     Ending ending{.undo = vote.vote == Vote::read_only ? undo_work(order.key) : Commands()};
     if (!vote.result.empty()) {
-        ending.records.push_back(store_result(order.key, vote.result));
+        ending.records.push_back(store_result(order, vote.result));
     }
     append(ending.records, mark_step_undone(order.key, order.payload));
     if (!order.context.use.empty()) {
@@ -461,7 +486,7 @@ FirstPhase::Finished FirstPhase::commit_known(const Call& call) {
         return repeat_outcome(call);
     }
     return as_outcome(read_step && lacks_step(step)
-                          ? refuse(call, store::step_is_missing)
+                          ? refuse(call, vote_no(store::step_is_missing))
                           : work_and_vote(call).value_or(unknown(connection_broke)));
 }
 

@@ -45,9 +45,10 @@ private:
 
     Voted prepare_new(const Call& call);
     std::optional<Voted> work_and_vote(const Call& call);
-    SqlDone end_with_prepare(const Call& call, Vote vote);
+    SqlDone end_with_prepare(const Call& call, const VoteCast& vote);
+    SqlDone keep_result(const Call& call, const VoteCast& vote);
     Voted vote_after_error(const Call& call, const SqlError& error);
-    Voted refuse(const Call& call, std::string reason);
+    Voted refuse(const Call& call, VoteCast no);
 
     Voted prepare_known(Call call);
     Voted repeat_vote(const Call& call, bool is_same_work);

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
@@ -151,15 +152,17 @@ private:
         if (vote->vote == Vote::no) {
             return OnePhaseResult{Outcome::aborted, vote->reason};
         }
+        const OnePhaseResult done{
+            Outcome::committed, {}, order.wants_result ? vote->result : "", vote->first_use.use};
         if (vote->vote == Vote::read_only) {
-            return OnePhaseResult{Outcome::committed, {}, {}, vote->first_use.use};
+            return done;
         }
         if (const auto committed = commit(order.key); !committed) {
             NotDone failure = committed.error();
             failure.kind = NotDone::Kind::unknown; // it is reserved now
             return std::unexpected(std::move(failure));
         }
-        return OnePhaseResult{Outcome::committed, {}, {}, vote->first_use.use};
+        return done;
     }
 
     std::expected<VoteCast, NotDone> vote(Attempt& attempt) {
@@ -334,8 +337,10 @@ private:
     }
 
     // What a vote that is no refusal leaves behind.
-    static Commands store_vote(const Attempt& attempt, const LockedBranch& branch, Vote vote) {
+    static Commands store_vote(const Attempt& attempt, const LockedBranch& branch,
+                               const VoteCast& cast) {
         const PrepareOrder& order = attempt.order;
+        const Vote vote = cast.vote;
         Commands records;
         if (vote == Vote::read_only && attempt.operation == wire::Operation::commit_one_phase) {
             records = store_commit(order.key, order.payload);
@@ -358,6 +363,9 @@ private:
             records.push_back(for_branch(
                 "UPDATE concordat_branch SET reserved = true, created_at = clock_timestamp()",
                 order.key));
+        }
+        if (order.wants_result) {
+            records.push_back(copy_result(order.key, cast.result));
         }
         return records;
     }
@@ -392,10 +400,10 @@ private:
         }
         if (!is_same_work || attempt.has_lost_transaction) {
             return refuse(connection, attempt, branch,
-                          is_same_work ? work_has_ended_transaction : other_work);
+                          vote_no(is_same_work ? work_has_ended_transaction : other_work));
         }
         if (branch.lacks_step) {
-            return refuse(connection, attempt, branch, store::step_is_missing);
+            return refuse(connection, attempt, branch, vote_no(store::step_is_missing));
         }
         Worked worked = run_reserve(connection, order);
         if (worked.later) {
@@ -410,18 +418,20 @@ private:
     static std::expected<VoteCast, NotDone> cast_vote(Connection& connection, Attempt& attempt,
                                                       const LockedBranch& branch, VoteCast vote) {
         if (vote.vote == Vote::no) {
-            return refuse(connection, attempt, branch, std::move(vote.reason));
+            return refuse(connection, attempt, branch, vote);
         }
         if (!connection.is_in_transaction()) {
-            return refuse(connection, attempt, branch, "a statement of the work had failed");
+            return refuse(connection, attempt, branch,
+                          vote_no("a statement of the work had failed"));
         }
         // A reader has changed nothing, whatever it did: nobody would release it.
         const Commands undo = vote.vote == Vote::read_only ? Commands{{sql_undo_work}} : Commands();
-        if (vote.vote == Vote::read_only &&
-            attempt.order.context.protocol == Protocol::three_phase) {
-            vote.vote = Vote::yes; // needed as an acceptor
+        const bool is_prepare = attempt.operation == wire::Operation::prepare;
+        if (vote.vote == Vote::read_only && is_prepare && store::keeps_reader(attempt.order)) {
+            vote.vote = Vote::yes;
         }
-        const auto done = finish(connection, store_vote(attempt, branch, vote.vote), undo);
+        vote.result = store::result_to_keep(attempt.order, vote);
+        const auto done = finish(connection, store_vote(attempt, branch, vote), undo);
         if (done) {
             vote.first_use = {branch.use, BranchState::prepared};
             return vote;
@@ -429,14 +439,15 @@ private:
         if (done.error().kind == NotDone::Kind::unknown && !connection.is_usable()) {
             return std::unexpected(done.error());
         }
-        return refuse(connection, attempt, branch, done.error().reason);
+        return refuse(connection, attempt, branch,
+                      vote_no(with_advice_on_results(done.error().reason)));
     }
 
-    // What is done at once is reserved first, and no table keeps its result until it is confirmed.
+    // Only a result that was asked for is kept while the branch is reserved.
     Worked run_reserve(Connection& connection, const PrepareOrder& order) const {
         Worked worked = work_.reserve(connection, order);
         const bool undoes = order.key.branch >= wire::first_undo_branch;
-        if (order.is_step && !undoes && !worked.vote.result.empty()) {
+        if (order.is_step && !order.wants_result && !undoes && !worked.vote.result.empty()) {
             worked.vote =
                 vote_no("a reservation gives no result; a PostgresResource keeps those of steps");
         }
@@ -446,9 +457,9 @@ private:
     // Under the branch's lock still: no other delivery gets in between and votes yes. What may have
     // begun keeps its mark until it is released.
     static std::expected<VoteCast, NotDone> refuse(Connection& connection, Attempt& attempt,
-                                                   const LockedBranch& branch, std::string reason) {
+                                                   const LockedBranch& branch, const VoteCast& no) {
         const BranchKey& key = attempt.order.key;
-        VoteCast vote = vote_no(escaped_reason(std::move(reason)));
+        VoteCast vote = vote_no(stored_reason(no));
         const Commands tombstone{store_outcome(key, Outcome::aborted, vote.reason)};
         const SqlDone done =
             connection.end({.undo = {{sql_undo_work}},
@@ -459,7 +470,7 @@ private:
             // Where nothing can be written for the moment, it is no refusal yet.
             NotDone unsaid = attempt.failure(done.error());
             unsaid.reason =
-                fmt::format("the no could not be written: {} ({})", vote.reason, unsaid.reason);
+                fmt::format("the no could not be written: {} ({})", no.reason, unsaid.reason);
             return std::unexpected(std::move(unsaid));
         }
         return vote;
@@ -479,9 +490,8 @@ private:
             return std::unexpected(refused(
                 aborted ? "the branch is aborted" : "the reservation is lost", branch.outcome));
         }
-        auto done =
-            call_and_finish(work_.confirm, connection, key, branch,
-                            store_commit(key, branch.payload), "committed, but confirm fails: ");
+        auto done = call_and_finish(Outcome::committed, connection, key, branch,
+                                    store_commit(key, branch.payload));
         if (done) {
             after_commit_(connection);
         }
@@ -507,15 +517,19 @@ private:
         if (!branch.needs_release) {
             return finish(connection, settled(key, tombstone));
         }
-        return call_and_finish(work_.release, connection, key, branch, tombstone,
-                               "aborted, but release fails: ");
+        return call_and_finish(Outcome::aborted, connection, key, branch, tombstone);
     }
 
-    std::expected<void, NotDone> call_and_finish(const ReservedWork::SecondPhase& work,
-                                                 Connection& connection, const BranchKey& key,
-                                                 const LockedBranch& branch,
-                                                 const Commands& outcome, const char* trouble) {
-        Worked worked = work(connection, key, branch.payload);
+    std::expected<void, NotDone> call_and_finish(Outcome decided, Connection& connection,
+                                                 const BranchKey& key, const LockedBranch& branch,
+                                                 const Commands& outcome) {
+        auto context = participant::context_of_decision(key, branch.context, decided);
+        if (!context) {
+            return std::unexpected(std::move(context.error()));
+        }
+        const bool commits = decided == Outcome::committed;
+        Worked worked = (commits ? work_.confirm : work_.release)(
+            connection, {.key = key, .payload = branch.payload, .context = std::move(*context)});
         std::string failure = std::move(worked.vote.reason);
         if (worked.vote.vote == Vote::yes) {
             auto done = finish(connection, settled(key, outcome));
@@ -527,6 +541,8 @@ private:
             }
             failure = std::move(done.error().reason);
         }
+        const char* const trouble =
+            commits ? "committed, but confirm fails: " : "aborted, but release fails: ";
         return std::unexpected(pauses_.failed(key, trouble + failure, work_.now()));
     }
 

@@ -13,17 +13,14 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <string_view>
 
 namespace concordat::postgres {
 
 /// ReservationWork on a session whose transaction is open. The functions throw nothing.
 struct ReservedWork {
-    using SecondPhase =
-        std::function<Worked(Connection&, const BranchKey&, std::string_view payload)>;
     BranchWork reserve;
-    SecondPhase confirm;
-    SecondPhase release;
+    BranchWork confirm; ///< its order has the key, the payload and the context
+    BranchWork release;
     bool release_when_begun = false;
     /// The clock of the pauses after a failed second phase.
     std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;

@@ -48,6 +48,14 @@ inline TransactionResult<Json> act_in_saga(const Saga& saga, const Json& action)
             saga.step("peer", action.at(1).dump(), Saga::Undo::same_payload(), action.at(1))
                 .value());
     }
+    if (name == "hold-result") {
+        return typed_hold(saga, action.at(1), action.at(2));
+    }
+    if (name == "code-of") {
+        const TransactionError refusal =
+            act_in_saga(saga, action.at(1)).error_or(TransactionError{});
+        return Json::array({refusal.code, Json::parse(refusal.details)});
+    }
     if (name == "hold") {
         saga.hold(action.at(1), action.at(2).dump()).value();
     } else if (name == "or") {

@@ -109,6 +109,9 @@ public:
     std::expected<std::string, NotDone> database_facts() override {
         return prepared_->database_facts();
     }
+    std::expected<std::string, NotDone> stored_result(const BranchKey& key) override {
+        return of(key).stored_result(key);
+    }
 
 private:
     Resource& choose(const PrepareOrder& order) {
@@ -134,7 +137,8 @@ Submission submission_of(const Json& call) {
     Submission submission{.conflict_retries = call.value("conflict_retries", 0U)};
     call.value("metadata", Json::object()).get_to(submission.metadata);
     for (const Json& one : call.value("branches", Json())) {
-        submission.branches.push_back(branch(one.at("participant"), one.at("payload")));
+        submission.branches.push_back(branch(one.at("participant"), one.at("payload"),
+                                             {.result = one.value("result", false)}));
     }
     for (const Json& one : call.value("steps", Json())) {
         submission.steps.push_back({.name = one.at("name"),
@@ -193,10 +197,19 @@ Json call_client(const Json& call) {
                 {"xid", done->xid},
                 {"completed", done->state == result}};
     for (const BranchStatus& step : done->branches) {
-        if (!step.result.empty()) {
+        if (!step.result.empty() && !step.step.empty()) {
             answer["results"][step.step] = Json::parse(step.result);
         }
     }
+    for (std::size_t number = 0; number < call.value("branches", Json()).size(); ++number) {
+        Json found = Json::array();
+        if (const auto value = result_of(*done, number)) {
+            found.push_back(*value);
+        }
+        answer["branch_results"].push_back(found);
+    }
+    answer["code"] = done->code;
+    answer["details"] = done->details.empty() ? Json() : Json::parse(done->details);
     return answer;
 }
 
@@ -205,14 +218,16 @@ public:
     Store(const std::string& name, const Json& settings)
         : uses_libpqxx_(name == "libpqxx"),
           url_(settings.at("database")),
-          participant_(url_.starts_with("postgres") ? open() : open_mysql(name.ends_with("-mysql")),
+          participant_(url_.starts_with("postgres") ? open(settings)
+                                                    : open_mysql(name.ends_with("-mysql")),
                        {.workers = 4,
                         .recovery = {.interval = milliseconds(300),
                                      .grace = milliseconds(300),
                                      .coordinators = scenes::coordinators_in(settings),
                                      .token_file = settings.value("token_file", "")},
                         .secret_file = settings.value("secret_file", ""),
-                        .groups = settings.contains("groups") ? settings["groups"].size() : 1}),
+                        .groups = settings.contains("groups") ? settings["groups"].size() : 1,
+                        .metadata = settings.value("metadata", std::vector<std::string>())}),
           joined_(name.ends_with("-mariadb")
                       ? nullptr
                       : std::make_unique<scenes::JoinedScenes>(
@@ -229,7 +244,9 @@ public:
     }
 
 private:
-    std::shared_ptr<Resource> open() {
+    std::shared_ptr<Resource> open(const Json& settings) {
+        PostgresOptions options{.url = url_};
+        settings.value("settings", Json::object()).get_to(options.settings);
         const auto list = [this](const char* name) {
             return [this, name](PostgresBranch& branch) { return work(branch, name); };
         };
@@ -237,13 +254,12 @@ private:
             return called_participant.ends_with("-typed") ? typed(price<PostgresBranch>)(branch)
                                                           : work(branch, "do");
         };
-        prepared_ = value_of(PostgresResource::open({.url = url_}, any_work, list("do")));
+        prepared_ = value_of(PostgresResource::open(options, any_work, list("do")));
         return std::make_shared<BothStyles>(
-            prepared_,
-            value_of(ReservationResource::open({.url = url_}, {.reserve = list("reserve"),
-                                                               .confirm = list("confirm"),
-                                                               .release = list("release"),
-                                                               .release_when_begun = true})));
+            prepared_, value_of(ReservationResource::open(options, {.reserve = list("reserve"),
+                                                                    .confirm = list("confirm"),
+                                                                    .release = list("release"),
+                                                                    .release_when_begun = true})));
     }
 
     std::shared_ptr<Resource> open_mysql(bool has_xa) {
@@ -284,9 +300,11 @@ private:
 
     VoteCast work(const auto& branch, const char* list) {
         const Json payload = Json::parse(branch.payload());
+        VoteCast vote = vote_yes();
         for (const Json& action : payload.value("payload", payload).value(list, Json())) {
             if (action.at(0) == "refuse") {
-                return vote_no(action.at(1));
+                return action.size() > 2 ? vote_no(action.at(1), action.at(2), action.at(3))
+                                         : vote_no(action.at(1));
             }
             if (action.at(0) == "describe") {
                 return vote_yes(Json{{"xid", branch.key().xid.value()},
@@ -296,9 +314,13 @@ private:
                                      {"results", payload.value("results", Json())},
                                      {"tenant", call_header("X-Tenant").value_or("")}});
             }
-            act(branch, action);
+            if (action.at(0) != "echo") {
+                act(branch, action);
+            } else if (!action.at(1).is_null()) {
+                vote = vote_yes(action.at(1));
+            }
         }
-        return vote_yes();
+        return vote;
     }
 
     void act_joined(scenes::JoinedScenes::Branch branch, const Json& action) {
@@ -319,6 +341,10 @@ private:
             const std::string note = "INSERT INTO note VALUES ('" + action.at(1).get<std::string>();
             branch.after_commit([this, note] { run_apart(note + ":commit')"); });
             branch.after_abort([this, note] { run_apart(note + ":abort')"); });
+        } else if (name == "note-tenant") {
+            note(branch, action.at(1).get<std::string>() + ":" +
+                             branch.metadata("tenant").value_or("-") + ":" +
+                             call_header("X-Tenant").value_or("-"));
         } else if (name == "call" || name == "outside" || name == "submit") {
             joined_->act_in_function(&branch, action);
         } else if (name == "conflict") {
@@ -336,6 +362,14 @@ private:
         } else {
             run_statement(branch, name, action);
         }
+    }
+
+    static void note(const MysqlBranch& branch, const std::string& text) {
+        branch.add({"INSERT INTO note VALUES (?)", {text}});
+    }
+
+    static void note(const PostgresBranch& branch, const std::string& text) {
+        branch.add(sql("INSERT INTO note VALUES ($1)", text));
     }
 
     void run_statement(const MysqlBranch& branch, const std::string& name, const Json& action) {
