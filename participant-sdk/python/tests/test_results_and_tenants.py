@@ -1,5 +1,6 @@
 """Results, metadata and refusal codes, beyond the shared scenes."""
 
+import contextlib
 import json
 import pickle
 import uuid
@@ -83,6 +84,17 @@ def test_a_result_that_cannot_be_stored_puts_the_work_off(url, database, monkeyp
     assert vote(service, xid=xid)["result"] is None
     send(service, "commit", xid)
     assert rows(database) == [("A-1", 1)]
+
+
+def test_work_that_swallows_an_error_is_refused_although_its_result_cannot_be_stored(url):
+    service = Participants(PsycopgStore(lambda: psycopg.connect(url)), secret_file=SECRET_FILE)
+
+    @service.on("orders")
+    def swallow(connection, _order):
+        with contextlib.suppress(psycopg.Error):
+            connection.execute("SELECT 1 / 0")
+
+    assert vote(service)["vote"] == "no"
 
 
 def test_a_reservation_from_before_the_declaration(url, caplog):
