@@ -33,6 +33,7 @@ type ActiveBranch struct {
 	Results map[string]json.RawMessage
 
 	header   http.Header
+	metadata map[string]string
 	mutex    sync.Mutex
 	hooks    participant.Hooks
 	database branchDatabase // nil unless the function is running
@@ -52,10 +53,13 @@ func CurrentBranch(ctx context.Context) *ActiveBranch {
 	return branch
 }
 
-// Header returns a header of the coordinator's call, or "". The metadata of a transaction arrives in headers.
+// Header returns a header of the coordinator's call, or "". Confirm and Release get the prepare's mapped headers.
 func (b *ActiveBranch) Header(name string) string {
 	return b.header.Get(name)
 }
+
+// Metadata returns the transaction's value for a key of Options.Metadata, or "". Joined work has none.
+func (b *ActiveBranch) Metadata(key string) string { return b.metadata[key] }
 
 // AfterCommit registers a hook that runs once on another goroutine when the branch has committed. The error of the
 // hook is logged. A crash loses the hook. Call AfterCommit before the participant's function returns.
@@ -133,7 +137,8 @@ func markSavepoint(ctx context.Context) (drop func()) { return CurrentBranch(ctx
 
 // describe returns what the participant's function may know of the call.
 func describe(c *participant.Call, name string) *ActiveBranch {
-	branch := &ActiveBranch{XID: c.XID, Number: c.Branch, Participant: name, header: maps.Clone(c.Header)}
+	branch := &ActiveBranch{XID: c.XID, Number: c.Branch, Participant: name, header: make(http.Header, len(c.Header))}
+	maps.Copy(branch.header, c.Header)
 	branch.header.Del("Authorization")
 	branch.header.Del(participant.SecretHeader)
 	branch.IsUndo = c.Undo() != nil

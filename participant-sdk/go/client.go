@@ -214,7 +214,7 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 			return resultOf(found, failure.XID)
 		}
 	}
-	if failure.code == "xid-reused" || h.client.options.ReserveRetryXIDs {
+	if failure.rejection == "xid-reused" || h.client.options.ReserveRetryXIDs {
 		failure.XID = h.XID // which the caller must repeat
 	}
 	return nil, err
@@ -261,7 +261,7 @@ func (h *Handle) submit(ctx context.Context, run int) (*Committed, error) {
 // explainReuse also covers a first attempt, because a caller may submit the xid that an error has named.
 func explainReuse(err error) error {
 	var failure *TransactionError
-	if errors.As(err, &failure) && failure.code == "xid-reused" && client.RunNumber.MatchString(failure.XID) {
+	if errors.As(err, &failure) && failure.rejection == "xid-reused" && client.RunNumber.MatchString(failure.XID) {
 		failure.kind, failure.Reason = ErrOutcomeUnknown, failure.XID+" belongs to another request: look at it. "+
 			"If it is an earlier attempt at this work, take its outcome. Otherwise submit the work under a new xid"
 	}

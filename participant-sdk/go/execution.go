@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/inner"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
@@ -38,9 +42,11 @@ func writesOnPool(use adapters.PoolUse, isMySQL bool) bool {
 type plan[Tx any] struct {
 	claim func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error)
 	run   func(ctx context.Context, tx Tx) error
+	keep  func(ctx context.Context, tx adapters.TxAccess) error // stores the result of a prepare; may be nil
 	leave func(ctx context.Context, tx adapters.TxAccess) error // nil if the ending prepares the transaction
 
-	hasOutsideEffects bool // the application itself undoes what the function does outside its transaction
+	operation         string // whose function of a reservation runs; empty for other work
+	hasOutsideEffects bool   // the application itself undoes what the function does outside its transaction
 
 	bare adapters.TransactFunc[Tx] // nil if the driver begins and ends the transaction
 	// confirm is nil unless the claim may travel with the function's first statement. It tells whether the claim holds.
@@ -56,7 +62,7 @@ const (
 	beginning stage = iota
 	claiming
 	working
-	broken // the function has failed, and its connection is lost
+	broken // the function has failed and its connection is lost, or its result has not reached the database
 	ending
 )
 
@@ -74,6 +80,7 @@ func (u unconfirmed) Error() string { return u.cause.Error() }
 type execution[Tx any] struct {
 	plan[Tx]
 	*localWork[Tx]
+	request          *participant.Call
 	stage            stage
 	isConfirmed      bool
 	wasWaitCancelled func() bool                // may be nil
@@ -82,9 +89,11 @@ type execution[Tx any] struct {
 
 // execute runs a plan, and returns the hooks if the transaction is prepared or committed. The error is errClaimed,
 // unconfirmed, a workFailure, or an HTTPError that puts the call off. After any other error the effect is unknown.
-func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan plan[Tx]) (participant.Hooks, error) {
-	ctx, local := p.newLocalWork(ctx, branch)
-	e := &execution[Tx]{plan: plan, localWork: local}
+func (p *protocol[Tx]) execute(
+	ctx context.Context, c *participant.Call, name string, plan plan[Tx],
+) (participant.Hooks, error) {
+	ctx, local := p.newLocalWork(ctx, describe(c, name))
+	e := &execution[Tx]{plan: plan, localWork: local, request: c}
 	transactor := plan.bare
 	if transactor == nil {
 		transactor = transactorOf(p.store)
@@ -98,7 +107,7 @@ func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan p
 		}
 		return e.hooks, nil
 	}
-	key := participant.BranchKey{XID: branch.XID, Branch: branch.Number}
+	key := c.BranchKey
 	if plan.confirm != nil && !e.isConfirmed {
 		p.tracker.Start(key, e.hooks, shared.Aborted) // the function may have had effects outside the database
 		return participant.Hooks{}, unconfirmed{err}
@@ -122,8 +131,19 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 	if end == nil {
 		return errClaimed
 	}
+	if err := e.applyMetadata(ctx, tx.Query); err != nil {
+		return err
+	}
 	if err := e.work(ctx, tx); err != nil {
 		return err
+	}
+	if e.keep != nil {
+		if err := e.keep(ctx, tx.TxAccess); err != nil {
+			if shared.SQLState(err) == "" {
+				e.stage = broken
+			}
+			return err
+		}
 	}
 	e.stage = ending
 	if err := end(ctx); err != nil {
@@ -133,6 +153,35 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 		return errPrepared
 	}
 	return e.leave(ctx, tx.TxAccess)
+}
+
+// applyMetadata gives the metadata and the stored headers to the branch, and the settings to the transaction.
+func (e *execution[Tx]) applyMetadata(ctx context.Context, tx adapters.QueryFunc) error {
+	c, options, metadata := e.request, &e.protocol.options, e.request.Metadata()
+	maps.Copy(metadata, c.Claim.Metadata)
+	e.branch.metadata = metadata
+	for name, value := range c.Claim.Headers {
+		e.branch.header.Set(name, value)
+	}
+	if key := participant.FirstMissing(options.Metadata, metadata); key != "" && e.operation == shared.Abort {
+		options.Log.WarnContext(ctx, "concordat: a reservation is released without the metadata "+key,
+			"xid", c.XID, "branch", c.Branch)
+	} else if key != "" { // the leader's call may have it
+		const lacking = "the reservation was made without the metadata %s, and this call lacks it: %w"
+		return fmt.Errorf(lacking, key, TryLater(time.Second))
+	}
+	var settings []any
+	for _, name := range slices.Sorted(maps.Keys(options.Settings)) {
+		if key := options.Settings[name]; metadata[key] != "" {
+			settings = append(settings, name, metadata[key])
+		} else if e.operation != shared.Commit && e.operation != shared.Abort {
+			return Refuse("the transaction needs a value for the metadata " + key)
+		}
+	}
+	if c.Role != "" {
+		settings = append(settings, "role", c.Role)
+	}
+	return postgres.SetLocal(ctx, tx, settings)
 }
 
 // work calls the participant's function. The type of its error cannot tell whether the connection is lost, so a

@@ -43,7 +43,9 @@ func reasonOf(err error) (reason, state string) {
 
 func causeOf(err error) (found participant.Cause) {
 	found.Reason, found.State = reasonOf(err)
-	if !isDeliberate(err) {
+	if refusal, isRefusal := errors.AsType[RefusalError](err); isRefusal {
+		found.Code, found.Details = shared.FirstLine(refusal.Code), refusal.Details
+	} else if !isDeliberate(err) {
 		found.Unexpected = err
 	}
 	return found

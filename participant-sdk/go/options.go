@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"log/slog"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -71,6 +72,11 @@ type Options struct {
 	RefusePoolWrites bool
 	// MaxPayloadBytes limits the payload of an event. The default is 900,000, which suits a default relay.
 	MaxPayloadBytes int
+	// Metadata lists the keys of a transaction's metadata that the functions get from [ActiveBranch.Metadata].
+	Metadata []string
+	// Settings has local settings of PostgreSQL for the functions, with the key of each value: {"app.tenant": "tenant"}.
+	// These keys count as Metadata. Work without such a value is refused.
+	Settings map[string]string
 }
 
 // prepares returns how many transactions the service may prepare at the same time.
@@ -126,6 +132,9 @@ func (o Options) withDefaults(connections int) Options {
 	if connections > 0 {
 		o.MaxPrepares = max(1, min(o.MaxPrepares, connections-2))
 	}
+	keys := slices.AppendSeq(slices.Clone(o.Metadata), maps.Values(o.Settings))
+	slices.Sort(keys)
+	o.Metadata = slices.Compact(keys)
 	o.MaxQueued = cmp.Or(o.MaxQueued, 1024)
 	o.MaxPayloadBytes = cmp.Or(o.MaxPayloadBytes, 900_000)
 	o.Grace = cmp.Or(o.Grace, 5*time.Second)

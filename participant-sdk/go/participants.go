@@ -49,7 +49,7 @@ type Participants[Tx any] struct {
 }
 
 // New creates the participants of a service on a store. It does not use the database yet. It panics if coordinators
-// on other machines cannot call Options.URL, or if Options.Name, Groups or InstanceURL is invalid. It also
+// on other machines cannot call Options.URL, or if Options.Name, Groups, InstanceURL or Settings is invalid. It also
 // panics if the pool lacks [Driver], [WatchPgx] or [WatchGORM], unless it is on PostgreSQL and has no participants.
 func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	if isUncallable(options) {
@@ -79,7 +79,11 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	p.protocol.doubts = &shared.Doubts{Log: options.Log, Count: func(kind string) {
 		p.protocol.metrics.Count(participant.DoubtsMetric, kind)
 	}}
+	p.protocol.decidesApart = p.decidesApart
 	if pool := mysqlPoolOf(store); pool != nil {
+		if len(options.Settings) > 0 {
+			panic("concordat: Settings needs PostgreSQL: on MySQL use Metadata")
+		}
 		p.mysqlDecisions = mysql.NewDecisions(pool)
 		p.protocol.db = &mysql.Database{
 			Decisions: p.mysqlDecisions, Statements: MySQLSchemaStatements,
@@ -140,6 +144,7 @@ func (p *Participants[Tx]) addRegistration(name string) {
 		if p.options.URL != "" && len(shared.URLsOf(group.Coordinators)) > 0 {
 			wantsSecret := p.options.SecretFile == ""
 			one := participant.NewRegistration(name, group.Name, group.Coordinators, p.options.URL, p.token, wantsSecret)
+			one.MetadataKeys = p.options.Metadata
 			p.registrations = append(p.registrations, one)
 		}
 	}

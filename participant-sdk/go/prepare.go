@@ -12,7 +12,7 @@ import (
 
 // canShareEntry is true for a prepare that EnterAll can record.
 func (p *protocol[Tx]) canShareEntry(c *participant.Call) bool {
-	return c.Operation == shared.Prepare && !p.isReservation(c)
+	return c.Operation == shared.Prepare && !p.isReservation(c) && p.missingKey(c) == ""
 }
 
 func (p *protocol[Tx]) prepare(ctx context.Context, c *participant.Call) (string, error) {
@@ -78,13 +78,19 @@ func (p *protocol[Tx]) enter(ctx context.Context, c *participant.Call, earlier e
 // prepareWith adds the participant's function to the plan, and runs it.
 func (p *protocol[Tx]) prepareWith(ctx context.Context, c *participant.Call, plan plan[Tx]) (string, error) {
 	name, functions := p.participantOf(c)
-	plan.run = func(ctx context.Context, tx Tx) error {
-		_, err := functions.run(ctx, tx, name, c)
+	var result string
+	plan.run = func(ctx context.Context, tx Tx) (err error) {
+		result, err = functions.run(ctx, tx, name, c)
 		return err
+	}
+	if c.WantsResult() {
+		plan.keep = func(ctx context.Context, tx adapters.TxAccess) error {
+			return p.db.KeepResult(ctx, tx.Query, c, result, false)
+		}
 	}
 	isWaitCancelled := false // the last check of readiness may have seen no standby
 	plan.onCancelledWait = func() { isWaitCancelled = true }
-	hooks, err := p.execute(ctx, describe(c, name), plan)
+	hooks, err := p.execute(ctx, c, name, plan)
 	if err != nil {
 		return p.answerFailure(ctx, shared.Prepare, c, err)
 	}
@@ -92,5 +98,5 @@ func (p *protocol[Tx]) prepareWith(ctx context.Context, c *participant.Call, pla
 	if isWaitCancelled || p.db.Known().Confirm { // this call waits for the synchronous standby
 		return p.db.Answer(ctx, shared.Prepare, c)
 	}
-	return c.WithUse(`{"status": 200, "vote": "yes"}`, "prepared"), nil
+	return c.WithUse(participant.WithResult(participant.YesAnswer, result), "prepared"), nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +31,8 @@ type protocol[Tx any] struct {
 	entries participant.Entries
 	doubts  *shared.Doubts
 
+	decidesApart func(context.Context) bool
+
 	warnings  sync.Map // the subjects of warnOnce
 	consumers sync.Map // an *events.Consumer for each name
 	trimming  events.Schedule
@@ -41,17 +44,23 @@ func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer 
 	} else if err != nil {
 		return "", p.beforeWork(c, err)
 	}
+	if key := p.missingKey(c); key != "" {
+		return "", participant.Later(time.Second, "the call lacks the metadata "+key+": let the service register, or run "+
+			"concordat participant set "+c.Member("participant")+" --metadata-keys "+strings.Join(p.options.Metadata, ","))
+	}
 	if c.Operation == shared.Abort {
 		if answer, err := p.db.CheckAbort(ctx, c); answer != "" || err != nil {
 			return answer, err
 		}
 	}
 	name, functions := p.participantOf(c)
-	switch {
+	switch refusal := p.refusalOfResult(ctx, c); {
 	case !c.IsWork() && c.Operation != shared.Commit && c.Operation != shared.Abort:
 		return p.db.Serve(ctx, c)
 	case c.IsJoined():
 		answer, err = p.vote(ctx, c)
+	case refusal != "":
+		answer, err = p.db.Refuse(ctx, c.Operation, c, participant.Cause{Reason: refusal})
 	case functions.reservation != nil:
 		answer, err = p.serveReservation(ctx, c, name, functions.reservation)
 	case c.Operation == shared.Prepare:
@@ -66,6 +75,31 @@ func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer 
 		p.observe(ctx, c, participant.Summarize(answer))
 	}
 	return answer, err
+}
+
+// missingKey returns a declared key of metadata that new work lacks, or "".
+func (p *protocol[Tx]) missingKey(c *participant.Call) string {
+	if len(p.options.Metadata) == 0 || !c.IsWork() || c.IsJoined() {
+		return ""
+	}
+	return participant.FirstMissing(p.options.Metadata, c.Metadata())
+}
+
+// refusalOfResult says why the result that a prepare or a reservation asks for cannot be stored, or returns "".
+func (p *protocol[Tx]) refusalOfResult(ctx context.Context, c *participant.Call) string {
+	if !c.WantsResult() || c.Operation != shared.Prepare && !p.isReservation(c) {
+		return ""
+	}
+	if !p.db.Known().KeepsResults {
+		_ = p.db.CheckDatabase(ctx) // the schema may have been upgraded meanwhile
+	}
+	switch {
+	case !p.db.Known().KeepsResults:
+		return participant.TooOldFor("results")
+	case !p.isReservation(c) && !p.decidesApart(ctx):
+		return "the result of a prepare needs a connection outside the pool of the work: call WithDecisionPool"
+	}
+	return ""
 }
 
 // observe counts an answer, and starts the hooks of a branch that has ended.
@@ -145,9 +179,9 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 	if order := c.Undo(); order != nil {
 		undoes = &order.Branch
 	}
-	var result *string
+	var result string
 	isWaitCancelled := false // the last check of readiness may have seen no standby
-	hooks, err := p.execute(ctx, describe(c, name), plan[Tx]{
+	hooks, err := p.execute(ctx, c, name, plan[Tx]{
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
 			end, err := p.db.Claim(ctx, tx, c)
 			if c.Claim.Refusal != "" {
@@ -155,15 +189,12 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 			}
 			return end, err
 		},
-		run: func(ctx context.Context, tx Tx) error {
-			value, err := functions.run(ctx, tx, name, c)
-			if err == nil {
-				result, err = encodeResult(value)
-			}
+		run: func(ctx context.Context, tx Tx) (err error) {
+			result, err = functions.run(ctx, tx, name, c)
 			return err
 		},
 		leave: func(ctx context.Context, tx adapters.TxAccess) error {
-			return p.db.Leave(ctx, tx, c, undoes, result)
+			return p.db.Leave(ctx, tx, c, undoes, shared.NilIfEmpty(result))
 		},
 		bare:            p.bare(),
 		onCancelledWait: func() { isWaitCancelled = true },
@@ -171,7 +202,7 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 	if err != nil {
 		return p.answerFailure(ctx, shared.CommitOnePhase, c, err)
 	}
-	answer := c.WithUse(participant.CommittedAnswer(result), shared.Committed)
+	answer := c.WithUse(participant.WithResult(participant.CommittedAnswer, result), shared.Committed)
 	// This call waits for the synchronous standby. It also notices if the application's store hides a failed commit.
 	if _, isBuiltin := p.store.(*adapters.Store[Tx]); !isBuiltin || isWaitCancelled || p.db.Known().Confirm {
 		answer, err = p.db.Answer(ctx, shared.CommitOnePhase, c)
@@ -198,24 +229,28 @@ func (p *protocol[Tx]) answerFailure(
 	return "", err
 }
 
-// run calls the function that does the work, or the one that undoes it.
-func (f Func[Tx]) run(ctx context.Context, tx Tx, name string, c *participant.Call) (result any, err error) {
+// run calls the function that does the work, or the one that undoes it. The result is JSON, or "" if none is due.
+func (f Func[Tx]) run(ctx context.Context, tx Tx, name string, c *participant.Call) (result string, err error) {
 	order := c.Undo()
 	switch {
 	case f.do == nil:
-		return nil, Refuse("this service has no participant " + name)
+		return "", Refuse("this service has no participant " + name)
 	case order == nil:
-		return f.do(ctx, tx, c.Payload())
+		value, err := f.do(ctx, tx, c.Payload())
+		if isStep := c.Operation == shared.CommitOnePhase && f.reservation == nil; err != nil || !isStep && !c.WantsResult() {
+			return "", err
+		}
+		return encodeResult(value, c.WantsResult())
 	case f.undo == nil:
-		return nil, Refuse("this service has no undo " + name)
+		return "", Refuse("this service has no undo " + name)
 	}
-	return nil, f.undo(ctx, tx, order.Payload, order.Result)
+	return "", f.undo(ctx, tx, order.Payload, order.Result)
 }
 
-func encodeResult(value any) (*string, error) {
-	if value == nil {
-		return nil, nil
+func encodeResult(value any, isNullWanted bool) (string, error) {
+	if value == nil && !isNullWanted {
+		return "", nil
 	}
 	text, err := json.Marshal(value)
-	return shared.NilIfEmpty(string(text)), err
+	return string(text), err
 }

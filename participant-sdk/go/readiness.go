@@ -63,6 +63,9 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 	if err := p.protocol.db.CheckDatabase(ctx); err != nil {
 		return err
 	}
+	if len(p.options.Metadata) > 0 && !p.protocol.db.Known().KeepsResults {
+		return errors.New(participant.TooOldFor("Metadata and Settings"))
+	}
 	return p.problemOfStore(ctx)
 }
 
@@ -113,11 +116,19 @@ func (p *Participants[Tx]) logWarnings() {
 	}
 }
 
+// decidesApart is false if decisions on PostgreSQL wait for the application's pool.
+func (p *Participants[Tx]) decidesApart(ctx context.Context) bool {
+	if p.lender != nil && p.lender.Spare() == 0 {
+		_ = adapters.Ping(ctx, p.decisions.Query) // shows whether database/sql keeps idle connections
+	}
+	return p.mysqlDecisions != nil || p.hasSecondPool || p.lender != nil && p.lender.Spare() > 0
+}
+
 func (p *Participants[Tx]) warnOfPooler(ctx context.Context) {
 	ctx, cancel := adapters.WithCancelDelay(ctx)
 	defer cancel()
-	isApart := p.hasSecondPool || p.lender != nil && p.lender.Spare() > 0
-	if isApart && p.mysqlDecisions == nil && adapters.SharesPooler(ctx, p.decisions.Query, p.protocol.pool, p.lender) {
+	if p.mysqlDecisions == nil && p.decidesApart(ctx) &&
+		adapters.SharesPooler(ctx, p.decisions.Query, p.protocol.pool, p.lender) {
 		p.facts.SharesPooler.Store(true)
 		p.options.Log.Warn("concordat: decisions share the sessions of a pooler with requests, " +
 			"so requests that wait for a prepared row can block its commit: give WithDecisionPool a direct connection")

@@ -50,19 +50,19 @@ func (p *protocol[Tx]) ReservationNames() (names []string) {
 
 // reserve returns the answer to a prepare.
 func (r reservationCall[Tx]) reserve(ctx context.Context) (string, error) {
-	isBegun := r.functions.ReleaseWhenBegun && r.functions.fits(r.Payload()) // or a release would get a rounded id
+	isBegun := r.functions.releaseWhenBegun && r.functions.fits(r.Payload()) // or a release would get a rounded id
 	answer, err := r.db.EnterReservation(ctx, r.pool, r.Call, isBegun)
 	if err != nil {
 		return "", r.beforeWork(r.Call, err)
 	}
 	if answer == "" {
-		if err = r.run(ctx, shared.Prepare, r.functions.Reserve); err == nil {
+		if err = r.run(ctx, shared.Prepare); err == nil {
 			answer, err = r.db.Answer(ctx, shared.Prepare, r.Call)
 		} else {
 			answer, err = r.answerFailure(ctx, shared.Prepare, r.Call, err)
 		}
 	}
-	if r.functions.ReleaseWhenBegun && participant.Summarize(answer).Vote == "no" {
+	if r.functions.releaseWhenBegun && participant.Summarize(answer).Vote == "no" {
 		_ = r.finish(ctx, shared.Abort) // recovery repeats a release that fails
 	}
 	return answer, err
@@ -85,11 +85,7 @@ func (r reservationCall[Tx]) reserveAndConfirm(ctx context.Context) (string, err
 
 // finish confirms or releases the reservation, unless that is done. These functions cannot refuse.
 func (r reservationCall[Tx]) finish(ctx context.Context, operation string) error {
-	function := r.functions.Confirm
-	if operation == shared.Abort {
-		function = r.functions.Release
-	}
-	err := r.run(ctx, operation, function)
+	err := r.run(ctx, operation)
 	var failed workFailure
 	switch {
 	case errors.Is(err, errClaimed):
@@ -102,26 +98,34 @@ func (r reservationCall[Tx]) finish(ctx context.Context, operation string) error
 }
 
 // run calls one of the three functions in a transaction of its own.
-func (r reservationCall[Tx]) run(
-	ctx context.Context, operation string, function func(context.Context, Tx, json.RawMessage) error,
-) error {
-	payload := r.Payload()
+func (r reservationCall[Tx]) run(ctx context.Context, operation string) error {
 	var stored *string
+	var result string
 	if operation == shared.Prepare {
-		stored = shared.NilIfEmpty(string(payload))
+		stored = shared.NilIfEmpty(string(r.Payload()))
 	}
-	hooks, err := r.execute(ctx, describe(r.Call, r.name), plan[Tx]{
-		hasOutsideEffects: r.funcs[r.name].reservation.ReleaseWhenBegun,
+	hooks, err := r.execute(ctx, r.Call, r.name, plan[Tx]{
+		operation:         operation,
+		hasOutsideEffects: r.functions.releaseWhenBegun,
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
-			end, reserved, err := r.db.ClaimReservation(ctx, tx, operation, r.Call)
-			if operation != shared.Prepare {
-				payload = json.RawMessage(reserved)
-			}
-			return end, err
+			return r.db.ClaimReservation(ctx, tx, operation, r.Call)
 		},
-		run: func(ctx context.Context, tx Tx) error { return function(ctx, tx, payload) },
+		run: func(ctx context.Context, tx Tx) (err error) {
+			switch operation {
+			case shared.Commit:
+				return r.functions.confirm(ctx, tx, json.RawMessage(r.Claim.Payload))
+			case shared.Abort:
+				return r.functions.release(ctx, tx, json.RawMessage(r.Claim.Payload))
+			}
+			result, err = r.funcs[r.name].run(ctx, tx, r.name, r.Call)
+			return err
+		},
 		leave: func(ctx context.Context, tx adapters.TxAccess) error {
-			return r.db.LeaveReservation(ctx, tx.Query, operation, r.BranchKey, stored)
+			err := r.db.LeaveReservation(ctx, tx.Query, operation, r.BranchKey, stored)
+			if err != nil || result == "" {
+				return err
+			}
+			return r.db.KeepResult(ctx, tx.Query, r.Call, result, true)
 		},
 	})
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"example.org/concordat.git/participant-sdk/go/internal/client"
@@ -32,9 +33,13 @@ var (
 // TransactionError is the error of a [Client]. An abort is an error, so that a caller cannot take it for a success.
 type TransactionError struct {
 	XID, Reason string
+	// Code and Details are those of the refusal that has aborted the transaction, if it has any.
+	Code    string
+	Details json.RawMessage
+
 	kind        error
 	cause       error  // why this process has ended the transaction, if it has
-	code        string // of the coordinators' rejection
+	rejection   string // the code with which the coordinators have rejected the request
 	isConflict  bool
 	isOutage    bool // the cause is not the request's
 	isForgotten bool // a participant has refused, and the coordinators no longer know why
@@ -61,7 +66,8 @@ func answerOf(
 	found, failed := request.Until(ctx, isEnough)
 	if failed != nil {
 		return nil, &TransactionError{
-			XID: failed.XID, Reason: failed.Reason, kind: failed.Kind, isOutage: !failed.IsRejected, code: failed.Code,
+			XID: failed.XID, Reason: failed.Reason, kind: failed.Kind,
+			isOutage: !failed.IsRejected, rejection: failed.Code,
 		}
 	}
 	return found, nil
@@ -70,7 +76,11 @@ func answerOf(
 func causedBy(kind error, xid string, cause error) error {
 	reason, _ := reasonOf(cause)
 	isConflict := kind == ErrAborted && strings.HasPrefix(reason, shared.ConflictMark)
-	return &TransactionError{XID: xid, Reason: cause.Error(), kind: kind, cause: cause, isConflict: isConflict}
+	failure := &TransactionError{XID: xid, Reason: cause.Error(), kind: kind, cause: cause, isConflict: isConflict}
+	if refusal, isRefusal := errors.AsType[RefusalError](cause); isRefusal {
+		failure.Code, failure.Details = refusal.Code, append(failure.Details, refusal.Details...)
+	}
+	return failure
 }
 
 // Error returns the kind and the reason.
@@ -106,6 +116,25 @@ type Committed struct {
 	Undecided bool
 }
 
+// ResultOf decodes the result of the branch or step with this number into result, which is a pointer. JSON's null is a
+// result, and an absent one is an error.
+func (c *Committed) ResultOf(branch int, result any) error {
+	var document client.Document
+	if err := json.Unmarshal(c.Answer, &document); err != nil {
+		return err
+	}
+	for _, one := range document.Branches {
+		if one.Branch == branch && one.Result != nil {
+			return shared.UnmarshalExactly(one.Result, result)
+		}
+	}
+	why := "a branch or a held step must ask for it with Result, and any other step must return one"
+	if document.DetailsExpired {
+		why = "the record has expired"
+	}
+	return fmt.Errorf("concordat: %s has no result for branch %d: %s", c.XID, branch, why)
+}
+
 // Status is the state of a transaction.
 type Status struct {
 	XID string
@@ -123,6 +152,9 @@ type Status struct {
 	Results map[string]json.RawMessage
 	// Answer is the coordinator's response body.
 	Answer json.RawMessage
+	// Code and Details are those of the refusal that has aborted the transaction, if it has any.
+	Code    string
+	Details json.RawMessage
 }
 
 func resultOf(d *client.Document, xid string) (*Committed, error) {
@@ -130,11 +162,13 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
 	return nil, &TransactionError{
-		XID: xid, Reason: d.AbortReason(), kind: ErrAborted,
+		XID: xid, Reason: d.AbortReason(), Code: d.Code, Details: d.Details, kind: ErrAborted,
 		isConflict: d.Conflict, isForgotten: d.IsReasonForgotten(),
 	}
 }
 
 func statusOf(d *client.Document, xid string) *Status {
-	return &Status{xid, d.State, d.Outcome, d.AbortReason(), d.Conflict, d.IsComplete(), d.Results(), d.Text}
+	return &Status{
+		xid, d.State, d.Outcome, d.AbortReason(), d.Conflict, d.IsComplete(), d.Results(), d.Text, d.Code, d.Details,
+	}
 }

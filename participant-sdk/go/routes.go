@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
@@ -99,8 +100,8 @@ func (p *Participants[Tx]) secrets() ([]string, error) {
 }
 
 // CarryOut performs a coordinator's call without HTTP and without the secret, for the package concordattest.
-// The body's member "headers" stands for the headers of the request. CarryOut waits for hooks, and returns the answer
-// as JSON. It returns a [TryLaterError] if the call was put off.
+// The body's member "headers" stands for the headers of the request, and "role" is the role under which the function
+// runs. CarryOut waits for hooks, and returns the answer as JSON, or a [TryLaterError] if the call was put off.
 func (p *Participants[Tx]) CarryOut(
 	ctx context.Context, operation, xid string, branch int, body any,
 ) (json.RawMessage, error) {
@@ -116,6 +117,22 @@ func (p *Participants[Tx]) CarryOut(
 		return nil, errors.New(shared.InvalidXID)
 	}
 	_ = json.Unmarshal(c.Body["headers"], &c.Header)
+	delete(c.Body, "headers")
+	if c.IsWork() && c.Body != nil {
+		metadata := c.Metadata()
+		for _, key := range p.options.Metadata {
+			metadata[key] += "" // a coordinator sends each declared key
+		}
+		c.Body["metadata"] = json.RawMessage(shared.MustJSON(metadata))
+	}
+	if c.Role = c.Member("role"); c.Role != "" {
+		db, isPostgres := p.protocol.db.(*postgres.Database)
+		if !isPostgres {
+			return nil, errors.New("a role needs PostgreSQL")
+		} else if err := db.LetPublish(ctx, c.Role); err != nil {
+			return nil, err
+		}
+	}
 	answer, err := p.protocol.Answer(p.options.Propagator.extract(ctx, c.Header), c)
 	p.protocol.tracker.AwaitHooks(ctx)
 	if failure, ok := errors.AsType[participant.HTTPError](err); ok && failure.RetryAfterMS > 0 {

@@ -90,6 +90,11 @@ func (s *Saga) Hold(ctx context.Context, participant string, payload any) error 
 	return s.run(ctx, SagaStep{Participant: participant, Payload: payload, Hold: true}, nil)
 }
 
+// HoldResult is [Saga.Hold], but asks for the result of the work, and decodes it as [Saga.Step] does.
+func (s *Saga) HoldResult(ctx context.Context, participant string, payload, result any) error {
+	return s.NamedHoldResult(ctx, "", participant, payload, result)
+}
+
 // NamedStep is [Saga.Step] for steps whose order can change. The name must be unique in the saga.
 func (s *Saga) NamedStep(ctx context.Context, name, participant string, payload, compensation, result any) error {
 	return s.run(ctx, SagaStep{Name: name, Participant: participant, Payload: payload, Compensation: compensation},
@@ -99,6 +104,11 @@ func (s *Saga) NamedStep(ctx context.Context, name, participant string, payload,
 // NamedHold is [Saga.Hold] with a name, as in [Saga.NamedStep].
 func (s *Saga) NamedHold(ctx context.Context, name, participant string, payload any) error {
 	return s.run(ctx, SagaStep{Name: name, Participant: participant, Payload: payload, Hold: true}, nil)
+}
+
+// NamedHoldResult is [Saga.HoldResult] with a name, as in [Saga.NamedStep].
+func (s *Saga) NamedHoldResult(ctx context.Context, name, participant string, payload, result any) error {
+	return s.run(ctx, SagaStep{Name: name, Participant: participant, Payload: payload, Hold: true, Result: true}, result)
 }
 
 func (s *Saga) run(ctx context.Context, step SagaStep, result any) (err error) {
@@ -154,9 +164,11 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	case found.IsRejection():
 		return s.abortedOrStopped(ctx, found.Failure(subject+" is rejected: "))
 	case found.Phase == "refused":
-		return Refuse(cmp.Or(found.LastError, subject+" is refused"))
+		return RefusalError{cmp.Or(found.LastError, subject+" is refused"), found.Code, string(found.Details)}
 	case !slices.Contains(donePhases, found.Phase):
 		return s.abortedOrStopped(ctx, errors.New(subject+" is "+found.Phase))
+	case step.Result && found.Result == nil:
+		return s.stopped(errors.New("the answer for " + subject + " lacks the result"))
 	case result == nil || found.Result == nil:
 		return nil
 	}
@@ -215,7 +227,10 @@ func (s *Saga) stopped(cause error) error {
 // abortedOrStopped reads the saga, because an abort explains an unexpected answer.
 func (s *Saga) abortedOrStopped(ctx context.Context, answer error) error {
 	if status, err := s.client.Status(ctx, s.XID); err == nil && status.Outcome == shared.Aborted {
-		return &TransactionError{XID: s.XID, Reason: status.Reason, kind: ErrAborted, isConflict: status.Conflict}
+		return &TransactionError{
+			XID: s.XID, Reason: status.Reason, Code: status.Code, Details: status.Details,
+			kind: ErrAborted, isConflict: status.Conflict,
+		}
 	}
 	return s.stopped(answer)
 }

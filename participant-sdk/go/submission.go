@@ -46,6 +46,8 @@ type Branch struct {
 	Participant string   `json:"participant"`
 	Payload     any      `json:"payload"`
 	Timeout     Duration `json:"timeout,omitempty"`
+	// Result asks for the result of the participant's function. See [Committed.ResultOf].
+	Result bool `json:"result,omitempty"`
 }
 
 // SagaStep is a step of a saga. Its function in the participant is a Step or Work.
@@ -63,6 +65,8 @@ type SagaStep struct {
 	// Delay counts from the end of the steps in After.
 	Delay   Duration `json:"delay,omitempty"`
 	Timeout Duration `json:"timeout,omitempty"`
+	// Result asks for the result of a step on hold. Other steps return theirs in any case.
+	Result bool `json:"result,omitempty"`
 }
 
 // Compensation says how a step is undone. An empty field takes the value of the step.

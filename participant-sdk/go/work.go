@@ -7,7 +7,7 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-// Func holds the functions of a participant. [Work], [Step] and [Reserve] return one.
+// Func holds the functions of a participant. [Work], [Step], [Reserve] and [ReserveWithResult] return one.
 //
 // Each function gets a transaction of the store, which it must neither commit nor roll back, and the payload as
 // encoding/json decodes it. [CurrentBranch] finds the branch in its context. If it returns an error or panics, its
@@ -19,8 +19,9 @@ type Func[Tx any] struct {
 }
 
 type rawReservation[Tx any] struct {
-	Reservation[Tx, json.RawMessage]
-	fits func(json.RawMessage) bool // Reserve can run with this payload
+	confirm, release func(context.Context, Tx, json.RawMessage) error
+	releaseWhenBegun bool
+	fits             func(json.RawMessage) bool // the function that reserves can run with this payload
 }
 
 // Work makes a participant of a function without a result. In a saga the service refuses to undo its steps.
@@ -31,20 +32,20 @@ func Work[Tx, Payload any](do func(context.Context, Tx, Payload) error) Func[Tx]
 	}}
 }
 
-// Step makes a participant of a function with a result, and a function that undoes it. Later steps of a saga may use
-// the result. The undo gets the payload and the result.
+// Step makes a participant of a function with a result, and a function that undoes it. A branch may ask for the
+// result, and later steps of a saga may use it. The undo gets the payload and the result. It may be nil.
 func Step[Tx, Payload, Result any](
 	do func(context.Context, Tx, Payload) (Result, error), undo func(context.Context, Tx, Payload, Result) error,
 ) Func[Tx] {
-	return Func[Tx]{
-		do: func(ctx context.Context, tx Tx, text json.RawMessage) (any, error) {
-			payload, err := decode[Payload](shared.UnmarshalExactly, "payload", text)
-			if err != nil {
-				return nil, err
-			}
-			return do(ctx, tx, payload)
-		},
-		undo: func(ctx context.Context, tx Tx, payloadText, resultText json.RawMessage) error {
+	functions := Func[Tx]{do: func(ctx context.Context, tx Tx, text json.RawMessage) (any, error) {
+		payload, err := decode[Payload](shared.UnmarshalExactly, "payload", text)
+		if err != nil {
+			return nil, err
+		}
+		return do(ctx, tx, payload)
+	}}
+	if undo != nil {
+		functions.undo = func(ctx context.Context, tx Tx, payloadText, resultText json.RawMessage) error {
 			payload, err := decode[Payload](json.Unmarshal, "payload", payloadText)
 			if err != nil {
 				return err
@@ -54,8 +55,9 @@ func Step[Tx, Payload, Result any](
 				return err
 			}
 			return undo(ctx, tx, payload, result)
-		},
+		}
 	}
+	return functions
 }
 
 // Reservation has the functions of a participant whose work commits at once (try, confirm, cancel). Each function runs
@@ -76,6 +78,19 @@ func Reserve[Tx, Payload any](reservation Reservation[Tx, Payload]) Func[Tx] {
 	if reservation.Reserve == nil {
 		panic("concordat: a reservation needs the function Reserve")
 	}
+	return reservation.withFirst(Work(reservation.Reserve))
+}
+
+// ReserveWithResult is [Reserve] for a function whose result a branch or a held step may ask for. That function takes
+// the place of the field Reserve.
+func ReserveWithResult[Tx, Payload, Result any](
+	reserve func(context.Context, Tx, Payload) (Result, error), reservation Reservation[Tx, Payload],
+) Func[Tx] {
+	return reservation.withFirst(Step(reserve, nil))
+}
+
+// withFirst adds Confirm and Release to the function that reserves.
+func (reservation Reservation[Tx, Payload]) withFirst(functions Func[Tx]) Func[Tx] {
 	release := decoding(json.Unmarshal, reservation.Release)
 	if reservation.ReleaseWhenBegun {
 		release = skippingInvalid(reservation.Release)
@@ -84,12 +99,9 @@ func Reserve[Tx, Payload any](reservation Reservation[Tx, Payload]) Func[Tx] {
 		_, err := decode[Payload](shared.UnmarshalExactly, "payload", text)
 		return err == nil
 	}
-	return Func[Tx]{reservation: &rawReservation[Tx]{fits: fits, Reservation: Reservation[Tx, json.RawMessage]{
-		Reserve:          decoding(shared.UnmarshalExactly, reservation.Reserve),
-		Confirm:          decoding(json.Unmarshal, reservation.Confirm),
-		Release:          release,
-		ReleaseWhenBegun: reservation.ReleaseWhenBegun,
-	}}}
+	confirm := decoding(json.Unmarshal, reservation.Confirm)
+	functions.reservation = &rawReservation[Tx]{confirm, release, reservation.ReleaseWhenBegun, fits}
+	return functions
 }
 
 // unmarshalFunc refuses rounded integers only for new work, because work that is done must be able to end.

@@ -28,11 +28,13 @@ type target struct {
 	service          Service
 	xid, participant string
 	header           http.Header
+	metadata         map[string]string
+	role             string
 }
 
-func newTarget(service Service, participant string, header http.Header) target {
-	t := target{service, xidPrefix + rand.Text(), participant, http.Header{}}
-	maps.Copy(t.header, header)
+func (c *Coordinator) newTarget(participant string) target {
+	t := target{c.service, xidPrefix + rand.Text(), participant, http.Header{}, maps.Clone(c.Metadata), c.Role}
+	maps.Copy(t.header, c.Header)
 	return t
 }
 
@@ -52,9 +54,9 @@ type Step struct {
 }
 
 // Prepare runs the function of a participant, and prepares its work. If the function refuses, the error equals
-// concordat.Refuse(reason). The caller must end the branch. [Coordinator.Prepare] also does that after a failed test.
+// its refusal. The caller must end the branch. [Coordinator.Prepare] also does that after a failed test.
 func Prepare(ctx context.Context, service Service, participant string, payload any) (*Branch, error) {
-	return newTarget(service, participant, nil).prepare(ctx, payload)
+	return (&Coordinator{service: service}).newTarget(participant).prepare(ctx, payload)
 }
 
 func (t target) prepare(ctx context.Context, payload any) (*Branch, error) {
@@ -75,9 +77,9 @@ func (b *Branch) end(ctx context.Context, operation string) error {
 }
 
 // Do runs the function of a participant as a step of a saga, and commits its work. If the function refuses, the error
-// equals concordat.Refuse(reason).
+// equals its refusal.
 func Do(ctx context.Context, service Service, participant string, payload any) (*Step, error) {
-	return newTarget(service, participant, nil).do(ctx, payload)
+	return (&Coordinator{service: service}).newTarget(participant).do(ctx, payload)
 }
 
 func (t target) do(ctx context.Context, payload any) (*Step, error) {
@@ -97,21 +99,21 @@ func (s *Step) Undo(ctx context.Context) error {
 func (t target) call(ctx context.Context, operation string, branch int, payload any) (json.RawMessage, error) {
 	text, err := t.service.CarryOut(ctx, operation, t.xid, branch, map[string]any{
 		"operation": operation, "epoch": 1, "participant": t.participant, "payload": payload, "headers": t.header,
-		"participants": []any{}, "coordinators": []any{},
+		"participants": []any{}, "coordinators": []any{}, "metadata": t.metadata, "role": t.role,
 	})
 	if err != nil {
 		return nil, err
 	}
 	var answer struct {
-		Status                int
-		Vote, Outcome, Reason string
-		Result                json.RawMessage
+		Status                      int
+		Vote, Outcome, Reason, Code string
+		Result, Details             json.RawMessage
 	}
 	if err := json.Unmarshal(text, &answer); err != nil {
 		return nil, err
 	}
 	if answer.Vote == "no" || answer.Outcome == "aborted" && operation != "abort" {
-		return nil, concordat.Refuse(answer.Reason)
+		return nil, concordat.RefusalError{Reason: answer.Reason, Code: answer.Code, Details: string(answer.Details)}
 	}
 	if answer.Status != http.StatusOK {
 		return nil, fmt.Errorf("%d: %s", answer.Status, answer.Reason)

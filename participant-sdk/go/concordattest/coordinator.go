@@ -17,8 +17,13 @@ const abandonedAfter = time.Minute
 
 // Coordinator calls the participants of a service for one test.
 type Coordinator struct {
-	// Header has the headers that the functions see, such as the metadata of a transaction.
+	// Header has the headers that the functions see.
 	Header http.Header
+	// Metadata is that of each transaction.
+	Metadata map[string]string
+	// Role is the role of PostgreSQL under which the functions run, so that row-level security applies. It gets the
+	// privilege to publish events, and keeps it.
+	Role string
 
 	t       testing.TB
 	service Service
@@ -41,12 +46,12 @@ func New[Tx any](t testing.TB, service *concordat.Participants[Tx]) *Coordinator
 	if err != nil {
 		t.Fatalf("concordattest: the branches of earlier tests cannot be aborted: %v", err)
 	}
-	return &Coordinator{http.Header{}, t, service}
+	return &Coordinator{Header: http.Header{}, Metadata: map[string]string{}, t: t, service: service}
 }
 
 // Prepare is like the function [Prepare]. When the test ends, it aborts the branch unless the test has ended it.
 func (c *Coordinator) Prepare(participant string, payload any) (*Branch, error) {
-	branch, err := newTarget(c.service, participant, c.Header).prepare(c.t.Context(), payload)
+	branch, err := c.newTarget(participant).prepare(c.t.Context(), payload)
 	c.t.Cleanup(func() {
 		if branch.isEnded {
 			return
@@ -58,7 +63,7 @@ func (c *Coordinator) Prepare(participant string, payload any) (*Branch, error) 
 	return branch, err
 }
 
-// Do is like the function [Do], with the context of the test and the coordinator's Header.
+// Do is like the function [Do], with the context of the test and the coordinator's fields.
 func (c *Coordinator) Do(participant string, payload any) (*Step, error) {
-	return newTarget(c.service, participant, c.Header).do(c.t.Context(), payload)
+	return c.newTarget(participant).do(c.t.Context(), payload)
 }

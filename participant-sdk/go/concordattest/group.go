@@ -149,7 +149,7 @@ func (g *Group) step(request groupRequest) (int, members) {
 func newStep(request groupRequest, service Service) *joinedStep {
 	settled := make(chan struct{})
 	step := &joinedStep{
-		request.Name, target{service, request.xid, request.Participant, nil}, settled,
+		request.Name, target{service: service, xid: request.xid, participant: request.Participant}, settled,
 		sync.OnceFunc(func() { close(settled) }),
 	}
 	if !request.staysOpen {

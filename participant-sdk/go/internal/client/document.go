@@ -20,7 +20,10 @@ type Document struct {
 	State, Outcome, Reason, Detail string
 	CreatedAt                      string `json:"created_at"`
 	Conflict                       bool
+	Details                        json.RawMessage // of a refusal, like Code
+	DetailsExpired                 bool            `json:"details_expired"`
 	Branches                       []struct {
+		Branch int
 		Step   string
 		Result json.RawMessage
 	}

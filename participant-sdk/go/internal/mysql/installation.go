@@ -77,6 +77,7 @@ func (db *Database) CheckDatabase(ctx context.Context) error {
 	if info.Warning != "" {
 		db.warnOnce.Do(func() { db.Log.Warn("concordat: " + info.Warning) })
 	}
+	info.KeepsResults = db.Decisions.procedures.revisionOf("keep_result") > 1
 	return db.Accept(&info)
 }
 

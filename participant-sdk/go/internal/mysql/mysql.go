@@ -119,16 +119,16 @@ func (db *Database) EnterReservation(
 
 func (db *Database) ClaimReservation(
 	ctx context.Context, tx adapters.TxAccess, operation string, c *participant.Call,
-) (participant.WorkEnding, string, error) {
+) (participant.WorkEnding, error) {
 	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, false); !hasBegun {
-		return nil, "", err
+		return nil, err
 	}
-	claim, err := decoded[*struct{ Payload string }](db.call(ctx, tx.Query, "claim_reservation",
-		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload())))
-	if claim == nil {
-		return nil, "", err
+	claim, err := db.call(ctx, tx.Query, "claim_reservation",
+		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload()))
+	if c.Claim, err = decoded[participant.Claim](claim, err); claim == "" || err != nil {
+		return nil, err
 	}
-	return tx.MySQL.Check, claim.Payload, err
+	return tx.MySQL.Check, nil
 }
 
 func (db *Database) LeaveReservation(
@@ -138,24 +138,31 @@ func (db *Database) LeaveReservation(
 	return err
 }
 
+func (db *Database) KeepResult(
+	ctx context.Context, tx adapters.QueryFunc, c *participant.Call, result string, isReservation bool,
+) error {
+	_, err := db.call(ctx, tx, "keep_result", c.XID, c.Branch, result, isReservation)
+	return err
+}
+
 func (db *Database) answerWith(
-	ctx context.Context, operation string, c *participant.Call, reason, number any,
+	ctx context.Context, operation string, c *participant.Call, cause participant.Cause, reason, number any,
 ) (string, error) {
 	return db.Decisions.call(ctx, "answer",
-		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), reason, number, nil)
+		operation, c.XID, c.Branch, c.WithRefusal(cause), c.WorkDigest(), reason, number, nil)
 }
 
 func (db *Database) Answer(ctx context.Context, operation string, c *participant.Call) (string, error) {
-	return db.answerWith(ctx, operation, c, nil, nil)
+	return db.answerWith(ctx, operation, c, participant.Cause{}, nil, nil)
 }
 
 func (db *Database) Refuse(
 	ctx context.Context, operation string, c *participant.Call, cause participant.Cause,
 ) (string, error) {
 	if server := shared.MySQLErrorOf(cause.Unexpected); server.Number != 0 {
-		return db.answerWith(ctx, operation, c, shared.FirstLine(server.Message), int(server.Number))
+		return db.answerWith(ctx, operation, c, cause, shared.FirstLine(server.Message), int(server.Number))
 	}
-	return db.answerWith(ctx, operation, c, cause.Reason, nil)
+	return db.answerWith(ctx, operation, c, cause, cause.Reason, nil)
 }
 
 func (db *Database) Vote(ctx context.Context, c *participant.Call) (string, error) {
@@ -172,7 +179,7 @@ func (db *Database) Identify(ctx context.Context, earlier string) (string, error
 // Finish leaves a joined part to the procedure, which knows its id.
 func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
 	if c.Operation == shared.Commit && db.Known().XA && !c.IsOfPart && db.Decisions.commit(ctx, db.xaID(c.BranchKey)) {
-		return participant.CommittedAnswer(nil), nil
+		return participant.CommittedAnswer, nil
 	}
 	return db.Answer(ctx, c.Operation, c)
 }

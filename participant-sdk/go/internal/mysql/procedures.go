@@ -33,16 +33,19 @@ type Procedures struct {
 
 // Call returns the text that a procedure selects. NULL becomes "".
 func (p *Procedures) Call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
-	p.mutex.Lock()
-	revision := max(1, p.revisions[name])
-	p.mutex.Unlock()
 	var result sql.NullString
 	marks := strings.TrimPrefix(strings.Repeat(", ?", len(values)), ", ")
-	statement := fmt.Sprintf("CALL concordat_%s_%d(%s)", name, revision, marks)
+	statement := fmt.Sprintf("CALL concordat_%s_%d(%s)", name, p.revisionOf(name), marks)
 	if err := query(ctx, &result, statement, values...); err != nil {
 		return "", err
 	}
 	return result.String, nil
+}
+
+func (p *Procedures) revisionOf(name string) int {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return max(1, p.revisions[name])
 }
 
 // Refresh reads the revisions if they are old. It must not run in the work's transaction, whose snapshot it could fix.

@@ -12,6 +12,9 @@ import (
 const (
 	busyDelay        = 50 * time.Millisecond
 	UnavailableDelay = 250 * time.Millisecond
+
+	YesAnswer       = `{"status": 200, "vote": "yes"}`
+	CommittedAnswer = `{"status": 200, "outcome": "committed"}`
 )
 
 // AnswerSummary has the members of an answer on which the library acts.
@@ -33,11 +36,12 @@ func Summarize(answer string) AnswerSummary {
 	return summary
 }
 
-func CommittedAnswer(result *string) string {
-	if result == nil {
-		return `{"status": 200, "outcome": "committed"}`
+// WithResult adds a result in JSON, unless that is empty.
+func WithResult(answer, result string) string {
+	if result == "" {
+		return answer
 	}
-	return `{"status": 200, "outcome": "committed", "result": ` + *result + `}`
+	return answer[:len(answer)-1] + `, "result": ` + result + `}`
 }
 
 // HTTPError is an answer that does not come from the database.

@@ -20,10 +20,11 @@ type Call struct {
 	Operation string
 	Body      map[string]json.RawMessage
 	Header    http.Header
-	IsOfPeer  bool // the route needs no secret
+	IsOfPeer  bool   // the route needs no secret
+	Role      string // under which a test runs the function
 
-	Claim    Claim // has the use that is stored with the work, or the refusal of an undo
-	IsOfPart bool  // this process has prepared the branch for a joined request
+	Claim    Claim
+	IsOfPart bool // this process has prepared the branch for a joined request
 
 	isAnnounced bool        // guarded by the mutex of Entries
 	group       *entryGroup // likewise
@@ -39,6 +40,27 @@ func (c *Call) IsWork() bool {
 // IsJoined is true for the prepare of a joined transaction, whose work a request of the application does.
 func (c *Call) IsJoined() bool {
 	return c.Operation == shared.Prepare && string(c.Body["joined"]) == "true"
+}
+
+func (c *Call) WantsResult() bool { return c.IsWork() && string(c.Body["wants_result"]) == "true" }
+
+// Metadata returns a new map, with "" for null.
+func (c *Call) Metadata() map[string]string {
+	metadata := map[string]string{}
+	if raw := c.Body["metadata"]; len(raw) > 0 && raw[0] == '{' {
+		_ = json.Unmarshal(raw, &metadata)
+	}
+	return metadata
+}
+
+// FirstMissing returns the first key that the metadata lacks altogether, or "".
+func FirstMissing(keys []string, metadata map[string]string) string {
+	for _, key := range keys {
+		if _, isThere := metadata[key]; !isThere {
+			return key
+		}
+	}
+	return ""
 }
 
 // Member returns a string of the body, or "".
@@ -60,13 +82,27 @@ func (c *Call) Payload() json.RawMessage {
 
 // WithoutPayload returns the body for the database. An undo that must find its step also names that.
 func (c *Call) WithoutPayload() string {
-	c.encodeOnce.Do(func() { c.withoutPayload = c.encode() }) // another prepare may be recording this one
+	c.encodeOnce.Do(func() { c.withoutPayload = c.encode(Cause{}) }) // another prepare may be recording this one
 	return c.withoutPayload
 }
 
-func (c *Call) encode() string {
+// WithRefusal is WithoutPayload with the code and the details of a refusal.
+func (c *Call) WithRefusal(cause Cause) string {
+	if cause.Code == "" && cause.Details == "" {
+		return c.WithoutPayload()
+	}
+	return c.encode(cause)
+}
+
+func (c *Call) encode(cause Cause) string {
 	body := maps.Clone(c.Body)
 	delete(body, "payload")
+	if cause.Code != "" {
+		body["code"] = json.RawMessage(shared.MustJSON(cause.Code))
+	}
+	if cause.Details != "" {
+		body["details"] = json.RawMessage(shared.MustJSON(cause.Details))
+	}
 	if order := c.Undo(); order != nil && body["step_age"] != nil {
 		body["undoes"] = json.RawMessage(shared.MustJSON(order.Branch))
 	}

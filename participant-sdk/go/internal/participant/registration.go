@@ -16,6 +16,7 @@ const (
 	maxRoundsBetweenAttempts = 5
 
 	noSecretYet = " has no secret from its cluster yet: start and upgrade all nodes, or set Options.SecretFile"
+	noKeysYet   = " has not declared its metadata keys yet: start and upgrade all nodes, and let the service register"
 )
 
 // Registration registers a participant, and checks from then on that the group still knows it. The first registration
@@ -26,6 +27,8 @@ type Registration struct {
 	url                 string
 	token               *shared.Token
 	wantsSecret         bool
+	MetadataKeys        []string
+	undeclared          string // the problem, if a node has answered and none knows the keys
 	secrets             drawnSecrets
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	Problem           atomic.Value
@@ -68,9 +71,10 @@ func (r *Registration) IsDue() bool {
 
 func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids string) error {
 	body, err := json.Marshal(struct {
-		URL         string `json:"base_url"`
-		WantsSecret bool   `json:"wants_secret,omitempty"`
-	}{r.url, r.wantsSecret})
+		URL         string   `json:"base_url"`
+		WantsSecret bool     `json:"wants_secret,omitempty"`
+		Keys        []string `json:"metadata_keys,omitempty"`
+	}{r.url, r.wantsSecret, r.MetadataKeys})
 	if err != nil {
 		return err
 	}
@@ -89,7 +93,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 		response.Decode(&answer)
 		r.secrets.take(answer.Secrets, response.Accepted())
 		if response.Accepted() {
-			r.isRegistered = true
+			r.isRegistered, r.undeclared = true, ""
 			r.failure.Store(nil)
 			if r.lacksSecret() {
 				r.Problem.Store(r.name + noSecretYet)
@@ -117,7 +121,10 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 		}
 	}
 	r.failure.Store(&failedRegistration{Status: status, Error: cmp.Or(refusal, why)})
-	r.Problem.Store(r.problemAfter(status, refusal, isKnown))
+	if len(r.MetadataKeys) > 0 && status != 0 && !r.isRegistered {
+		r.undeclared = r.name + noKeysYet + " (" + cmp.Or(refusal, why) + ")"
+	}
+	r.Problem.Store(cmp.Or(r.undeclared, r.problemAfter(status, refusal, isKnown)))
 	return errors.New("no coordinator " + verb + " this participant: " + cmp.Or(refusal, why))
 }
 

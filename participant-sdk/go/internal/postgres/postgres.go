@@ -23,7 +23,8 @@ const (
 	switchedOffRefusal = "this service has switched prepared transactions off: use a saga or a reservation"
 
 	// Version 0.9.0 has 35 migrations. Where PUBLIC may not call functions, a role may lack the later ones.
-	readiness = "SELECT (concordat_ready($1)::jsonb || jsonb_build_object('role', current_user, 'isCurrent', " +
+	readiness = "SELECT (concordat_ready($1)::jsonb || jsonb_build_object('role', current_user, " +
+		"'keepsResults', concordat_revision() >= 37, 'isCurrent', " +
 		"concordat_revision() >= 35 AND has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text"
 	inboxReadiness = "SELECT (%s() >= 35 AND %s() AND has_table_privilege(to_regclass($1), 'UPDATE') " +
 		"AND has_table_privilege(to_regclass($2), 'UPDATE')) IS TRUE"
@@ -210,22 +211,22 @@ func (db *Database) Answer(ctx context.Context, operation string, c *participant
 	if operation == shared.Abort {
 		return db.Refuse(ctx, operation, c, participant.Cause{Reason: participant.AbortReason})
 	}
-	return db.answerWith(ctx, operation, c, nil, "")
+	return db.answerWith(ctx, operation, c, nil, participant.Cause{})
 }
 
 func (db *Database) Refuse(
 	ctx context.Context, operation string, c *participant.Call, cause participant.Cause,
 ) (string, error) {
-	return db.answerWith(ctx, operation, c, &cause.Reason, cause.State)
+	return db.answerWith(ctx, operation, c, &cause.Reason, cause)
 }
 
 func (db *Database) answerWith(
-	ctx context.Context, operation string, c *participant.Call, reason *string, state string,
+	ctx context.Context, operation string, c *participant.Call, reason *string, cause participant.Cause,
 ) (string, error) {
-	if c.Body["use"] != nil {
-		return db.text(ctx, db.Decide, "answer_call", operation, c.XID, c.Branch, reason, state, c.WithoutPayload())
+	if c.Body["use"] != nil || c.WantsResult() || cause.Code != "" || cause.Details != "" {
+		return db.text(ctx, db.Decide, "answer_call", operation, c.XID, c.Branch, reason, cause.State, c.WithRefusal(cause))
 	}
-	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch, reason, state)
+	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch, reason, cause.State)
 }
 
 func (db *Database) CheckAbort(ctx context.Context, c *participant.Call) (string, error) {
@@ -252,7 +253,7 @@ func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, er
 	err := db.Decide(ctx, nil, db.decision(c.Operation, c.BranchKey))
 	switch {
 	case err == nil && c.Operation == shared.Commit && !db.Known().Confirm:
-		return participant.CommittedAnswer(nil), nil
+		return participant.CommittedAnswer, nil
 	case slices.Contains(notPreparedStates, shared.SQLState(err)):
 		_ = db.CheckDatabase(ctx) // the prefix may have changed
 	case err != nil:
@@ -311,10 +312,10 @@ func (db *Database) EnterReservation(
 
 func (db *Database) ClaimReservation(
 	ctx context.Context, tx adapters.TxAccess, operation string, c *participant.Call,
-) (participant.WorkEnding, string, error) {
-	var claim struct{ Ending, Payload string }
-	err := db.decode(ctx, tx.Query, &claim, "claim_reservation", operation, c.XID, c.Branch)
-	return endingOf(tx, claim.Ending), claim.Payload, err
+) (participant.WorkEnding, error) {
+	c.Claim = participant.Claim{}
+	err := db.decode(ctx, tx.Query, &c.Claim, "claim_reservation", operation, c.XID, c.Branch)
+	return endingOf(tx, c.Claim.Ending), err
 }
 
 func (db *Database) LeaveReservation(
@@ -335,6 +336,12 @@ func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event ev
 	insert := "INSERT INTO " + db.qualified("outbox") + " (event_id, topic, key, type, headers, payload) " +
 		"VALUES ($1::text::uuid, $2, $3, $4, $5::text::jsonb, $6) RETURNING 1"
 	return tx(ctx, new(int), insert, event.Values()...)
+}
+
+// LetPublish serves tests whose functions run under another role.
+func (db *Database) LetPublish(ctx context.Context, role string) error {
+	quoted := `"` + strings.ReplaceAll(role, `"`, `""`) + `"`
+	return db.Application(ctx, nil, "GRANT INSERT ON "+db.qualified("outbox")+" TO "+quoted)
 }
 
 func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {

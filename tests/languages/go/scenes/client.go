@@ -54,7 +54,9 @@ func callClient(ctx context.Context, call clientCall) (any, error) {
 	if errors.Is(err, concordat.ErrConflict) {
 		kind = "conflict"
 	}
-	return map[string]any{"result": kind, "xid": failure.XID, "error": failure.Reason}, nil
+	return map[string]any{
+		"result": kind, "xid": failure.XID, "error": failure.Reason, "code": failure.Code, "details": failure.Details,
+	}, nil
 }
 
 func (c clientCall) perform(ctx context.Context, client *concordat.Client) (any, error) {
@@ -73,12 +75,12 @@ func (c clientCall) perform(ctx context.Context, client *concordat.Client) (any,
 		if err != nil {
 			return nil, err
 		}
-		return describe(handle.Result(ctx))
+		return c.describe(handle.Result(ctx))
 	}
-	return describe(client.Submit(ctx, c.XID, c.Submission))
+	return c.describe(client.Submit(ctx, c.XID, c.Submission))
 }
 
-func describe(done *concordat.Committed, err error) (any, error) {
+func (c clientCall) describe(done *concordat.Committed, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -86,5 +88,15 @@ func describe(done *concordat.Committed, err error) (any, error) {
 	if done.Undecided {
 		result = "undecided"
 	}
-	return map[string]any{"result": result, "xid": done.XID, "completed": done.Completed, "results": done.Results}, nil
+	ofBranches := make([][]any, len(c.Branches))
+	for number := range c.Branches {
+		var value any
+		if ofBranches[number] = []any{}; done.ResultOf(number, &value) == nil {
+			ofBranches[number] = []any{value}
+		}
+	}
+	return map[string]any{
+		"result": result, "xid": done.XID, "completed": done.Completed, "results": done.Results,
+		"branch_results": ofBranches,
+	}, nil
 }

@@ -71,7 +71,7 @@ func (c groupsCall) performWith(ctx context.Context, groups *concordat.Groups) (
 		status := must(route.Client.Status(ctx, route.XID))
 		return map[string]any{"result": cmp.Or(status.Outcome, "undecided"), "xid": status.XID}, nil
 	}
-	return describe(groups.Submit(ctx, c.XID, c.Key, c.Submission))
+	return clientCall{}.describe(groups.Submit(ctx, c.XID, c.Key, c.Submission))
 }
 
 type nodeCall struct {

@@ -36,6 +36,8 @@ type settings struct {
 	SecretFile            string `json:"secret_file"`
 	InstanceURL           string `json:"instance_url"`
 	TokenFile             string `json:"token_file"`
+	Metadata              []string
+	Settings              map[string]string
 }
 
 func (s settings) isPostgres() bool { return strings.HasPrefix(s.Database, "postgres") }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
@@ -37,6 +38,14 @@ func performInSaga(ctx context.Context, saga *concordat.Saga, a action, result *
 		return saga.NamedStep(ctx, a[1].(string), "peer", a[1], concordat.Compensation{}, result)
 	case "hold":
 		return saga.Hold(ctx, a[1].(string), a[2])
+	case "hold-result":
+		return saga.HoldResult(ctx, a[1].(string), a[2], result)
+	case "code-of":
+		err := performInSaga(ctx, saga, a[1].([]any), result)
+		if refusal, isRefusal := errors.AsType[concordat.RefusalError](err); isRefusal {
+			*result, err = []any{refusal.Code, json.RawMessage(refusal.Details)}, nil
+		}
+		return err
 	case "or":
 		if err := performInSaga(ctx, saga, a[1].([]any), result); !errors.Is(err, concordat.ErrRefused) {
 			return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,7 +41,7 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	options.MaxQueued = 64
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	options.SecretFile, options.TokenFile = settings.SecretFile, settings.TokenFile
-	options.InstanceURL = settings.InstanceURL
+	options.InstanceURL, options.Metadata, options.Settings = settings.InstanceURL, settings.Metadata, settings.Settings
 	ofClient := concordat.ClientOptions{TokenFile: settings.TokenFile}
 	s.client = concordat.NewClient(options.Coordinators, ofClient)
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
@@ -52,8 +53,7 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	s.participants = concordat.New(library.store, options).
 		On(settings.Participant, concordat.Step(s.work, s.undo)).
 		On(settings.Participant+"-typed", concordat.Step(typed[Tx], nil)).
-		On(settings.Participant+"-seats", concordat.Reserve(concordat.Reservation[Tx, script]{
-			Reserve: func(ctx context.Context, tx Tx, p script) error { return errorOf(s.run(ctx, tx, p.Reserve)) },
+		On(settings.Participant+"-seats", concordat.ReserveWithResult(s.reserve, concordat.Reservation[Tx, script]{
 			Confirm: func(ctx context.Context, tx Tx, p script) error { return errorOf(s.run(ctx, tx, p.Confirm)) },
 			Release: func(ctx context.Context, tx Tx, p script) error { return errorOf(s.run(ctx, tx, p.Release)) },
 
@@ -74,6 +74,10 @@ func (s *service[Tx]) work(ctx context.Context, tx Tx, payload script) (any, err
 		payload = *payload.Payload
 	}
 	return s.run(ctx, tx, payload.Do)
+}
+
+func (s *service[Tx]) reserve(ctx context.Context, tx Tx, payload script) (any, error) {
+	return s.run(ctx, tx, payload.Reserve)
 }
 
 func (s *service[Tx]) undo(ctx context.Context, tx Tx, payload script, _ any) error {
@@ -119,6 +123,10 @@ func (s *service[Tx]) perform(ctx context.Context, tx Tx, a action) error {
 		branch, id := concordat.CurrentBranch(ctx), a[1].(string)
 		branch.AfterCommit(func(ctx context.Context) error { return s.execPool(ctx, s.insertNote, id+":commit") })
 		branch.AfterAbort(func(ctx context.Context) error { return s.execPool(ctx, s.insertNote, id+":abort") })
+	case "note-tenant":
+		branch := concordat.CurrentBranch(ctx)
+		parts := []string{a[1].(string), cmp.Or(branch.Metadata("tenant"), "-"), cmp.Or(branch.Header("X-Tenant"), "-")}
+		return s.exec(ctx, tx, s.insertNote, strings.Join(parts, ":"))
 	case "fence":
 		return concordat.CurrentBranch(ctx).Fence(ctx, a[1].(string), int64(a[2].(float64)))
 	case "publish":
@@ -132,6 +140,8 @@ func (s *service[Tx]) perform(ctx context.Context, tx Tx, a action) error {
 
 func fail(a action) error {
 	switch {
+	case a[0] == "refuse" && len(a) == 4:
+		return concordat.RefuseWith(a[1].(string), a[2].(string), a[3])
 	case a[0] == "refuse":
 		return concordat.Refuse(a[1].(string))
 	case a[0] == "conflict":
