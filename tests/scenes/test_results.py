@@ -55,6 +55,19 @@ def test_only_a_result_that_is_asked_for_has_a_limit(play, reserves):
         assert vote["vote"] == "no" and "16" in vote["reason"], vote
 
 
+def test_work_that_has_swallowed_an_error_votes_as_it_does_without_a_result(play):
+    """On PostgreSQL its transaction has failed, which must not look like a lost connection."""
+
+    @play
+    def _(store):
+        members, votes = call_for(store, False, ["try", ["sql", store.dialect.failing]], ["echo", 1]), []
+        for asks in ({}, {"wants_result": True}):
+            xid = new_id()
+            votes.append(store.until_answered("prepare", xid, **members, **asks).member("vote"))
+            store.end("abort", xid, participant=members["participant"])
+        assert votes[0] == votes[1]
+
+
 @pytest.mark.sample("databases")
 def test_a_node_collects_results_in_each_protocol(play, node):
     @play
