@@ -294,8 +294,9 @@ paths:
           type: string
       - name: search
         in: query
-        description: Return only transactions whose xid starts with this text, or whose metadata contains it as a value or a
-          key=value pair. The search covers all shards.
+        description: Return only transactions whose xid starts with this text, or whose metadata or results contain it as a value
+          or a key=value pair. In a result, only numbers and texts of up to 128 bytes at the top level count. The search covers
+          all shards.
         schema:
           type: string
       - name: outcome
@@ -7250,6 +7251,10 @@ components:
         timeout:
           $ref: '#/components/schemas/Duration'
           description: The timeout of one call. The default is the participant's call_timeout.
+        result:
+          type: boolean
+          description: If true, the participant must return a result with its vote, and the committed branch shows it. A vote
+            without one aborts the transaction.
       additionalProperties: false
     Compensation:
       type: object
@@ -7299,7 +7304,10 @@ components:
             type: string
           maxItems: 64
           description: The names of earlier steps whose results this step receives, and for which it therefore waits. The
-            payload plus 16 KiB for each result must fit in 1020 KiB.
+            payload plus 16 KiB for each result must fit in 1020 KiB. For a step on hold, this implies `result`.
+        result:
+          type: boolean
+          description: If true, a step on hold must return a result with its vote. Other steps always return theirs.
         hold:
           type: boolean
           description: If true, the step is only prepared when its turn comes, and is committed or rolled back when the saga
@@ -7386,6 +7394,9 @@ components:
           type: boolean
           description: If true, the step stays in the phase `prepared`, and is committed or rolled back when the saga is
             decided. It has no compensation.
+        result:
+          type: boolean
+          description: If true, a step on hold must return a result with its vote. It is not for a joined step.
         compensation:
           oneOf:
           - type: object
@@ -7692,7 +7703,7 @@ components:
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
-        slow-service, flow-aborts, late-events, shared-address,
+        slow-service, flow-aborts, late-events, shared-address, keeps-whole-answers,
         semi-sync-expires, no-connection-limit or no-free-connections. Later versions may add values.
       x-known-values:
       - no-facts
@@ -7764,6 +7775,7 @@ components:
       - unlisted-members
       - shared-pooler
       - shared-database-id
+      - keeps-whole-answers
       - inbox-grows
       - keeps-silent-clients
       - no-age-indexes
@@ -8009,6 +8021,11 @@ components:
         last_error:
           type: string
           description: The error of the last failed attempt.
+        code:
+          type: string
+          description: The participant's code for its refusal, if it gave one.
+        details:
+          description: The JSON value with which the participant has explained its refusal, if any.
         needs_help:
           type: boolean
           description: True if this step of a saga, or its undo, was refused or is in doubt, and waits for an operator.
@@ -8036,7 +8053,8 @@ components:
           type: string
           description: In a saga, the name of the step.
         result:
-          description: In a saga, the JSON value that the step returned.
+          description: The JSON value that the step has returned, or the committed branch if it was asked for one. For a branch
+            or a step on hold, null means that it has returned nothing, and an absent result is unknown.
         joined:
           $ref: '#/components/schemas/JoinedRequestView'
           description: In a joined transaction, the request that did the work of this branch.
@@ -8185,6 +8203,14 @@ components:
         detail:
           type: string
           description: A human-readable explanation, such as which participant refused and why.
+        code:
+          type: string
+          description: The participant's code for the refusal that has aborted the transaction, if it gave one.
+        details:
+          description: The JSON value with which the participant has explained that refusal, if any.
+        details_expired:
+          type: boolean
+          description: True if only the outcome is still remembered, so that results and a refusal's code are absent.
         conflict:
           type: boolean
           description: True if the transaction was aborted because a participant met a lock, a deadlock or the like. The same work
@@ -8307,6 +8333,16 @@ components:
           $ref: '#/components/schemas/Metadata'
           description: Maps keys of a transaction's metadata to the headers in which the participant receives their values.
             If omitted, the current mapping stays.
+        metadata_keys:
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 64
+          maxItems: 32
+          description: Keys of a transaction's metadata whose values the participant receives in the bodies of its calls. A
+            service's registration only adds keys, and an operator's replaces them. If omitted, they stay. Keys need all nodes at
+            version 0.10.0 or later.
         plain:
           $ref: '#/components/schemas/PlainService'
           description: Registers the service as an external HTTP API, and describes how to call it.
@@ -8499,6 +8535,11 @@ components:
         metadata:
           $ref: '#/components/schemas/Metadata'
           description: Maps keys of a transaction's metadata to the headers in which the participant receives their values.
+        metadata_keys:
+          type: array
+          items:
+            type: string
+          description: Keys of a transaction's metadata whose values the participant receives in the bodies of its calls.
         plain:
           type: object
           description: The functions of an external HTTP API, as they were registered.
@@ -10201,6 +10242,22 @@ components:
           minimum: 0
           description: 'Undos only: seconds since the step was done in this database. A participant that surely keeps outcomes
             that long refuses the undo unless the step is committed.'
+        wants_result:
+          type: boolean
+          description: In a prepare, commit-one-phase or seal, true if a yes or a commit must have `result`, even if it is null.
+        metadata:
+          type: object
+          additionalProperties:
+            type:
+            - string
+            - 'null'
+          description: In a prepare, commit-one-phase, commit or abort, the value of each of the registration's `metadata_keys`.
+            It is null if the transaction has none.
+        headers:
+          type: object
+          additionalProperties:
+            type: string
+          description: In a prepare or commit-one-phase, the headers that carry metadata, with names in lower case.
     BatchedBranchRequest:
       type: object
       required:
@@ -10285,6 +10342,22 @@ components:
           minimum: 0
           description: 'Undos only: seconds since the step was done in this database. A participant that surely keeps outcomes
             that long refuses the undo unless the step is committed.'
+        wants_result:
+          type: boolean
+          description: In a prepare, commit-one-phase or seal, true if a yes or a commit must have `result`, even if it is null.
+        metadata:
+          type: object
+          additionalProperties:
+            type:
+            - string
+            - 'null'
+          description: In a prepare, commit-one-phase, commit or abort, the value of each of the registration's `metadata_keys`.
+            It is null if the transaction has none.
+        headers:
+          type: object
+          additionalProperties:
+            type: string
+          description: In a prepare or commit-one-phase, the headers that carry metadata, with names in lower case.
     Vote:
       type: string
       description: 'After a prepare. read_only: the branch changed nothing and needs no decision.'
@@ -10327,9 +10400,15 @@ components:
           - conflict
           - settled
           - undone
+        code:
+          type: string
+          description: In a refusal, a code for the client's program. It is cut after 64 characters.
+        details:
+          description: In a refusal, any JSON value of at most 16 KiB for the client's program.
         result:
-          description: The result of a committed saga step, as any JSON value of at most 16 KiB. With a longer result, the
-            step counts as unanswered, is retried, and is reported to operators. Send it only if the request had the header
+          description: The result of a yes or a commit whose call has `wants_result`, or of a committed saga step, as any JSON
+            value of at most 16 KiB. With a longer result, a
+            step counts as unanswered, is retried, and is reported to operators. Send it only after `wants_result` or the header
             Concordat-Results.
         retry_after_ms:
           type: integer

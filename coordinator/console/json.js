@@ -14,14 +14,14 @@ function withOwnNumbers(value) {
     return Number(value.rawJSON);
   }
   for (const key of value instanceof Object ? Object.keys(value) : []) {
-    value[key] = key === "result" || key === "plain" ? value[key] : withOwnNumbers(value[key]);
+    value[key] = ["result", "details", "plain"].includes(key) ? value[key] : withOwnNumbers(value[key]);
   }
   return value;
 }
 
-/** A document of the API. The results of steps and the templates of external APIs are exact. @param {string} text */
+/** A document of the API. Results, the details of refusals and the templates of external APIs are exact. @param {string} text */
 export function parseDocument(text) {
-  return /"(result|plain)":/.test(text) ? withOwnNumbers(parseExact(text)) : JSON.parse(text);
+  return /"(result|details|plain)":/.test(text) ? withOwnNumbers(parseExact(text)) : JSON.parse(text);
 }
 
 /** Whether this browser may have rounded an integer in it. @param {any} value @returns {boolean} */

@@ -64,7 +64,7 @@ function branchTable({ branches, protocol, joined }) {
 /** @param {any} transaction @param {() => void} again */
 function page(transaction, again) {
   const { tone, text } = sentence(transaction, moment);
-  const { xid, branches, timeline = [] } = transaction;
+  const { xid, branches, timeline = [], code, details } = transaction;
   const results = branches.filter((/** @type {any} */ { result = null }) => result !== null);
   const metadata = Object.entries(transaction.metadata || {}).map((pair) => pair.join("="));
   return [
@@ -78,8 +78,9 @@ function page(transaction, again) {
     waterfall(transaction),
     branchTable(transaction),
     element("div", {},
-      results.length > 0 && disclosure("results", t("results"), () => table(t("results"), [t("step"), t("resultLabel")],
+      results.length > 0 && disclosure("results", t("results"), () => table(t("results"), [t("branch"), t("result")],
         results.map((/** @type {any} */ branch) => [labelOf(branch), element("code", {}, JSON.stringify(branch.result))]))),
+      (code || details !== undefined) && disclosure("refusal", t("refusal"), () => element("code", {}, JSON.stringify({ code, details }))),
       disclosure("events", t("eventList", { n: timeline.length }), () => table(t("event"), [t("time"), t("event"), t("branch"), t("detail")],
         timeline.map((/** @type {any} */ { at, event, branch, detail = "" }) => [when(at), event, branches[branch] && labelOf(branches[branch]), readable(detail, branches)]))),
       disclosure("command", t("asCommand"), () => element("code", {}, `concordat txn get ${xid}`))),

@@ -18,7 +18,8 @@ import test_joining_callee
 from branch_schedules import SEEDS
 from pairs import Pair, ServiceSchedule, subject_of
 from run_seed import generator
-from stack import free_ports
+from stack import free_ports, wait_until
+from stage import new_id
 from test_batches import test_each_step_of_a_batch_has_its_own_answer_and_effect
 from test_branches import (
     test_a_record_takes_effect_once,
@@ -100,6 +101,19 @@ def versions(server_of, group, node, tmp_path_factory):
         for service in {store.service for store in everything}:
             service.wait_until_ready()
         yield everything
+
+
+def test_a_released_library_that_is_asked_for_a_result_causes_an_abort_with_advice(versions, node):
+    def scene(store):
+        xid = new_id()
+        work = [{"participant": store.participant, "payload": {"do": [["insert", f"{xid}{one}"]]}} for one in "ab"]
+        answer = node.ask("PUT", xid, branches=[work[0], work[1] | {"result": True}])
+        assert node.outcome(xid) == "aborted", answer.text
+        assert "Upgrade all replicas" in node.ask("GET", xid).member("detail")
+        wait_until(lambda: store.prepared() == [], "both branches are released")
+        assert store.items(xid) == []
+
+    stage.play([one for one in versions if one.name.endswith("-released-library")], "results of 0.9.0", scene)
 
 
 def todays_replicas(language, released, node, log):

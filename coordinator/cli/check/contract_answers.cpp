@@ -36,4 +36,17 @@ bool is_right(const ContractAnswer& answer, const Json& right) {
         right, [&answer](const Json& alternative) { return fits_all(answer, alternative); });
 }
 
+bool lacks_secret(const ContractAnswer& answer) {
+    return answer.status == 401 || (answer.status == 503 && answer.text.contains("secret"));
+}
+
+bool lacks_metadata(const ContractAnswer& answer) {
+    return answer.status == 503 && cell(answer.body, "reason").contains("--metadata-keys");
+}
+
+std::string refusal_of_yes(const ContractAnswer& answer) {
+    return "the payload of --yes is refused: " + cell(answer.body, "reason") +
+           ". It must name work that succeeds; $id in it becomes a new name each time";
+}
+
 } // namespace concordat::cli

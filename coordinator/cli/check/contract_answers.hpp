@@ -22,4 +22,9 @@ struct ContractAnswer {
 /// which one must be, "*" for any text, null for none. `body_status` is the member `status`.
 [[nodiscard]] bool is_right(const ContractAnswer& answer, const Json& right);
 
+/// A service answers 503 while it has no secret, or gets none of its metadata, and says so.
+[[nodiscard]] bool lacks_secret(const ContractAnswer& answer);
+[[nodiscard]] bool lacks_metadata(const ContractAnswer& answer);
+[[nodiscard]] std::string refusal_of_yes(const ContractAnswer& answer);
+
 } // namespace concordat::cli

@@ -27,6 +27,8 @@ using std::chrono::steady_clock;
 
 constexpr std::string_view rule_of_3pc =
     R"(A service that cannot do three-phase commit must vote no to "protocol": "3pc")";
+constexpr std::string_view advice_on_metadata =
+    "the service declares metadata: give each of its keys a value with --metadata KEY=VALUE";
 constexpr const char* capability = "4f2a";
 constexpr std::chrono::seconds patience{20}; ///< with "later"
 constexpr std::chrono::milliseconds pause_between_looks{100};
@@ -34,6 +36,11 @@ constexpr std::size_t longest_id = 64;
 
 /// What a step says when its answer is wrong.
 struct Wrong : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+/// The service lacks an optional feature.
+struct Skipped : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
@@ -134,6 +141,9 @@ private:
         if (done.status == 0) {
             return options_.url + ": " + done.text;
         }
+        if (lacks_metadata(done)) {
+            return std::string(advice_on_metadata);
+        }
         if (lacks_secret(done)) {
             return advice_on_secret(done);
         }
@@ -148,11 +158,6 @@ private:
         return {};
     }
 
-    /// A service answers 503 while it has no secret, and says so.
-    static bool lacks_secret(const ContractAnswer& answer) {
-        return answer.status == 401 || (answer.status == 503 && answer.text.contains("secret"));
-    }
-
     [[nodiscard]] std::string advice_on_secret(const ContractAnswer& answer) const {
         return fmt::format(
             "{} {} (HTTP {}). The check needs the same secret file at both ends: run "
@@ -160,11 +165,6 @@ private:
             "secret file, and add `--secret-file secret` to this command",
             options_.url, answer.status == 401 ? "wants a secret, or another one" : "has no secret",
             answer.status);
-    }
-
-    static std::string refusal_of_yes(const ContractAnswer& answer) {
-        return "the payload of --yes is refused: " + cell(answer.body, "reason") +
-               ". It must name work that succeeds; $id in it becomes a new name each time";
     }
 
     /// Empty: it is a participant, and does the work that --yes names.
@@ -185,6 +185,9 @@ private:
         const ContractAnswer vote = send(one, {{"send", "prepare"}});
         if (vote.status == 0) {
             return options_.url + " does not answer a PREPARE: " + vote.text;
+        }
+        if (lacks_metadata(vote)) {
+            return std::string(advice_on_metadata);
         }
         if (lacks_secret(vote)) {
             return advice_on_secret(vote);
@@ -247,6 +250,10 @@ private:
                 for (const Json& step : check.at("steps")) {
                     carry_out(one, step);
                 }
+            } catch (const Skipped& skipped) {
+                finding.verdict = Finding::Verdict::skipped;
+                finding.why = skipped.what();
+                send(one, {{"send", "abort"}});
             } catch (const std::exception& wrong) {
                 finding.verdict = Finding::Verdict::wrong;
                 finding.why = wrong.what();
@@ -308,7 +315,15 @@ private:
 
     static void check_result(Case& one, const Json& step, const ContractAnswer& answer) {
         Json returned = answer.body.value("result", Json());
-        if (step.at("result") == "first") {
+        const bool is_first = step.at("result") == "first";
+        if (step.value("with", Json::object()).contains("wants_result") &&
+            !answer.body.contains("result")) {
+            if (is_first) {
+                throw Skipped("it returns no result with its vote");
+            }
+            throw Wrong(contract::words_of(step) + " told no result, although it was told before");
+        }
+        if (is_first) {
             one.result = std::move(returned);
         } else if (returned != one.result) {
             throw Wrong(fmt::format("{} told the result {}; right is {}, as before",
@@ -479,7 +494,8 @@ private:
                                          wire::digest_of_value(payload_of(one, step)));
         }
         return repeat_while_later([&] {
-            request.body = is_ballot ? ballot_of(step) : body_of(one, step, operation);
+            request.body =
+                is_ballot ? contract::ballot_of(step, capability) : body_of(one, step, operation);
             return exchange(secret.empty() ? participant_ : unauthenticated_, request);
         });
     }
@@ -490,20 +506,11 @@ private:
             const ContractAnswer answer = call();
             const bool is_later =
                 answer.status == 425 || answer.status == 429 || answer.status == 503;
-            if (!is_later || steady_clock::now() > end) {
+            if (!is_later || lacks_metadata(answer) || steady_clock::now() > end) {
                 return answer;
             }
             std::this_thread::sleep_for(pause_between_looks);
         }
-    }
-
-    static std::string ballot_of(const Json& step) {
-        Json body{{"ballot", {{"round", step.at("at").at(0)}, {"proposer", step.at("at").at(1)}}},
-                  {"capability", step.value("capability", capability)}};
-        if (step.contains("value")) {
-            body["value"] = step.at("value");
-        }
-        return body.dump();
     }
 
     std::string body_of(Case& one, const Json& step, const std::string& operation) {
@@ -520,6 +527,9 @@ private:
             body.update(Json{{"capability", capability},
                              {"participants", Json::array()},
                              {"coordinators", Json::array()}});
+        }
+        if (!options_.metadata.empty()) {
+            body["metadata"] = options_.metadata;
         }
         if (step.contains("with")) {
             body.update(

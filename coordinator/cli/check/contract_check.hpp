@@ -14,6 +14,7 @@
 #include "coordinator/cli/session.hpp"
 
 #include <expected>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -32,6 +33,7 @@ struct ContractCheckOptions {
     std::string participant; ///< of a service that takes part under several names; empty: any
     std::string undo;        ///< with `steps`: payload of what undoes --yes; empty: the same
     std::string listen = "127.0.0.1"; ///< address under which the participant reaches this program
+    std::map<std::string, std::string> metadata{}; ///< for a service that declares keys
 };
 
 struct Finding {

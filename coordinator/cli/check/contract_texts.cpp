@@ -70,4 +70,13 @@ std::string breach_in(int status, const std::string& body) {
                              read->refused_result_bytes, wire::max_result_bytes);
 }
 
+std::string ballot_of(const Json& step, const char* capability) {
+    Json body{{"ballot", {{"round", step.at("at").at(0)}, {"proposer", step.at("at").at(1)}}},
+              {"capability", step.value("capability", capability)}};
+    if (step.contains("value")) {
+        body["value"] = step.at("value");
+    }
+    return body.dump();
+}
+
 } // namespace concordat::cli::contract

@@ -18,6 +18,8 @@ namespace concordat::cli::contract {
                                                                 const std::string& name);
 /// The same JSON value with its members in reverse order.
 [[nodiscard]] std::string reordered(const std::string& text);
+/// The body of a step that is a ballot, with this capability unless the step has its own.
+[[nodiscard]] std::string ballot_of(const Json& step, const char* capability);
 /// Describes the call that a step of vectors.json sends.
 [[nodiscard]] std::string words_of(const Json& step);
 /// Why a coordinator cannot use this answer to a step of a saga. Empty if it can.

@@ -1,5 +1,6 @@
 // `concordat participant check`: does a service keep to the participants' contract?
 
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/check/contract_check.hpp"
 #include "coordinator/cli/commands.hpp"
 
@@ -80,6 +81,7 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
     struct Arguments {
         ContractCheckOptions options;
         std::string secret_file;
+        std::vector<std::string> metadata;
     };
     const auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand(
@@ -103,6 +105,11 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
         ->needs(steps);
     command.add_option("--participant", options.participant,
                        "The participant's name, if the service has several");
+    command
+        .add_option("--metadata", arguments->metadata,
+                    "KEY=VALUE for a service that declares metadata; repeat")
+        ->take_all()
+        ->allow_extra_args(false);
     command.add_option("--count", options.count,
                        "Command that prints how many effects the name in $1 has had");
     command.add_option("--restart", options.restart,
@@ -114,6 +121,14 @@ void add_participant_check(CommandLine& line, CLI::App& group) {
                        "Address at which the service can reach this command");
     command.add_option("--only", options.only, "Run only the checks whose names contain this text");
     line.on(command, [arguments](Session& session) {
+        for (const std::string& text : arguments->metadata) {
+            std::string key;
+            std::string value;
+            if (!split_pair(text, "--metadata", key, value)) {
+                return ExitCode::usage;
+            }
+            arguments->options.metadata[key] = value;
+        }
         return check(session, arguments->options, arguments->secret_file);
     });
 }

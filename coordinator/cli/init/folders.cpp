@@ -30,6 +30,8 @@ tls:
   ca_file: '{folder}/ca.crt'
 participants:
   secret_file: '{folder}/secret'
+transactions:
+  finished_age: 720h
 )";
 
 constexpr const char* relay_settings = R"(database:

@@ -21,6 +21,12 @@ void advise_on_names(const core::ParticipantsReply& registry, Report& report) {
                 "a service with another database can take this name while the service is down",
                 "concordat participant pin " + name.value());
         }
+        if (definition.plain && !definition.plain->action.has_result) {
+            report.advise(Condition::keeps_whole_answers, {name.value()},
+                          "the cluster keeps each whole answer of this external API, with any "
+                          "personal data in it",
+                          R"(Give its "do" a "result" with the values that you need, or {})");
+        }
         if (definition.paused && definition.pause_cause == core::PauseCause::none) {
             report.advise(Condition::paused, {name.value()},
                           "an operator has paused it, so it gets no new work",

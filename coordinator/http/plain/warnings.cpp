@@ -126,6 +126,10 @@ std::vector<std::string> warnings_about(const core::PlainService& service) {
     for (const wire::Complaint& mistake : mistakes_in(service)) {
         warnings.push_back(mistake.where + ' ' + mistake.detail);
     }
+    if (!service.action.has_result) {
+        warnings.emplace_back(
+            R"(/plain/do has no "result", so the cluster keeps each whole answer, with any personal data in it. Name the values that you need, or write "result": {})");
+    }
     check_texts("do", service.action, warnings);
     check_promises("do", function_of(service.action), warnings);
     if (service.undo) {

@@ -23,6 +23,7 @@ def group(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """A separate node, because the pages use fixed names and do not release their locks."""
     with FakeParticipant() as service, Cluster(1, tmp_path_factory.mktemp("guides")) as cluster:
         cluster.start()
+        service.script("prepare", answer(200, vote="yes", result=4711))
         for name in ("orders", "inventory", "hotels", "flights", "payments"):
             register_participant(cluster, name, service.url)
         yield cluster

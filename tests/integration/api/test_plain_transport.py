@@ -97,7 +97,7 @@ def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
 def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, make, xid):
     template = {"$": {"text": "Order {/xid}"}}
     mail = make(
-        {"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"]}}
+        {"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"], "result": {}}}
     )
     assert "warnings" not in api("GET", f"/v1/participants/{mail.name}").json
     begin(api, xid, step(mail, pivot=True))
@@ -116,7 +116,8 @@ def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, m
         text=json.dumps({"do": {"path": "/do", "body": {"subject": "Order {/xid}"}}}),
     )
     assert (done.returncode, "/plain/do/body has {/xid} in a plain text" in done.stderr) == (0, True), done.stderr
-    assert len(api("GET", f"/v1/participants/{mail.name}").json["warnings"]) == 1
+    assert 'has no "result", so the cluster keeps each whole answer' in done.stderr
+    assert len(api("GET", f"/v1/participants/{mail.name}").json["warnings"]) == 2
 
 
 def test_a_key_that_a_refusal_quotes_is_masked(tmp_path, specification):

@@ -143,3 +143,20 @@ def test_the_first_new_leader_raises_a_cluster_that_was_never_finalized(tmp_path
         assert ask("POST", "2pc/commit", {}).member("outcome") == "committed"
         change(cluster, new, earlier)
         assert ask("POST", "3pc/commit", {}).member("outcome") == "committed"
+
+
+def test_the_release_opens_a_directory_after_its_sweeps(tmp_path):
+    with Cluster(1, tmp_path, {"log.sweep_interval": "200ms"}) as cluster, FakeParticipant() as service:
+        cluster.start()
+        [node] = cluster.nodes
+        register_participant(cluster, "orders", service.url)
+        for xid in ("first", "second"):
+            segments = set(node.data.glob("*.segment"))
+            body = {"branches": [{"participant": "orders", "payload": 1}], "wait_for": "completion"}
+            assert call("PUT", f"{node.url}/v1/transactions/{xid}", body).member("outcome") == "committed"
+            wait_until(lambda old=segments: old and not any(path.exists() for path in old), "a sweep deletes the log")
+        setting = node.command.index("log.sweep_interval=200ms")
+        del node.command[setting - 1 : setting + 1]
+        change(cluster, node, released.program(released.LAST, "concordatd"))
+        for xid in ("first", "second"):
+            assert call("GET", f"{node.url}/v1/transactions/{xid}").member("outcome") == "committed"

@@ -114,7 +114,9 @@ std::vector<core::Command> one_of_each_kind() {
         sample_losses(),
         sample_restore_point(),
         core::GroupList{
-            {{"a", core::GroupId{1}}, {"b", core::GroupId{2}, {"http://b1", "http://b2"}, 2}}, 1}};
+            {{"a", core::GroupId{1}}, {"b", core::GroupId{2}, {"http://b1", "http://b2"}, 2}}, 1},
+        core::BranchResult{core::Xid{"x"}, 255, bytes_of("4711")},
+        core::Expire{core::WallTime{std::chrono::milliseconds{10}}}};
 }
 
 TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
