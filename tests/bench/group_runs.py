@@ -1,4 +1,4 @@
-"""What operations cost those who are served meanwhile: a follower that is down, a leader that dies or is stopped, a backup, a start with much to read.
+"""What operations cost those who are served meanwhile: a follower that is down, a leader that dies or is stopped, a backup, a sweep, a start with much to read.
 
     build/venv/bin/python tests/bench/group_runs.py [--transactions 1000000] [--times 20]
 
@@ -116,6 +116,20 @@ def latency_beside_backups(node: Node, folder: Path) -> None:
             f"{backed_up['p99']:.1f} ms")
 
 
+def latency_beside_sweeps(cluster: Cluster) -> None:
+    """The node starts again for each setting. With an age it also forgets its whole history at once."""
+    node = cluster.nodes[0]
+    command = list(node.command)
+    for setting in (*("log.sweep_interval=0s", "log.sweep_interval=3s") * 2, "transactions.finished_age=6s"):
+        node.kill()
+        node.command[:] = [*command, "--set", setting]
+        node.start()
+        cluster.wait_for_leader()
+        latency = load(node, "--rate", 1000, "--warm-up", 0.5, "--seconds", 10)["latency_ms"]
+        size = sum(path.stat().st_size for path in node.data.glob("snapshot-*")) / 1e6
+        say(f"1,000 a second with {setting}: p99 {latency['p99']:.1f} ms, at most {latency['max']:.1f} ms; snapshot of {size:.0f} MB")
+
+
 def start_again(cluster: Cluster) -> None:
     node = cluster.nodes[0]
     since = int((metric(node.url, "concordat_raft_last_index") or 0) - (metric(node.url, "concordat_snapshot_index") or 0))
@@ -128,7 +142,7 @@ def start_again(cluster: Cluster) -> None:
     say(f"started again with {since} entries since the snapshot: alive after {alive:.2f} s, leads after {time.monotonic() - began:.2f} s")
 
 
-def much_to_read(folder: Path, transactions: int) -> None:
+def much_to_read(folder: Path, transactions: int, only_sweeps: bool = False) -> None:
     folder.mkdir()
     with Cluster(1, folder) as cluster:
         cluster.start()
@@ -136,8 +150,10 @@ def much_to_read(folder: Path, transactions: int) -> None:
         while (done := int(metric(node.url, "concordat_transactions_decided_total") or 0)) < transactions:
             load(node, "--clients", 64, "--seconds", 10)
         say(f"{done} transactions, log entry {int(metric(node.url, 'concordat_raft_last_index') or 0)}")
-        start_again(cluster)
-        latency_beside_backups(node, folder)
+        if not only_sweeps:
+            start_again(cluster)
+            latency_beside_backups(node, folder)
+        latency_beside_sweeps(cluster)
 
 
 def main() -> int:
@@ -145,13 +161,16 @@ def main() -> int:
     parser.add_argument("--transactions", type=int, default=1_000_000)
     parser.add_argument("--times", type=int, default=20, help="that a leader is killed, and stopped")
     parser.add_argument("--only-follower", action="store_true", help="measure only what a stopped follower costs")
+    parser.add_argument("--only-sweeps", action="store_true", help="measure only what sweeps of the log cost")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="concordat-bench-") as name:
         try:
-            follower_is_down(Path(name) / "two")
-            if not options.only_follower:
+            if not options.only_sweeps:
+                follower_is_down(Path(name) / "two")
+            if not (options.only_follower or options.only_sweeps):
                 leaders_go(Path(name) / "three", options.times)
-                much_to_read(Path(name) / "one", options.transactions)
+            if not options.only_follower:
+                much_to_read(Path(name) / "one", options.transactions, options.only_sweeps)
         except StackFailure as failure:
             print(f"group_runs: {failure}", file=sys.stderr)
             return 1

@@ -78,7 +78,7 @@ def test_a_held_step_without_its_result_seals_the_pivot_and_is_released(api, mak
 
 def hand_over(cluster):
     former = cluster.wait_for_leader()
-    assert command(former.url, "cluster", "transfer", "--reason", "a test").returncode == 0
+    assert command(former.url, "cluster", "transfer", "--reason", "a test", "--yes").returncode == 0
     wait_until(lambda: cluster.leader() not in (None, former), "another node leads")
 
 
