@@ -84,6 +84,14 @@ class OnMysql implements EventCases, WallCases {
                 .on("notes", Object.class, OnMysql::note);
     }
 
+    @Test
+    void settingsStopTheStart() {
+        var options = Participants.builder(SHOP).settings(Map.of("app.tenant", "tenant"));
+        try (Participants service = noting(options)) {
+            assertThatThrownBy(service::start).hasMessageContaining("needs PostgreSQL");
+        }
+    }
+
     private static Void note(Connection connection, Object text) throws SQLException {
         execute(connection, "INSERT INTO note VALUES ('" + text + "')");
         return null;

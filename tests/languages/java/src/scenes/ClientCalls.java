@@ -2,6 +2,7 @@ package scenes;
 
 import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Aborted;
@@ -32,7 +33,7 @@ final class ClientCalls {
         String xid = call.path("xid").asText();
         try {
             return switch (call.path("method").asText()) {
-                case "submit" -> describe(client.submit(xid, submission(call)));
+                case "submit" -> withResults(client, call, client.submit(xid, submission(call)));
                 case "start" -> describe(client.start(xid, submission(call)).result());
                 case "status" -> result(nameOf(client.status(xid)), xid);
                 default -> result(nameOf(client.abort(xid)), xid);
@@ -44,7 +45,9 @@ final class ClientCalls {
 
     static ObjectNode describe(TransactionException e) {
         if (e instanceof Aborted aborted) {
-            return result(aborted.isConflict() ? "conflict" : "aborted", e.xid());
+            return result(aborted.isConflict() ? "conflict" : "aborted", e.xid())
+                    .put("code", aborted.code())
+                    .set("details", aborted.details());
         }
         return result(e instanceof NotBegun ? "not_begun" : "unknown", e.xid())
                 .put("error", e.reason());
@@ -52,8 +55,13 @@ final class ClientCalls {
 
     static Submission submission(JsonNode call) {
         Submission what = new Submission().conflictRetries(call.path("conflict_retries").asInt());
-        call.path("branches")
-                .forEach(one -> what.branch(one.path("participant").asText(), one.path("payload")));
+        for (JsonNode one : call.path("branches")) {
+            if (one.has("result")) {
+                what.branchWithResult(one.path("participant").asText(), one.path("payload"));
+            } else {
+                what.branch(one.path("participant").asText(), one.path("payload"));
+            }
+        }
         call.path("steps")
                 .forEach(one ->
                         what.step(
@@ -65,6 +73,20 @@ final class ClientCalls {
                     SceneService.JSON.convertValue(call.get("metadata"), new TypeReference<>() {}));
         }
         return call.has("wait_for") ? what.waitFor(call.path("wait_for").asText()) : what;
+    }
+
+    private static ObjectNode withResults(Client client, JsonNode call, Committed done) {
+        ObjectNode answer = describe(done);
+        ArrayNode results = answer.putArray("branch_results");
+        for (int branch = 0; branch < call.path("branches").size(); branch++) {
+            try {
+                JsonNode result = client.result(done, branch, JsonNode.class);
+                results.addArray().add(result);
+            } catch (IllegalArgumentException absent) {
+                results.addArray();
+            }
+        }
+        return answer;
     }
 
     static ObjectNode describe(Committed done) {

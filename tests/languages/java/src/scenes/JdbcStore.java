@@ -33,10 +33,10 @@ import javax.sql.DataSource;
 final class JdbcStore {
     private static final Set<String> DUPLICATE_COLUMN = Set.of("42701", "42S21");
 
-    private record Seats(Store store) implements Reservation<JsonNode> {
+    private record Seats(Store store) implements Reservation.WithResult<JsonNode> {
         @Override
-        public void reserve(Connection connection, JsonNode payload) throws Exception {
-            store.run(connection, payload.path("reserve"));
+        public Object reserveWithResult(Connection connection, JsonNode payload) throws Exception {
+            return store.run(connection, payload.path("reserve"));
         }
 
         @Override
@@ -87,6 +87,8 @@ final class JdbcStore {
                 builder.grace(Duration.ofMillis(300))
                         .maxPrepares(4)
                         .batches(true)
+                        .metadata(settings.metadata())
+                        .settings(settings.settings())
                         .instanceUrl(settings.instanceUrl())
                         .secretFile(settings.secretFile())
                         .tokenFile(settings.tokenFile())

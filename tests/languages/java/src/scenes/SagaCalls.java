@@ -42,6 +42,14 @@ final class SagaCalls {
             case "hold":
                 saga.hold(action.path(1).asText(), action.path(2));
                 return null;
+            case "hold-result":
+                return saga.hold(action.path(1).asText(), action.path(2), JsonNode.class);
+            case "code-of":
+                try {
+                    return evaluate(saga, action.path(1));
+                } catch (Refused e) {
+                    return SceneService.JSON.createArrayNode().add(e.code()).add(e.details());
+                }
             case "or":
                 try {
                     return evaluate(saga, action.path(1));

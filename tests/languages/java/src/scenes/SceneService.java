@@ -11,6 +11,7 @@ import org.springframework.jdbc.datasource.DelegatingDataSource;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 
 /** The scene service that tests/scenes/README.md specifies. One JVM serves all stores. */
 public final class SceneService {
@@ -25,9 +26,16 @@ public final class SceneService {
             String participant,
             String[] coordinators,
             List<Group> groups,
+            String[] metadata,
+            Map<String, String> settings,
             @JsonProperty("instance_url") String instanceUrl,
             @JsonProperty("secret_file") Path secretFile,
             @JsonProperty("token_file") Path tokenFile) {
+        Settings {
+            metadata = metadata == null ? new String[0] : metadata;
+            settings = settings == null ? Map.of() : settings;
+        }
+
         String[] independentEndpoints() {
             return instanceUrl == null ? new String[] {"POST /independent"} : new String[0];
         }

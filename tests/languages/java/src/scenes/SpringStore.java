@@ -208,12 +208,17 @@ class SpringStore extends Store {
             optional.put("concordat.url", "");
             optional.put("concordat.instance-url", settings.instanceUrl());
         }
+        if (settings.groups() != null) { // the only group of such a scene has the coordinators
+            optional.put("concordat.url", "http://127.0.0.1:" + settings.port());
+        }
         if (settings.tokenFile() != null) {
             optional.put("concordat.token-file", settings.tokenFile().toString());
         }
         if (settings.secretFile() != null) {
             optional.put("concordat.secret-file", settings.secretFile().toString());
         }
+        optional.put("concordat.metadata", String.join(",", settings.metadata()));
+        settings.settings().forEach((name, key) -> optional.put("concordat.settings." + name, key));
         new SpringApplicationBuilder(application)
                 .properties(optional)
                 .run(
@@ -279,8 +284,8 @@ class SpringStore extends Store {
     }
 
     @ConcordatParticipant.Reserve(value = "${participant}-seats", releaseWhenBegun = true)
-    void reserve(JsonNode payload) throws Exception {
-        run(connection(), payload.path("reserve"));
+    Object reserve(JsonNode payload) throws Exception {
+        return run(connection(), payload.path("reserve"));
     }
 
     @ConcordatParticipant.Confirm("${participant}-seats")

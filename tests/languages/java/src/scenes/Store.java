@@ -254,7 +254,12 @@ class Store {
                 Branch.current().afterAbort(() -> note(text + ":abort"));
             }
             case "fence" -> Branch.current().fence(text, action.path(2).asLong());
-            case "refuse" -> throw new Refused(text);
+            case "note-tenant" -> {
+                String tenant = Branch.current().metadata("tenant").orElse("-").replace("'", "''");
+                String header = Branch.current().header("X-Tenant").orElse("-");
+                sql(connection, insertion("note", text + ":" + tenant + ":" + header));
+            }
+            case "refuse" -> throw new Refused(text, action.path(2).textValue(), action.get(3));
             case "conflict" -> throw new Conflict("as the scene says");
             case "later" -> throw new TryLater(Duration.ofMillis(action.path(1).asLong()));
             case "fail" -> fail(text, action.path(2).asText());

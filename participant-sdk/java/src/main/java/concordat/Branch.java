@@ -10,6 +10,7 @@ import concordat.internal.shared.Json;
 
 import java.sql.Connection;
 import java.util.LinkedHashMap;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -119,13 +120,24 @@ public final class Branch {
     }
 
     /**
-     * Returns a header of the coordinator's call, for example metadata of the transaction.
+     * Returns a value of the transaction's metadata, whose key the service has declared with {@link
+     * Participants.Builder#metadata}. Joined work has none.
+     */
+    public Optional<String> metadata(String key) {
+        return Optional.ofNullable(call.body().path("metadata").path(key).textValue());
+    }
+
+    /**
+     * Returns a header of the coordinator's call. A confirm and a release get the headers with
+     * metadata as the reserve had them, also in recovery.
      *
      * @throws IllegalStateException the work has ended
      */
     public Optional<String> header(String name) {
         checkOpen();
-        return Optional.ofNullable(call.header(name));
+        JsonNode stored = call.body().path("headers").path(name.toLowerCase(Locale.ROOT));
+        return Optional.ofNullable(
+                call.isDecision() && stored.isTextual() ? stored.asText() : call.header(name));
     }
 
     /**

@@ -1,5 +1,6 @@
 package concordat;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 
 import concordat.internal.client.Cuts;
@@ -196,10 +197,30 @@ public final class Client {
      * @throws IllegalArgumentException the step has no result, or it does not fit the type
      */
     public <R> R result(Committed saga, String step, Class<R> type) {
-        if (!saga.results().containsKey(step)) {
-            throw new IllegalArgumentException("the step " + step + " has no result");
+        return read(saga, "the step " + step, saga.results().get(step), type);
+    }
+
+    /**
+     * Reads the result of a branch with the client's codec. It is null if the work returned none.
+     *
+     * @param branch its position in the submission, from 0
+     * @throws IllegalArgumentException the result was not asked for, has expired, or does not fit
+     *     the type
+     */
+    public <R> R result(Committed done, int branch, Class<R> type) {
+        JsonNode result = done.answer().path("branches").path(branch).get("result");
+        return read(done, "the branch " + branch, result, type);
+    }
+
+    private <R> R read(Committed done, String owner, JsonNode result, Class<R> type) {
+        if (result == null) {
+            String why =
+                    done.answer().path("details_expired").booleanValue()
+                            ? "the record of the transaction has expired"
+                            : "it was not asked for, or none was returned";
+            throw new IllegalArgumentException(owner + " has no result: " + why);
         }
-        return Json.read(codec, saga.results().get(step), type);
+        return Json.read(codec, result, type);
     }
 
     /**

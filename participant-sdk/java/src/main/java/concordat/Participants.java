@@ -27,6 +27,7 @@ import concordat.internal.participant.Facts;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
+import concordat.internal.participant.Metadata;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.OwnParts;
 import concordat.internal.participant.Places;
@@ -81,8 +82,8 @@ public final class Participants implements AutoCloseable {
     @FunctionalInterface
     public interface Work<P> {
         /**
-         * Does the work, and returns the result of a saga's step, or null. The connection stops
-         * working afterwards.
+         * Does the work, and returns its result or null. A step always passes the result on, and a
+         * branch if the client asks. The connection stops working afterwards.
          *
          * @throws Conflict another transaction is in the way
          * @throws TryLater the coordinator shall call again
@@ -122,6 +123,7 @@ public final class Participants implements AutoCloseable {
     private final GroupList groups; // null unless they take the place of `group`
     private final JoinedStore joinedStore;
     private final Doubts doubts;
+    private final Metadata metadata;
     private final Builder options;
 
     /** The participants of further databases, by the paths that their URLs add. */
@@ -158,6 +160,10 @@ public final class Participants implements AutoCloseable {
         events = new Events(database, store, codec, metrics, doubts, options.maxPayloadBytes);
         OwnParts ownParts = new OwnParts();
         Identity identity = new Identity(database);
+        metadata = // a further database has only joined work
+                path.isEmpty()
+                        ? new Metadata(options.metadata, options.settings)
+                        : new Metadata(List.of(), Map.of());
         Worker worker =
                 new Worker(
                         database,
@@ -168,6 +174,7 @@ public final class Participants implements AutoCloseable {
                         doubts,
                         Routers.below(pool, ofDecisions == null, true),
                         ownParts,
+                        metadata,
                         Branch::new);
         protocol = new Protocol(worker, functions, metrics);
         Blockers blockers = new Blockers(this::blockers);
@@ -197,14 +204,15 @@ public final class Participants implements AutoCloseable {
                         options.coordinators,
                         groups == null ? List.of() : groups.all(),
                         options.url == null ? null : options.url + path,
-                        options.grace);
+                        options.grace,
+                        metadata.keys());
         CleanUp cleanUp = new CleanUp(database);
         metrics.watch(cleanUp);
         recovery =
                 new Recovery(
                         settings, protocol, database, identity, functions, hooks, ownParts, metrics,
                         cleanUp);
-        readiness = new Readiness(secrets, database, store, functions);
+        readiness = new Readiness(secrets, database, store, functions, metadata);
         routes =
                 new Routes(
                         secrets,
@@ -246,12 +254,7 @@ public final class Participants implements AutoCloseable {
      * @throws IllegalArgumentException the name is taken
      */
     public <P> Participants on(String name, Class<P> payload, Work<? super P> work) {
-        functions.addWork(
-                name,
-                (connection, json, none) ->
-                        Results.await(
-                                work.run(
-                                        connection, Json.readPayload(codec, json, payload, true))));
+        functions.addWork(name, action(payload, work));
         return this;
     }
 
@@ -284,7 +287,9 @@ public final class Participants implements AutoCloseable {
         Map<String, Functions.Action> actions =
                 Map.of(
                         "prepare",
-                        action(payload, true, reservation::reserve),
+                        reservation instanceof Reservation.WithResult<? super P> returning
+                                ? action(payload, returning::reserveWithResult)
+                                : action(payload, true, reservation::reserve),
                         "commit",
                         action(payload, false, reservation::confirm),
                         "abort",
@@ -296,6 +301,11 @@ public final class Participants implements AutoCloseable {
 
     private interface Procedure<P> {
         void run(Connection connection, P payload) throws Exception;
+    }
+
+    private <P> Functions.Action action(Class<P> payload, Work<? super P> work) {
+        return (connection, json, none) ->
+                Results.await(work.run(connection, Json.readPayload(codec, json, payload, true)));
     }
 
     private <P> Functions.Action action(
@@ -425,8 +435,9 @@ public final class Participants implements AutoCloseable {
      * Logs the problem, if there is one. Then it starts recovery, unless that runs, and registers
      * the participants.
      *
-     * @throws IllegalStateException the driver reconnects silently, or a service with handlers or
-     *     joining has a pool that is no {@link JoiningDataSource}
+     * @throws IllegalStateException the driver reconnects silently, a service on MySQL has
+     *     `settings`, or a service with handlers or joining has a pool that is no {@link
+     *     JoiningDataSource}
      */
     public void start() {
         problem()
@@ -562,6 +573,10 @@ public final class Participants implements AutoCloseable {
         return database.connect();
     }
 
+    Metadata metadata() {
+        return metadata;
+    }
+
     PayloadCodec codec() {
         return codec;
     }
@@ -585,6 +600,8 @@ public final class Participants implements AutoCloseable {
         private int maxPayloadBytes = OutboxRules.DEFAULT_PAYLOAD_BYTES;
         private boolean mayPrepare = true;
         private List<String> ignoredTables = List.of();
+        private List<String> metadata = List.of();
+        private Map<String, String> settings = Map.of();
         private Duration grace = Duration.ofSeconds(5);
         private Duration stopTimeout = Duration.ofSeconds(10);
         private Duration deadline = Duration.ofSeconds(30);
@@ -743,6 +760,21 @@ public final class Participants implements AutoCloseable {
          */
         public Builder ignoredTables(String... names) {
             ignoredTables = List.of(names);
+            return this;
+        }
+
+        /** Declares the keys of a transaction's metadata that {@link Branch#metadata} gives. */
+        public Builder metadata(String... keys) {
+            metadata = List.of(keys);
+            return this;
+        }
+
+        /**
+         * Maps settings of PostgreSQL to keys of the metadata, and declares these keys. Each
+         * function runs with their values, for row-level security. Work without a value is refused.
+         */
+        public Builder settings(Map<String, String> keysBySetting) {
+            settings = Map.copyOf(keysBySetting);
             return this;
         }
 

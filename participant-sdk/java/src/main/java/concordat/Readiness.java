@@ -10,6 +10,7 @@ import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
+import concordat.internal.participant.Metadata;
 import concordat.internal.participant.Secrets;
 import concordat.internal.postgres.Poolers;
 import concordat.internal.postgres.Postgres;
@@ -34,6 +35,9 @@ final class Readiness {
     private static final String REPLACES_SESSION =
             "with autoReconnect or transactionReplay the driver can continue a branch in a new session, outside its transaction: remove that option from the JDBC URL";
 
+    private static final String NO_SETTINGS =
+            "the option settings needs PostgreSQL: on MySQL, declare the keys as metadata";
+
     private static final Set<String> OWN_STORES =
             Set.of(Database.class.getName(), "concordat.spring.SpringTransactions");
 
@@ -41,21 +45,41 @@ final class Readiness {
     private final Dialects dialects;
     private final Transactions store;
     private final Functions functions;
+    private final Metadata metadata;
     private volatile Boolean hasAutocommit; // null until the store has given a connection
     private volatile String missingHook;
     private volatile boolean sharesPooler;
     private volatile boolean reconnects;
     private volatile boolean keepsSnapshots;
 
-    Readiness(Secrets secrets, Dialects dialects, Transactions store, Functions functions) {
+    Readiness(
+            Secrets secrets,
+            Dialects dialects,
+            Transactions store,
+            Functions functions,
+            Metadata metadata) {
         this.secrets = secrets;
         this.dialects = dialects;
         this.store = store;
         this.functions = functions;
+        this.metadata = metadata;
     }
 
     Optional<String> problem() {
-        return secrets.problem().or(dialects::check).or(this::storeProblem);
+        return secrets.problem()
+                .or(dialects::check)
+                .or(this::storeProblem)
+                .or(this::metadataProblem);
+    }
+
+    private Optional<String> metadataProblem() {
+        Dialect database = dialects.installed().orElse(null);
+        if (database == null || metadata.keys().isEmpty()) {
+            return Optional.empty();
+        } else if (!metadata.settings().isEmpty() && !(database instanceof Postgres)) {
+            return Optional.of(NO_SETTINGS);
+        }
+        return database.hasMetadata() ? Optional.empty() : Optional.of(Dialect.NEEDS_MIGRATION);
     }
 
     boolean sharesPooler() {
@@ -104,6 +128,8 @@ final class Readiness {
         }
         if (reconnects) {
             throw new IllegalStateException(REPLACES_SESSION);
+        } else if (metadataProblem().filter(NO_SETTINGS::equals).isPresent()) {
+            throw new IllegalStateException(NO_SETTINGS);
         } else if (!functions.names().isEmpty()
                 && Reflection.isInstance(store, OWN_STORES)
                 && !Pools.showsConnections(pool)) {

@@ -3,6 +3,7 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.postgres.Postgres;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
@@ -30,10 +31,37 @@ public final class Rehearsal implements AutoCloseable {
 
     private final Participants participants;
     private final List<Branch> branches = new CopyOnWriteArrayList<>();
+    private volatile Map<String, String> metadata = Map.of();
+    private volatile String role; // or null
 
     /** Creates a coordinator for the participants. They need no start(). */
     public Rehearsal(Participants participants) {
         this.participants = participants;
+    }
+
+    /** Sets the metadata of the following calls. The functions get the declared keys. */
+    public Rehearsal metadata(Map<String, String> values) {
+        metadata = Map.copyOf(values);
+        return this;
+    }
+
+    /**
+     * Runs the following functions under this role of PostgreSQL, so that row-level security
+     * applies. The role gets the privilege to publish events, and keeps it.
+     *
+     * @throws IllegalStateException the database is no PostgreSQL, or has failed
+     */
+    public Rehearsal role(String name) {
+        try {
+            if (!(participants.database() instanceof Postgres database)) {
+                throw new Failure.Explained("a role needs PostgreSQL");
+            }
+            database.allowPublishing(name);
+        } catch (Exception e) {
+            throw new IllegalStateException(Failure.of(e).reason(), e);
+        }
+        role = name;
+        return this;
     }
 
     /** A prepared branch. It keeps its locks until it is committed or aborted. */
@@ -176,6 +204,7 @@ public final class Rehearsal implements AutoCloseable {
                         .put("participant", participant)
                         .put("rehearsal", true);
         body.putArray("coordinators");
+        participants.metadata().rehearse(body, metadata, role);
         Map<String, String> headers =
                 operation.equals("prepare") ? Map.of() : Map.of("Concordat-Results", "1");
         return new Call(
@@ -205,7 +234,7 @@ public final class Rehearsal implements AutoCloseable {
             throw new IllegalStateException(call.operation() + ": " + Failure.of(e).reason(), e);
         }
         if (Replies.isAborted(reply) && call.isWork()) {
-            throw new Refused(Replies.member(reply, "reason"));
+            throw Saga.refusalIn(Json.parse(reply.body()), Replies.member(reply, "reason"));
         } else if (reply.status() != 200) {
             throw new IllegalStateException(call.operation() + ": " + reply.body());
         }

@@ -28,4 +28,19 @@ public interface Reservation<P> {
     default boolean releaseWhenBegun() {
         return false;
     }
+
+    /**
+     * A reservation that has a result for clients that ask for one.
+     *
+     * @param <P> the type of the payload
+     */
+    interface WithResult<P> extends Reservation<P> {
+        /** Takes the place of {@link #reserve}, and returns the result or null. */
+        Object reserveWithResult(Connection connection, P payload) throws Exception;
+
+        @Override
+        default void reserve(Connection connection, P payload) throws Exception {
+            reserveWithResult(connection, payload);
+        }
+    }
 }

@@ -72,7 +72,7 @@ public final class Saga {
                                 Exchange::isAccepted);
         TransactionState state = new TransactionState(xid, response.body());
         if (state.aborted()) {
-            throw new Aborted(xid, state.reason(), state.conflict());
+            throw new Aborted(state);
         } else if (response.code().equals("xid-closed")) {
             throw Decisions.unknown(group, xid, response.detail());
         } else if (response.isRejection()) {
@@ -127,6 +127,14 @@ public final class Saga {
     }
 
     /**
+     * Does the same, and asks for the step's result. It throws what {@link #step(String, Object,
+     * Compensation, Class)} does.
+     */
+    public <R> R hold(String participant, Object payload, Class<R> result) {
+        return namedHold("", participant, payload, result);
+    }
+
+    /**
      * Takes a step whose order can change. The name must be unique in the saga. It throws what
      * {@link #step(String, Object, Compensation, Class)} does.
      */
@@ -143,6 +151,12 @@ public final class Saga {
     /** Does what {@link #hold} does, with a name as in {@link #namedStep}. */
     public void namedHold(String name, String participant, Object payload) {
         take(describe(participant, payload).put("name", name).put("hold", true));
+    }
+
+    /** Does what {@link #hold(String, Object, Class)} does, with a name. */
+    public <R> R namedHold(String name, String participant, Object payload, Class<R> result) {
+        ObjectNode step = describe(participant, payload).put("name", name).put("hold", true);
+        return Json.read(codec, take(step.put("result", true)), result);
     }
 
     private ObjectNode describe(String participant, Object payload) {
@@ -172,12 +186,16 @@ public final class Saga {
         String title = "step " + name + " (" + step.path("participant").asText() + ")";
         try {
             Response response = send(step.put("name", name));
-            String phase = response.body().path("phase").asText();
+            JsonNode answer = response.body();
+            String phase = answer.path("phase").asText();
             if (DONE.contains(phase)) {
                 done.add(name);
-                return Json.member(response.body(), "result");
+                if (step.has("result") && !answer.has("result")) {
+                    throw stop("the coordinators do not know the result of " + title);
+                }
+                return Json.member(answer, "result");
             } else if (phase.equals("refused")) {
-                throw new Refused(response.body().path("last_error").asText(title + " is refused"));
+                throw refusalIn(answer, answer.path("last_error").asText(title + " is refused"));
             } else if (!response.isRejection() || response.status() == 409) {
                 unwindIfAborted();
             }
@@ -188,6 +206,10 @@ public final class Saga {
         } finally {
             endStep();
         }
+    }
+
+    static Refused refusalIn(JsonNode answer, String reason) {
+        return new Refused(reason, answer.path("code").asText(), answer.path("details"));
     }
 
     /**
@@ -208,7 +230,7 @@ public final class Saga {
         Optional<TransactionState> state =
                 group.await(xid(), States.status(group.exchange(), xid()));
         if (state.isPresent() && state.get().aborted()) {
-            throw unwind(new Aborted(xid(), state.get().reason(), state.get().conflict()));
+            throw unwind(new Aborted(state.get()));
         }
     }
 
@@ -289,11 +311,12 @@ public final class Saga {
     }
 
     private RuntimeException abort(Refused refusal) {
+        JsonNode details = refusal.details(codec);
         Response response = Decisions.abort(group, xid());
         RuntimeException result;
         if (new TransactionState(xid(), response.body()).aborted()) {
             boolean isConflict = String.valueOf(refusal.getMessage()).startsWith("retryable: ");
-            result = new Aborted(xid(), refusal.getMessage(), isConflict);
+            result = new Aborted(xid(), refusal.getMessage(), isConflict, refusal.code(), details);
         } else if (response.code().equals(Decisions.ALREADY_DECIDED)) {
             result = stopped("it was refused, but another run has committed");
         } else {

@@ -35,6 +35,11 @@ public final class Submission {
         return add("branches", Map.of("participant", participant, "payload", payload), more);
     }
 
+    /** Adds a branch, and asks for its result, which {@link Client#result} reads. */
+    public Submission branchWithResult(String participant, Object payload) {
+        return branch(participant, payload, Map.of("result", true));
+    }
+
     /** Adds a step whose undo is that of its participant. */
     public Submission step(String name, String participant, Object payload) {
         return step(name, participant, payload, Map.of("compensation", Map.of()));

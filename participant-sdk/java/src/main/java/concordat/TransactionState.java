@@ -43,6 +43,16 @@ public record TransactionState(String xid, JsonNode answer) {
         return answer.path("detail").asText(answer.path("reason").asText());
     }
 
+    /** Returns the code of the refusal that has aborted the transaction, or an empty text. */
+    public String code() {
+        return answer.has("title") ? "" : answer.path("code").asText(); // a problem has its own
+    }
+
+    /** Returns the details of that refusal, or a missing node. */
+    public JsonNode details() {
+        return answer.path("details");
+    }
+
     /** Returns the results of a saga's steps, by their names. */
     public Map<String, JsonNode> results() {
         Map<String, JsonNode> results = new LinkedHashMap<>();

@@ -1,7 +1,6 @@
 package concordat.spring;
 
 import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.util.RawValue;
 
 import concordat.PayloadCodec;
 import concordat.Results;
@@ -42,9 +41,9 @@ record BeanMethod(
         }
     }
 
-    /** Calls the method, and returns its result as JSON of the application's mapper. */
-    RawValue callForJson(JsonNode payload) throws Exception {
+    /** Calls the method, and returns its result with the application's mapper. */
+    Json.WithCodec callForJson(JsonNode payload) throws Exception {
         Object result = call(payload);
-        return result == null ? null : new RawValue(codec.write(result));
+        return result == null ? null : new Json.WithCodec(result, codec);
     }
 }

@@ -8,8 +8,8 @@ import java.lang.annotation.Target;
 
 /**
  * A method of a bean that takes part in transactions under this name. It gets the payload, in the
- * type of its parameter, and may return the result of a saga's step. It runs in a transaction of
- * the service's transaction manager, which the services that it calls join.
+ * type of its parameter, and may return a result. It runs in a transaction of the service's
+ * transaction manager, which the services that it calls join.
  *
  * <p>The name may contain placeholders. A TransientDataAccessException or a failed optimistic lock
  * is a conflict. Only servlet filters with an order below -104 see the coordinator's request.
@@ -36,8 +36,8 @@ public @interface ConcordatParticipant {
     }
 
     /**
-     * A method that makes a {@link concordat.Reservation}. It gets the payload, and its transaction
-     * commits at once.
+     * A method that makes a {@link concordat.Reservation}. It gets the payload, and may return a
+     * result. Its transaction commits at once.
      */
     @Documented
     @Retention(RetentionPolicy.RUNTIME)

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 
 import javax.net.ssl.SSLContext;
 import javax.sql.DataSource;
@@ -40,6 +41,8 @@ record ConcordatProperties(
         Boolean requireOutside,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
+        @DefaultValue List<String> metadata,
+        @DefaultValue Map<String, String> settings,
         @DefaultValue("5s") Duration grace,
         @DefaultValue("10s") Duration stopTimeout,
         @DefaultValue("30s") Duration deadline,
@@ -79,6 +82,8 @@ record ConcordatProperties(
                 .maxPayloadBytes(maxPayloadBytes)
                 .preparedTransactions(preparedTransactions)
                 .ignoredTables(ignoredTables.toArray(String[]::new))
+                .metadata(metadata.toArray(String[]::new))
+                .settings(settings)
                 .grace(grace)
                 .deadline(deadline)
                 .stopTimeout(stopTimeout);

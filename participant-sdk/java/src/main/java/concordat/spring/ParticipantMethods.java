@@ -51,10 +51,10 @@ final class ParticipantMethods
 
     /** The three methods of a reservation. */
     private record ReservationMethods(BeanMethod reserves, BeanMethod confirms, BeanMethod releases)
-            implements Reservation<JsonNode> {
+            implements Reservation.WithResult<JsonNode> {
         @Override
-        public void reserve(Connection connection, JsonNode payload) throws Exception {
-            reserves.call(payload);
+        public Object reserveWithResult(Connection connection, JsonNode payload) throws Exception {
+            return reserves.callForJson(payload);
         }
 
         @Override

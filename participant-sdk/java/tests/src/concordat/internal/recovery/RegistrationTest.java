@@ -22,12 +22,21 @@ class RegistrationTest {
             "orders has no secret from its cluster yet: start and upgrade all nodes, or set secret-file";
 
     private final Secrets secrets = new Secrets(null);
-    private final Registration registration =
-            new Registration(
-                    "orders",
-                    List.of("http://node"),
-                    new Recovery.Settings(
-                            null, secrets, List.of(), List.of(), "http://orders", Duration.ZERO));
+    private Registration registration = declaring();
+
+    private Registration declaring(String... keys) {
+        return new Registration(
+                "orders",
+                List.of("http://node"),
+                new Recovery.Settings(
+                        null,
+                        secrets,
+                        List.of(),
+                        List.of(),
+                        "http://orders",
+                        Duration.ZERO,
+                        List.of(keys)));
+    }
 
     /** Returns the problem after an answer, which has single quotes in place of double ones. */
     private String hear(int status, String answer) {
@@ -62,6 +71,16 @@ class RegistrationTest {
             hear(503, "{'secrets': ['s" + number + "']}");
         }
         assertThat(statuses("b", "s999")).containsExactly(401, 200);
+    }
+
+    @Test
+    void aServiceWithMetadataKeysIsNotReadyUntilANodeHasTakenThem() {
+        registration = declaring("tenant");
+        assertThat(hear(0, "{}")).isNull();
+        assertThat(hear(400, "{}")).contains("metadata keys", "upgrade all nodes");
+        assertThat(hear(503, "{}")).contains("metadata keys");
+        assertThat(hear(200, "{'secrets': ['a']}")).isNull();
+        assertThat(hear(503, "{}")).isNull();
     }
 
     @Test

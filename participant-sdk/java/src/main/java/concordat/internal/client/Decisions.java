@@ -65,7 +65,7 @@ public final class Decisions {
     public static void checkCommitted(Exchange.Group group, String xid, Response response) {
         TransactionState state = new TransactionState(xid, response.body());
         if (state.aborted() || response.code().equals(ALREADY_DECIDED)) {
-            throw group.exceptions().aborted().apply(xid, state.reason(), state.conflict());
+            throw group.exceptions().aborted().apply(state);
         } else if (!state.committed()) {
             throw unknown(group, xid, response.detail());
         }

@@ -5,17 +5,15 @@ import concordat.CutException;
 import concordat.LockException;
 import concordat.NotBegun;
 import concordat.OutcomeUnknown;
+import concordat.TransactionState;
 
 import java.util.function.BiFunction;
+import java.util.function.Function;
 
 /** The constructors of the public exceptions, which only their own package can name. */
 public record Exceptions(
         BiFunction<String, String, NotBegun> notBegun,
         BiFunction<String, String, OutcomeUnknown> outcomeUnknown,
-        NewAborted aborted,
+        Function<TransactionState, Aborted> aborted,
         BiFunction<String, String, CutException> cut,
-        BiFunction<String, String, LockException> lock) {
-    public interface NewAborted {
-        Aborted apply(String xid, String reason, boolean isConflict);
-    }
-}
+        BiFunction<String, String, LockException> lock) {}

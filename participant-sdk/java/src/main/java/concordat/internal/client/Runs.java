@@ -93,7 +93,7 @@ public final class Runs {
                 .handle((found, failure) -> {
                     TransactionState state = failure == null ? found.orElse(null) : null;
                     if (state != null && state.aborted() && nextXid(state).isEmpty()) {
-                        throw make.aborted().apply(state.xid(), state.reason(), false);
+                        throw make.aborted().apply(state);
                     }
                     throw make.outcomeUnknown().apply(firstXid, error.reason());
                 });

@@ -124,10 +124,7 @@ public final class Submitter {
 
     private CompletableFuture<Committed> afterAbort(int run, TransactionState state) {
         CompletableFuture<Committed> aborted =
-                CompletableFuture.failedFuture(
-                        exchange.exceptions()
-                                .aborted()
-                                .apply(state.xid(), state.reason(), state.conflict()));
+                CompletableFuture.failedFuture(exchange.exceptions().aborted().apply(state));
         if (run > submission.conflictRetries) {
             return aborted;
         }

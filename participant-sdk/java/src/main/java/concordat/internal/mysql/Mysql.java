@@ -174,6 +174,11 @@ public final class Mysql implements Dialect {
     }
 
     @Override
+    public boolean hasMetadata() {
+        return procedures.lists("keep_result");
+    }
+
+    @Override
     public boolean awaitsRepair() {
         Installation known = installation;
         return known.problem != null && known.problem.equals(known.refusal);
@@ -268,6 +273,9 @@ public final class Mysql implements Dialect {
     public String refuse(String operation, Call call, Failure failure) throws Exception {
         Integer error = failure.isDeliberate() || failure.number() == 0 ? null : failure.number();
         String kind = error == null && failure.isConflict() ? "retryable: " : "";
+        if (!hasMetadata()) { // older procedures would store them in the context
+            call.body().remove(List.of("code", "details"));
+        }
         return answer(call.as(operation), kind + failure.reason(), error, () -> {});
     }
 

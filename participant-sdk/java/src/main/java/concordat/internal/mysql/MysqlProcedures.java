@@ -54,6 +54,12 @@ final class MysqlProcedures {
         return known == null || nanoTime.getAsLong() - known.readAt >= age.toNanos();
     }
 
+    /** Tells whether the last list has a later revision of the procedure than the first. */
+    boolean lists(String name) {
+        Revisions known = revisions;
+        return known != null && known.byName.containsKey(name);
+    }
+
     /**
      * Returns false if the last list lacks the oldest supported schema, and drops that list.
      * Without a list it calls a procedure, which may throw: the query for the list would fix the

@@ -7,6 +7,7 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Levels;
 import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
+import concordat.internal.participant.Dialect;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
@@ -36,6 +37,7 @@ final class MysqlTransaction implements WorkTransaction {
     private static final int READ_ONLY = 1290;
     private static final int OUT_OF_RANGE = 1690;
     private static final int OPEN_PART_REVISION = 20;
+    private static final int RESULT_REVISION = 26;
 
     /** The errors for an open local transaction, and for a write in a read-only one. */
     private static final Set<Integer> CURED_BY_ROLLBACK = Set.of(1400, 1792);
@@ -171,6 +173,19 @@ final class MysqlTransaction implements WorkTransaction {
         return failure;
     }
 
+    @Override
+    public void keepResult(Connection connection, Call call, String result) throws SQLException {
+        keep(connection, call.xid(), call.branch(), result, false);
+    }
+
+    private void keep(Connection connection, Object... values) throws SQLException {
+        try {
+            procedures.callSince(RESULT_REVISION, connection, "keep_result", values);
+        } catch (SQLException e) {
+            throw Dialect.explainKeeping(e);
+        }
+    }
+
     /**
      * MySQL runs XA PREPARE on a read-only server, whose successor may never get it. The second
      * check covers a statement that has waited meanwhile.
@@ -218,9 +233,13 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     @Override
-    public void leaveReservation(Connection connection, Call call) throws SQLException {
+    public void leaveReservation(Connection connection, Call call, String result)
+            throws SQLException {
         procedures.call(
                 connection, "leave_reservation", call.operation(), call.xid(), call.branch());
+        if (result != null) {
+            keep(connection, call.xid(), call.branch(), result, true);
+        }
         commit(connection);
     }
 

@@ -72,6 +72,9 @@ public final class Attempt implements Transactions.Context {
         /** Runs after the work and the flush, also if they have failed. */
         default void afterWork() {}
 
+        /** Runs after work that has succeeded. Its failure still counts as that of the work. */
+        default void beforeEnd(Connection connection) throws Exception {}
+
         void end(Connection connection) throws Exception;
     }
 
@@ -198,6 +201,7 @@ public final class Attempt implements Transactions.Context {
                 return;
             }
             work(connection, flush, steps);
+            steps.beforeEnd(connection);
             stage = Stage.ENDING;
             steps.end(connection);
             stage = Stage.ENDED;

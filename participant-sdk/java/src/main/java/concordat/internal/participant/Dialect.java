@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
 import concordat.Events;
+import concordat.Refused;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
@@ -17,6 +18,18 @@ import java.util.Set;
 
 /** The SQL for one kind of database. Answers are the JSON bodies of responses. Thread-safe. */
 public interface Dialect {
+    String NEEDS_MIGRATION =
+            "results and metadata need newer tables and privileges. As the tables' owner, run: "
+                    + "concordat schema apply --database URL --grant service=ROLE";
+
+    /** Returns the error of concordat_keep_result(). It throws a refusal if the schema is old. */
+    static SQLException explainKeeping(SQLException error) {
+        if (Failure.of(error).lacksRoutine()) {
+            throw new Refused(NEEDS_MIGRATION);
+        }
+        return error;
+    }
+
     /** Returns the refusal of a service or consumer that needs a migration or a grant. */
     static String outdated(String role) {
         return "Concordat's tables or this role's privileges are older than version 0.9.0. As the tables' "
@@ -43,6 +56,9 @@ public interface Dialect {
      * #outdated}. Only events work without that.
      */
     boolean isInstalled();
+
+    /** Returns true if the last {@link #refresh} has found SQL that knows metadata and codes. */
+    boolean hasMetadata();
 
     /**
      * Returns the ids, joined by commas. An empty table gets the first earlier one, or a new one.

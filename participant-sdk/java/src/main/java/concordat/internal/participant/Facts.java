@@ -13,7 +13,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -114,10 +113,10 @@ public final class Facts {
             return Json.object().set("database", Json.parse(database.connect().facts()));
         } catch (Exception e) {
             Failure failure = Failure.of(e);
-            boolean isMissing =
-                    Set.of(1305, 1370).contains(failure.number())
-                            || Set.of("42883", "42501").contains(failure.state());
-            String problem = isMissing ? MISSING : "the facts cannot be read: " + failure.reason();
+            String problem =
+                    failure.lacksRoutine()
+                            ? MISSING
+                            : "the facts cannot be read: " + failure.reason();
             return Json.object().put("problem", problem);
         }
     }

@@ -8,7 +8,6 @@ import concordat.Transactions.Outcome;
 import concordat.TryLater;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
-import concordat.internal.shared.Json;
 import concordat.internal.shared.Replies;
 
 import java.sql.Connection;
@@ -22,7 +21,6 @@ import java.util.Optional;
  */
 public final class Protocol {
     private static final int LONGEST_VOTE_PAUSE_MS = 64;
-    private static final String YES = "{\"status\": 200, \"vote\": \"yes\"}";
 
     private final Worker worker;
     private final Functions functions;
@@ -40,7 +38,7 @@ public final class Protocol {
     /** Lets a prepare share the statement for its record. Returns null for other calls. */
     Entries.Entry announce(Call call) {
         boolean isShared = call.isPrepare() && functions.reservation(call).isEmpty();
-        return isShared ? entries.announce(call) : null;
+        return isShared && worker.metadata().lack(call).isEmpty() ? entries.announce(call) : null;
     }
 
     public Reply answer(Call call) throws Exception {
@@ -53,6 +51,10 @@ public final class Protocol {
             return vote(call);
         } else if (!call.isWork() && !call.isDecision()) {
             return Replies.of(worker.database().serve(call));
+        }
+        Optional<TryLater> lack = call.isWork() ? worker.metadata().lack(call) : Optional.empty();
+        if (lack.isPresent()) {
+            return Replies.later(lack.get());
         }
         Optional<String> rejection =
                 call.operation().equals("abort")
@@ -128,7 +130,7 @@ public final class Protocol {
         worker.hooks().keep(attempt, true);
         return worker.database().needsConfirmation()
                 ? Replies.of(worker.database().answer("prepare", call))
-                : work.withUse(new Reply(200, YES), "prepared");
+                : work.withUse(Replies.yes(work.result), "prepared");
     }
 
     private Reply commitInOnePhase(Call call) throws Exception {
@@ -207,6 +209,8 @@ public final class Protocol {
             claimed = needsRecord ? enterAndClaim(connection) : transaction.claim(connection, call);
             if (claimed != null && claimed.has("refusal")) {
                 throw new Refused(claimed.get("refusal").asText());
+            } else if (claimed != null) {
+                worker.metadata().apply(connection, call);
             }
             return claimed != null;
         }
@@ -230,8 +234,14 @@ public final class Protocol {
 
         @Override
         public void work(Connection guarded) throws Exception {
-            Object value = functions.run(guarded, call);
-            result = value == null || call.isPrepare() ? null : Json.write(worker.codec(), value);
+            result = worker.resultOf(call, functions.run(guarded, call));
+        }
+
+        @Override
+        public void beforeEnd(Connection connection) throws Exception {
+            if (call.isPrepare() && result != null) {
+                transaction.keepResult(connection, call, result);
+            }
         }
 
         @Override

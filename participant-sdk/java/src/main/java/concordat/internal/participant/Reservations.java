@@ -85,11 +85,12 @@ record Reservations(Worker worker, Metrics metrics) {
     }
 
     /** One of the three functions between its claim and its ending. */
-    private static final class Function implements Attempt.Steps {
+    private final class Function implements Attempt.Steps {
         private final Call call;
         private final WorkTransaction transaction;
         private final Functions.Action action;
         private JsonNode claim;
+        private String result; // JSON
 
         Function(Call call, WorkTransaction transaction, Functions.Reserving functions) {
             this.call = call;
@@ -100,20 +101,27 @@ record Reservations(Worker worker, Metrics metrics) {
         @Override
         public boolean claim(Connection connection) throws SQLException {
             claim = transaction.claimReservation(connection, call);
-            return claim != null;
+            if (claim == null) {
+                return false;
+            } else if (call.isDecision()) {
+                worker.metadata().restore(call, claim);
+            }
+            worker.metadata().apply(connection, call);
+            return true;
         }
 
         @Override
         public void work(Connection guarded) throws Exception {
-            action.run(
-                    guarded,
-                    call.isPrepare() ? call.payload() : Json.parse(claim.path("payload").asText()),
-                    null);
+            if (call.isPrepare()) {
+                result = worker.resultOf(call, action.run(guarded, call.payload(), null));
+            } else {
+                action.run(guarded, Json.parse(claim.path("payload").asText()), null);
+            }
         }
 
         @Override
         public void end(Connection connection) throws SQLException {
-            transaction.leaveReservation(connection, call);
+            transaction.leaveReservation(connection, call, result);
         }
     }
 }

@@ -80,6 +80,9 @@ public interface WorkTransaction {
         return Optional.empty();
     }
 
+    /** Stores the result of work that is about to be prepared. */
+    void keepResult(Connection connection, Call call, String result) throws Exception;
+
     void prepare(Connection connection) throws SQLException;
 
     /** Ends work that commits in one phase. */
@@ -88,7 +91,8 @@ public interface WorkTransaction {
     /** Returns an object with the reservation's payload, or null if the function must not run. */
     JsonNode claimReservation(Connection connection, Call call) throws SQLException;
 
-    void leaveReservation(Connection connection, Call call) throws SQLException;
+    /** `result` is null unless it must be stored. */
+    void leaveReservation(Connection connection, Call call, String result) throws SQLException;
 
     /** Returns the transaction as inner transactions need it. It sends nothing. */
     RealTransaction on(Connection connection);

@@ -1,5 +1,8 @@
 package concordat.internal.participant;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
 import concordat.Branch;
 import concordat.Events;
 import concordat.PayloadCodec;
@@ -13,6 +16,7 @@ import concordat.internal.inner.Routing;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Replies;
@@ -35,6 +39,7 @@ public record Worker(
         Doubts doubts,
         Routing.Router router,
         OwnParts ownParts,
+        Metadata metadata,
         NewBranch newBranch) {
     /** The constructor of {@link Branch}, which is not public. */
     public interface NewBranch {
@@ -88,6 +93,34 @@ public record Worker(
         return attempt;
     }
 
+    /** Returns the JSON of what a function has returned, or null if the call needs none. */
+    String resultOf(Call call, Object value) {
+        if (value == null) {
+            return call.wantsResult() ? "null" : null;
+        }
+        return call.wantsResult() || !call.isPrepare() ? Json.write(codec, value) : null;
+    }
+
+    /** Returns a copy of the call with the code and the details, as the SQL takes them. */
+    private Call withCode(Call call, Refused refusal) {
+        ObjectNode body = call.body().deepCopy();
+        if (!refusal.code().isEmpty()) {
+            body.put("code", refusal.code());
+        }
+        try {
+            JsonNode details = refusal.details(codec);
+            if (!details.isMissingNode()) {
+                body.put("details", details.toString());
+            }
+        } catch (RuntimeException e) { // its message may quote the details
+            Log.LOG.log(
+                    Level.WARNING,
+                    call.key() + ": the refusal's details cannot be written as JSON");
+        }
+        return new Call(
+                call.operation(), call.xid(), call.branch(), body, call.payload(), call.headers());
+    }
+
     /** Answers a prepare or a commit in one phase whose attempt has failed, and runs the hooks. */
     Reply answerFailure(Attempt attempt) throws Exception {
         Call call = attempt.call();
@@ -108,7 +141,8 @@ public record Worker(
             if (later.isPresent()) {
                 return Replies.later(later.get());
             }
-            Reply reply = Replies.of(database().refuse(call.operation(), call, failure));
+            Call told = failure.find(Refused.class).map(one -> withCode(call, one)).orElse(call);
+            Reply reply = Replies.of(database().refuse(call.operation(), told, failure));
             outcome = Replies.isAborted(reply) ? Outcome.ABORTED : outcome;
             return reply;
         } finally {

@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
 import concordat.Events;
+import concordat.Refused;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.events.Outages;
@@ -30,6 +31,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * The SQL for PostgreSQL. The functions in the service's database decide what a call means;
@@ -40,8 +42,8 @@ public final class Postgres implements Dialect {
             "the database lacks Concordat's functions, or search_path does not lead to them: "
                     + "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
 
-    /** A function is missing, or the role may not call it. */
-    private static final Set<String> LACKS_FUNCTION = Set.of("42883", "42501");
+    private static final String SHARED_POOL =
+            "a result needs a connection for decisions: enlarge the pool, or set decisions() to a second one";
 
     /**
      * There is no such prepared transaction, it is another database's, or another replica is ending
@@ -55,8 +57,8 @@ public final class Postgres implements Dialect {
      */
     private static final String READINESS =
             """
-            SELECT (concordat_ready(?)::jsonb || jsonb_build_object('role', current_user, 'is_current',
-                       concordat_revision() >= 35
+            SELECT (concordat_ready(?)::jsonb || jsonb_build_object('role', current_user,
+                       'has_metadata', concordat_revision() >= 37, 'is_current', concordat_revision() >= 35
                        AND has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text
             """;
 
@@ -70,7 +72,7 @@ public final class Postgres implements Dialect {
             "SELECT current_user::text WHERE to_regclass(?) IS NOT NULL";
 
     /** The result of concordat_ready(). */
-    private record SchemaInfo(String schema, String prefix, boolean confirm) {}
+    private record SchemaInfo(String schema, String prefix, boolean confirm, boolean hasMetadata) {}
 
     private final Database application;
     private final DecisionConnections decisions;
@@ -108,7 +110,8 @@ public final class Postgres implements Dialect {
                 new SchemaInfo(
                         ready.path("schema").asText(),
                         ready.path("prefix").asText(),
-                        ready.path("confirm").asBoolean());
+                        ready.path("confirm").asBoolean(),
+                        ready.path("has_metadata").asBoolean());
         isOutdated = false;
         return Optional.ofNullable(ready.path("problem").asText(null));
     }
@@ -124,7 +127,7 @@ public final class Postgres implements Dialect {
         try {
             return Json.parse((String) Database.query(connection, READINESS, maxPrepares));
         } catch (SQLException e) {
-            if (!LACKS_FUNCTION.contains(String.valueOf(e.getSQLState()))) {
+            if (!Failure.of(e).lacksRoutine()) {
                 throw e;
             }
             return Json.object().put("role", role(connection));
@@ -163,6 +166,11 @@ public final class Postgres implements Dialect {
     @Override
     public boolean isInstalled() {
         return info != null && !isOutdated;
+    }
+
+    @Override
+    public boolean hasMetadata() {
+        return info.hasMetadata;
     }
 
     @Override
@@ -265,6 +273,34 @@ public final class Postgres implements Dialect {
         catalog = null;
     }
 
+    /**
+     * Returns false if the work's transaction has failed or ended. The application's pool may be
+     * full of work that waits for this one.
+     */
+    boolean keepResult(Call call, String result, String attempt) throws Exception {
+        if (attempt == null || decisions.sharesThePool()) {
+            throw new Refused(attempt == null ? NEEDS_MIGRATION : SHARED_POOL);
+        }
+        Object[] values = {call.xid(), call.branch(), result, attempt};
+        try {
+            return (Boolean) decisions.use(connection -> call(connection, "keep_result", values));
+        } catch (SQLException e) {
+            Failure failure = Failure.of(e);
+            throw failure.needsNewConnection() ? failure.noConnection() : Dialect.explainKeeping(e);
+        }
+    }
+
+    /** Prepares the role of a test. Concurrent grants would fail, so it asks first. */
+    public void allowPublishing(String role) throws Exception {
+        String sql =
+                "SELECT format('GRANT INSERT ON %s TO %I', t, r) FROM (VALUES (?::text, ?::name)) v (t, r)"
+                        + " WHERE NOT has_table_privilege(r, t, 'INSERT')";
+        decisions.use(connection ->
+                Database.query(connection, sql, qualified("outbox"), role) instanceof String grant
+                        ? Database.execute(connection, grant)
+                        : null);
+    }
+
     @Override
     public String vote(Call call) throws Exception {
         return decide("vote", call.xid(), call.branch(), call.body().toString());
@@ -289,7 +325,7 @@ public final class Postgres implements Dialect {
 
     private String answer(String operation, Call call, String reason, String state)
             throws Exception {
-        if (call.body().has("use")) {
+        if (Stream.of("use", "wants_result", "code", "details").anyMatch(call.body()::has)) {
             String body = call.body().toString();
             return decide("answer_call", operation, call.xid(), call.branch(), reason, state, body);
         }
@@ -475,7 +511,7 @@ public final class Postgres implements Dialect {
                 return;
             }
         } catch (SQLException e) {
-            if (!LACKS_FUNCTION.contains(String.valueOf(e.getSQLState()))) {
+            if (!Failure.of(e).lacksRoutine()) {
                 throw e;
             }
         }

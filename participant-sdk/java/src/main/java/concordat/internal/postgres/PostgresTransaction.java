@@ -2,12 +2,15 @@ package concordat.internal.postgres;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
+import concordat.internal.participant.Dialect;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Part;
 
@@ -27,6 +30,7 @@ final class PostgresTransaction implements WorkTransaction {
     private final Postgres database;
     private final boolean mayPrepare;
     private String ending;
+    private String attempt; // or null
     private boolean mayBePrepared;
     private boolean hasStandby;
     private JsonNode opened; // null unless this is a part
@@ -73,7 +77,7 @@ final class PostgresTransaction implements WorkTransaction {
     }
 
     private boolean passesBody(Call call) {
-        return call.body().has("use") || call.body().has("undoes");
+        return call.body().has("use") || call.body().has("undoes") || call.wantsResult();
     }
 
     private String claimSql(Call call) {
@@ -97,6 +101,14 @@ final class PostgresTransaction implements WorkTransaction {
             throws SQLException {
         ending = (String) database.call(connection, function, values);
         return ending != null;
+    }
+
+    @Override
+    public void keepResult(Connection connection, Call call, String result) throws Exception {
+        if (!database.keepResult(call, result, attempt)) {
+            Database.query(connection, "SELECT 1"); // fails if the work has caught an error
+            throw new TryLater(Failure.SOON, "the transaction of the work is lost");
+        }
     }
 
     /** Without the last BEGIN, pgjdbc has no rollback to send. */
@@ -145,11 +157,13 @@ final class PostgresTransaction implements WorkTransaction {
         }
         JsonNode claim = Json.parse((String) text);
         ending = claim.path("ending").asText();
+        attempt = claim.path("attempt").textValue();
         return claim;
     }
 
     @Override
-    public void leaveReservation(Connection connection, Call call) throws SQLException {
+    public void leaveReservation(Connection connection, Call call, String result)
+            throws SQLException {
         Database.execute(connection, ending);
         String payload = call.isPrepare() ? call.payload().toString() : null;
         database.call(
@@ -159,6 +173,13 @@ final class PostgresTransaction implements WorkTransaction {
                 call.xid(),
                 call.branch(),
                 payload);
+        try {
+            if (result != null) {
+                database.call(connection, "keep_result", call.xid(), call.branch(), result);
+            }
+        } catch (SQLException e) {
+            throw Dialect.explainKeeping(e);
+        }
     }
 
     @Override

@@ -67,7 +67,8 @@ public final class Recovery {
             List<String> coordinators,
             List<Group> groups,
             String url,
-            Duration grace) {}
+            Duration grace,
+            List<String> metadataKeys) {}
 
     private interface Task {
         void run() throws Exception;

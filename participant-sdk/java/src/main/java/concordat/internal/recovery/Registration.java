@@ -26,12 +26,15 @@ final class Registration {
 
     private static final String NO_SECRET =
             " has no secret from its cluster yet: start and upgrade all nodes, or set secret-file";
+    private static final String NO_KEYS =
+            " has not declared its metadata keys yet: start and upgrade all nodes, and allow it to register";
 
     private final String name;
     private final String body;
     private final List<String> coordinators;
     private final Requests requests;
     private final boolean wantsSecret;
+    private final boolean hasKeys;
     private final Secrets.Drawn secrets;
     private volatile String problem;
     private volatile Facts.FailedRegistration failure;
@@ -44,6 +47,10 @@ final class Registration {
         this.wantsSecret = !settings.secrets().hasFile();
         this.secrets = settings.secrets().addRegistration();
         ObjectNode fields = Json.object().put("base_url", settings.url());
+        this.hasKeys = !settings.metadataKeys().isEmpty();
+        if (hasKeys) {
+            settings.metadataKeys().forEach(fields.putArray("metadata_keys")::add);
+        }
         this.body = (wantsSecret ? fields.put("wants_secret", true) : fields).toString();
         this.coordinators = coordinators;
         this.requests = settings.requests();
@@ -136,7 +143,10 @@ final class Registration {
             }
         }
         failure = new Facts.FailedRegistration(reported, refusal == null ? why : refusal);
-        problem = problemAfter(reported, refusal, isKnown);
+        problem =
+                hasKeys && !isRegistered && reported != 0
+                        ? name + NO_KEYS + " (" + failure.error() + ")"
+                        : problemAfter(reported, refusal, isKnown);
         throw new Failure.Explained(
                 "no coordinator "
                         + (isRegistered ? "renews" : "registers")

@@ -101,6 +101,10 @@ public record Call(
         return (isPrepare() && !isVote()) || operation.equals("commit-one-phase");
     }
 
+    public boolean wantsResult() {
+        return body.path("wants_result").booleanValue();
+    }
+
     public boolean isDecision() {
         return operation.equals("commit") || operation.equals("abort");
     }

@@ -122,6 +122,11 @@ public final class Failure {
         return databaseError == null ? 0 : Math.max(0, databaseError.getErrorCode());
     }
 
+    /** Returns true if a function or a procedure is missing, or is not granted. */
+    public boolean lacksRoutine() {
+        return Set.of(1305, 1370).contains(number()) || Set.of("42883", "42501").contains(state());
+    }
+
     /** On MySQL the state 25006 means only that the transaction is read-only. */
     public boolean isServerReadOnly() {
         return number() == 0 ? state().equals("25006") : READ_ONLY_NUMBERS.contains(number());

@@ -23,6 +23,9 @@ public final class Json {
     public static final ObjectMapper MAPPER =
             builder().enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS).build();
 
+    /** A value that has its own codec. It is written only if it is needed. */
+    public record WithCodec(Object value, PayloadCodec codec) {}
+
     private Json() {}
 
     /**
@@ -61,6 +64,8 @@ public final class Json {
     public static String write(PayloadCodec codec, Object value) {
         if (value instanceof RawValue raw) {
             return raw.rawValue().toString();
+        } else if (value instanceof WithCodec own) {
+            return own.codec.write(own.value);
         }
         return value instanceof JsonNode ? value.toString() : codec.write(value);
     }

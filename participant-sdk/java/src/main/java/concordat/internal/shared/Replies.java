@@ -19,10 +19,18 @@ public final class Replies {
         return new Reply(Json.parse(body).path("status").asInt(200), body);
     }
 
-    /** `result` is the JSON of a step's result, or null. */
+    /** `result` is the JSON of the work's result, or null. */
     public static Reply committed(String result) {
+        return success("\"outcome\": \"committed\"", result);
+    }
+
+    public static Reply yes(String result) {
+        return success("\"vote\": \"yes\"", result);
+    }
+
+    private static Reply success(String member, String result) {
         String more = result == null ? "" : ", \"result\": " + result;
-        return new Reply(200, "{\"status\": 200, \"outcome\": \"committed\"" + more + "}");
+        return new Reply(200, "{\"status\": 200, " + member + more + "}");
     }
 
     public static Reply refusal(int status, String reason) {
