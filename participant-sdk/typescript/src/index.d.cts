@@ -27,7 +27,12 @@ export type SchemaResult<T> =
 // Errors of a function
 
 /** Thrown by a function to vote no. The transaction or the saga aborts, and clients read the reason. */
-export class Refused extends Error {}
+export class Refused extends Error {
+  /** @param options a `code` of at most 64 characters, and `details` of at most 16 KiB, written as a result is */
+  constructor(reason?: string, options?: { code?: string | undefined; details?: unknown; cause?: unknown });
+  code: string | undefined;
+  details: any;
+}
 /** Thrown by a function if the same work can succeed again. Clients may repeat it, and a saga repeats the step. */
 export class Conflict extends Refused {
   constructor(reason?: string);
@@ -97,6 +102,13 @@ export interface ParticipantOptions {
   preparedTransactions?: boolean | undefined;
   /** On MySQL and MariaDB: the tables that are not InnoDB, and that no branch writes. */
   ignoredTables?: readonly string[] | undefined;
+  /** The keys of a transaction's metadata that the functions get in `currentBranch().metadata`. */
+  metadata?: readonly string[] | undefined;
+  /**
+   * Maps settings of PostgreSQL to keys of the metadata, and declares these keys. Each function runs with their values,
+   * for row-level security. Work without a value is refused.
+   */
+  settings?: Readonly<Record<string, string>> | undefined;
   /** Gets warnings and errors. Default: `console`. */
   log?: Log | undefined;
 }
@@ -105,7 +117,7 @@ export interface ParticipantOptions {
 export interface Reservation<Tx, Payload> {
   /** Checks and converts the payload. */
   payload?: Schema<Payload>;
-  /** Runs for a prepare. It throws `Refused` to vote no. */
+  /** Runs for a prepare. It throws `Refused` to vote no. Its return value is the result, if the client asks. */
   reserve(tx: Tx, payload: Payload): unknown;
   /** Runs for a commit. After an error it runs again, until it succeeds. */
   confirm(tx: Tx, payload: Payload): unknown;
@@ -137,7 +149,7 @@ export class Participants<Tx> {
   constructor(store: Store<Tx>, options?: ParticipantOptions);
   /**
    * Sets the function of a participant. It runs in a transaction of the store, which it neither commits nor rolls back.
-   * Its return value is the result of a saga's step. Throws if the name is taken.
+   * Its return value is the result of a saga's step, or of a branch that asks for one. Throws if the name is taken.
    */
   on<Payload = any>(name: string, work: (tx: Tx, payload: Payload) => unknown): this;
   /** Sets a function with a typed payload. The service refuses a payload that does not fit the schema. */
@@ -215,7 +227,9 @@ export interface CurrentBranch {
   readonly isUndo: boolean;
   /** The results of the steps that this step `uses`, by their names. */
   readonly results: Record<string, any>;
-  /** Returns a header of the coordinator's call, such as one with metadata of the transaction. */
+  /** The values of the keys that the service declares as `metadata`. Joined work has none. */
+  readonly metadata: Readonly<Record<string, string | undefined>>;
+  /** Returns a header of the coordinator's call. `confirm` and `release` get the mapped headers of `reserve`. */
   header(name: string): string | undefined;
   /** Adds an event to the outbox, in the transaction of the work. Returns its id. Rejects after the function's end. */
   publish(topic: string, payload: unknown, options?: EventOptions): Promise<string>;
@@ -426,6 +440,8 @@ export function mysqlTableNames(): string[];
 export interface Branch {
   participant: string;
   payload: unknown;
+  /** Asks for the result of a branch or a held step, which `resultOf` gives. */
+  result?: boolean | undefined;
   [member: string]: unknown;
 }
 export interface Step extends Branch {
@@ -451,6 +467,11 @@ export interface Committed {
   xid: string;
   /** The results of a saga's steps, by their names. */
   results: Record<string, any>;
+  /**
+   * Returns the result of a branch by its position from 0, or of a step by its name. `null` is a value. Throws if the
+   * result was not asked for, or has expired.
+   */
+  resultOf<T = any>(branch: number | string): T;
   /** The transaction as the coordinator has sent it. */
   answer: Record<string, any>;
 }
@@ -465,6 +486,9 @@ export interface Status extends Committed {
   /** All participants have carried out the decision. */
   completed: boolean;
   reason: string | undefined;
+  /** Of the refusal that has aborted the transaction, as are the `details`. */
+  code?: string;
+  details?: any;
   /** The same work may succeed under a new xid. */
   isConflict: boolean;
 }
@@ -502,6 +526,12 @@ export interface Saga {
   readonly started: Date;
   /** Runs a step, and returns its result. A step that an earlier run has finished gives what it gave then. */
   step<T = any>(participant: string, payload: unknown, options: StepOptions<T>): Promise<T>;
+  /** Prepares a step, and asks for its result. A schema checks and converts it. */
+  hold<T = any>(
+    participant: string,
+    payload: unknown,
+    options: { result: true | Schema<T>; timeout?: number; name?: string },
+  ): Promise<T>;
   /** Prepares a step, which commits or rolls back with the saga. */
   hold(participant: string, payload: unknown, options?: { timeout?: number; name?: string }): Promise<void>;
 }
@@ -572,6 +602,9 @@ export class Aborted extends TransactionError {
   constructor(xid: string, reason: string, conflict?: boolean);
   /** Another transaction was in the way: the same work may succeed under a new xid. */
   get isConflict(): boolean;
+  /** Of the refusal that has aborted the transaction, as are the `details`. */
+  readonly code: string | undefined;
+  readonly details: any;
 }
 /** The transaction may have committed, or may commit later. Submit it again with the same xid. */
 export class OutcomeUnknown extends TransactionError {}

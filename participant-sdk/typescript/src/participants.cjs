@@ -38,6 +38,7 @@ const { explain, isPermanent, summarize, unavailable } = require("./shared/failu
 const { validate } = require("./shared/json.cjs");
 const { prometheusText } = require("./shared/metrics.cjs");
 const { checkSpelling, checkSwitches } = require("./shared/options.cjs");
+const { NEEDS_MIGRATION } = require("./shared/schema_floor.cjs");
 const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
@@ -226,10 +227,11 @@ class Participants {
   }
 
   async #installationProblem() {
-    const { database, functions, store } = this.#protocol;
+    const { database, functions, metadata, store } = this.#protocol;
     const other = (await secretProblem(this.#secretFile)) ?? (await database.problem());
     const problem = (await hookProblem(store)) ?? other; // some hooks show only after the first connection
     if (problem) return problem;
+    if (metadata.keys.length > 0 && !database.hasMetadata) return NEEDS_MIGRATION;
     const hasNodes = this.#groups || this.#options.coordinators.length > 0;
     if (functions.joined.size > 0 && !hasNodes) return NO_COORDINATORS;
     const needsSecret = this.#secretFile === undefined && functions.names().length + functions.joined.size > 0;
@@ -404,6 +406,8 @@ class Participants {
   /** @param {Call} call */
   async #dispatch(call) {
     const protocol = this.#protocol;
+    const lack = isWork(call) && protocol.metadata.lack(call);
+    if (lack) throw lack;
     const rejection = call.operation === "abort" ? await protocol.database.checkAbort(protocol.entry(call)) : null;
     return rejection ?? this.#reservations.answer(call) ?? protocol.answer(call);
   }
@@ -421,14 +425,16 @@ class Participants {
    * @param {string} operation
    * @param {string} xid
    * @param {number} branch
-   * @param {Record<string, unknown>} body
+   * @param {Record<string, any>} members of the body, with the transaction's whole `metadata`, and a test's `role`
    * @param {IncomingHttpHeaders} [headers]
    */
-  async carryOut(operation, xid, branch, body, headers = {}) {
-    const { json, prepared } = this.#protocol;
+  async carryOut(operation, xid, branch, { role, metadata: values, ...body }, headers = {}) {
+    const { database, json, metadata, prepared } = this.#protocol;
     const content = readBody(json.stringify(body), undefined, this.#options.json);
     if (!content) throw new TypeError("the body must be an object");
-    const answer = await this.#answer({ operation, xid, branch, ...content, headers });
+    content.body.metadata = Object.fromEntries(metadata.keys.map((key) => [key, values?.[key] ?? null]));
+    if (role) await database.allowPublishing(role);
+    const answer = await this.#answer({ operation, xid, branch, ...content, headers, role });
     await prepared.running.drained();
     return answer;
   }

@@ -129,8 +129,8 @@ test("a service that does not register needs a file", async (t) => {
 });
 
 /** `hears` makes one attempt, and returns the problem afterwards. A GET finds the participant. */
-function registration(wantsSecret = true) {
-  const one = new Registration("orders", { url, token: { header: () => ({}) }, wantsSecret }, ["node"]);
+function registration(wantsSecret = true, keys: string[] = []) {
+  const one = new Registration("orders", { url, token: { header: () => ({}) }, wantsSecret, keys }, ["node"]);
   const sent: unknown[] = [];
   async function hears(status: number, body = {}) {
     const answer = (method: string, _url: string, _headers: object, text: string) =>
@@ -153,6 +153,14 @@ test("a success replaces the secrets, and a failure adds to them", async () => {
   await hears(503, { secrets: Array.from({ length: 255 }, (_, number) => `${number}`) });
   assert.deepEqual(secrets().slice(254), ["254", "d"]);
   for (const body of sent) assert.deepEqual(body, { base_url: url, wants_secret: true });
+});
+
+test("a service with metadata keys is not ready until a node has taken them", async () => {
+  const { hears, sent } = registration(false, ["tenant"]);
+  assert.equal(await hears(0), undefined);
+  for (const status of [400, 503]) assert.match(await hears(status), /metadata keys.*upgrade all nodes/);
+  assert.deepEqual([await hears(200), await hears(503)], [undefined, undefined]);
+  for (const body of sent) assert.deepEqual(body, { base_url: url, metadata_keys: ["tenant"] });
 });
 
 test("readiness says why there is no secret", async () => {

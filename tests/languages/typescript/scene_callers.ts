@@ -22,6 +22,8 @@ function act(saga: Saga, [name, first, second]: Action): Promise<unknown> {
     step: () => saga.step(first, second, { compensation: "same" }),
     named: () => saga.step("peer", first, { compensation: "same", name: first }),
     hold: () => saga.hold(first, second),
+    "hold-result": () => saga.hold(first, second, { result: true }),
+    "code-of": () => act(saga, first).catch(({ code, details }: Refused) => [code, details]),
     or: () => act(saga, first).catch((error) => (error instanceof Refused ? act(saga, second) : Promise.reject(error))),
     swallow: () => act(saga, first).catch(() => null),
     refuse: () => Promise.reject(new Refused("no")),

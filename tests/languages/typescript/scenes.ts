@@ -141,7 +141,12 @@ class Actor {
       "orm-hooks": (id) => app.hooks!(tx, note(`${id}:commit`), note(`${id}:abort`)),
       "before-commit": (id) => app.beforeCommit!(tx, () => app.insert(tx, id)),
       stale: (id) => app.stale!(tx, id),
-      refuse: (reason) => Promise.reject(new Refused(reason)),
+      refuse: (reason, code, details) => Promise.reject(new Refused(reason, { code, details })),
+      "note-tenant"(id) {
+        const { metadata, header } = currentBranch();
+        const text = `${id}:${metadata.tenant ?? "-"}:${header("X-Tenant") ?? "-"}`;
+        return app.sql(tx, `INSERT INTO note VALUES ('${text.replaceAll("'", "''")}')`);
+      },
       conflict: () => Promise.reject(new Conflict()),
       later: (milliseconds) => Promise.reject(new TryLater(milliseconds)),
       fail: (kind, detail) => FAILURES[kind]!(detail),
@@ -204,9 +209,16 @@ async function callClient({
   };
   try {
     const found = await calls[method as keyof typeof calls]();
-    return { ...found, result: found?.outcome ?? "not_found" };
+    const results = branches?.map((_: unknown, number: number) => {
+      try {
+        return [found!.resultOf(number)];
+      } catch {
+        return [];
+      }
+    });
+    return { ...found, result: found?.outcome ?? "not_found", branch_results: results };
   } catch (error) {
-    if (error instanceof Aborted) return { xid: error.xid, result: error.isConflict ? "conflict" : "aborted" };
+    if (error instanceof Aborted) return { ...error, result: error.isConflict ? "conflict" : "aborted" };
     if (error instanceof OutcomeUnknown) return { xid: error.xid, result: "unknown", error: error.message };
     if (error instanceof NotBegun) return { xid: error.xid, result: "not_begun", error: error.message };
     throw error;
@@ -233,6 +245,8 @@ async function serve(store: string, { port, database, participant, coordinators,
     instanceUrl,
     secretFile,
     tokenFile,
+    metadata: files.metadata,
+    settings: files.settings,
   };
   const { service, joining, endpoints } = await serverOf(name, settings, actor);
   const withoutDatabase = client.joining(participant);

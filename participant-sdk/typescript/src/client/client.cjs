@@ -30,6 +30,7 @@ const { SagaRun } = require("./saga.cjs");
 
 const NESTED = "this transaction would stay if the transaction around it aborts: begin it in outsideTransaction()";
 const RESERVED = "an xid that ends like .2 is reserved for retries by reserveRetryXids or strict: choose another xid";
+const EXPIRED = "the record of the transaction has expired";
 const TAKEN =
   "belongs to another request: look at it. If it is an earlier attempt at this work, take its outcome. " +
   "Otherwise submit the work under a new xid";
@@ -166,9 +167,9 @@ class Client {
       const status = await this.#repeatAfterConflicts(xid, order, end).catch((error) =>
         this.#readBlocked(xid, error, end),
       );
-      const { outcome, completed, results, answer } = status;
-      if (outcome === "aborted") throw new Aborted(status.xid, status.reason ?? "aborted", status.isConflict);
-      return { xid: status.xid, outcome, completed, results, answer };
+      const { outcome, completed, results, answer, resultOf } = status;
+      if (outcome === "aborted") throw new Aborted(status.xid, status.reason ?? "aborted", status.isConflict, status);
+      return hidingAccessor({ xid: status.xid, outcome, completed, results, answer, resultOf });
     });
   }
 
@@ -246,11 +247,11 @@ class Client {
   #statusOf(xid, { status, text, body: answer }) {
     const { state, reason, detail, conflict } = answer;
     const outcome = answer.outcome === "committed" || answer.outcome === "aborted" ? answer.outcome : "undecided";
+    const mapped = this.#json === DEFAULT_JSON && !mayHaveLongInteger(text) ? answer : this.#json.parse(text);
     /** @type {Record<string, any>[]} */
-    const branches =
-      (this.#json === DEFAULT_JSON && !mayHaveLongInteger(text) ? answer : this.#json.parse(text)).branches ?? [];
+    const branches = mapped.branches ?? [];
     const steps = branches.filter((one) => "step" in one && "result" in one);
-    return {
+    return hidingAccessor({
       xid,
       outcome,
       completed: outcome !== "undecided" && (state === undefined ? status === 200 : state === outcome),
@@ -258,9 +259,20 @@ class Client {
       isConflict: outcome === "aborted" && conflict === true,
       results: Object.fromEntries(steps.map((one) => [one.step, one.result])),
       answer,
-    };
+      ...("code" in answer && { code: answer.code }),
+      ...("details" in answer && { details: mapped.details }),
+      resultOf(/** @type {number | string} */ which) {
+        const branch = typeof which === "number" ? branches[which] : steps.find(({ step }) => step === which);
+        if (branch && "result" in branch) return branch.result;
+        const why = answer.details_expired ? EXPIRED : "it was not asked for, or none was returned";
+        throw new Error(`the ${typeof which === "number" ? "branch" : "step"} ${which} has no result: ${why}`);
+      },
+    });
   }
 }
+
+/** Programs may compare the object, or clone it. @template T @param {T} value */
+const hidingAccessor = (value) => Object.defineProperty(value, "resultOf", { enumerable: false });
 
 /** @param {string} members a JSON object @param {string} waitFor */
 function withWaitFor(members, waitFor) {

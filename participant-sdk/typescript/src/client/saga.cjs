@@ -9,6 +9,8 @@ const { ignore } = require("../shared/waiting.cjs");
 /** @import { Json, Saga, SagaOptions, Schema, StepOptions } from "../index.cjs" */
 /** @import { Answer, Interactive } from "../shared/coordinators/interactive.cjs" */
 
+/** @typedef {Pick<StepOptions<any>, "name" | "timeout"> & { result?: Schema<any> | true }} Options */
+
 const DONE = ["done", "prepared", "committing", "committed"];
 
 /** @param {StepOptions<unknown>["compensation"]} compensation */
@@ -71,7 +73,11 @@ class SagaRun {
       started,
       step: (participant, payload = null, options) =>
         this.#enqueue({ participant, payload, compensation: compensationOf(options?.compensation) }, options),
-      hold: (participant, payload = null, options = {}) => this.#enqueue({ participant, payload, hold: true }, options),
+      hold: (
+        /** @type {string} */ participant,
+        /** @type {unknown} */ payload = null,
+        /** @type {Options} */ options = {},
+      ) => this.#enqueue({ participant, payload, hold: true, ...(options.result && { result: true }) }, options),
     };
   }
 
@@ -86,7 +92,7 @@ class SagaRun {
     return this.#end(new SagaStopped(this.#xid, reason));
   }
 
-  /** @param {object} members @param {Omit<StepOptions<any>, "compensation">} options @returns {Promise<any>} */
+  /** @param {object} members @param {Options} options @returns {Promise<any>} */
   #enqueue(members, { timeout, result, name: given }) {
     if (given && (/^\d+$/.test(given) || this.#names.has(given)))
       this.#stop(`the step name ${given} is a number, or is used twice`);
@@ -95,24 +101,29 @@ class SagaRun {
     if (!given) this.#count += 1;
     this.#names.add(name);
     this.#underWay += 1;
-    const step = this.#last.then(() => this.#step(name, body, result)).finally(() => (this.#underWay -= 1));
+    const schema = result === true ? undefined : result;
+    const step = this.#last
+      .then(() => this.#step(name, body, schema, "result" in members))
+      .finally(() => (this.#underWay -= 1));
     this.#last = step.catch(ignore);
     return step;
   }
 
-  /** @param {string} name @param {string} body @param {Schema<any> | undefined} schema */
-  async #step(name, body, schema) {
+  /** @param {string} name @param {string} body @param {Schema<any> | undefined} schema @param {boolean} asks */
+  async #step(name, body, schema, asks) {
     const { signal } = this.#ended;
     const answer = await this.#group.awaitStep(this.#xid, body, signal);
     signal.throwIfAborted();
     const phase = answer.ok && answer.body.phase;
     const reason = answer.body.last_error ?? "refused";
-    if (phase === "refused") throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason);
+    if (phase === "refused")
+      throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason, this.#json.parse(answer.text));
     if (!DONE.includes(phase)) {
       const stopped = new SagaStopped(this.#xid, `step ${name}: ${phase || reasonOf(answer)}`);
       throw this.#end((await this.#abortBehind(answer)) ?? (phase ? stopped : markedBy(answer, stopped)));
     }
     this.#done.push(name);
+    if (asks && !("result" in answer.body)) throw this.#stop(`step ${name}: the coordinators do not know its result`);
     try {
       return await validate(schema, this.#json.parse(answer.text).result ?? null, "result");
     } catch (error) {
@@ -139,17 +150,17 @@ class SagaRun {
     const answer = await this.#group.commit(this.#xid, this.#done);
     const aborted = !answer.ok && (await this.#abortBehind(answer));
     if (aborted) throw aborted;
-    if (answer.body.code === "steps-differ") throw new SagaStopped(this.#xid, reasonOf(answer));
+    if (!answer.ok && answer.body.code === "steps-differ") throw new SagaStopped(this.#xid, reasonOf(answer));
     checkCommitted(this.#xid, answer);
   }
 
-  /** Aborts, and returns the error for the caller. @param {Error} cause */
+  /** Aborts, and returns the error for the caller. @param {InstanceType<typeof Refused>} cause */
   async #abort(cause) {
     this.#beginDecision();
     const xid = this.#xid;
     const answer = await this.#group.abort(xid, cause.message || "refused");
     if (answer.ok && answer.body.outcome === "aborted")
-      return Object.assign(new Aborted(xid, cause.message, cause instanceof Conflict), { cause });
+      return Object.assign(new Aborted(xid, cause.message, cause instanceof Conflict, cause), { cause });
     if (answer.body.code === "already-decided") return new SagaStopped(xid, "another run has committed the saga");
     return new OutcomeUnknown(xid, `the abort of ${xid} got no answer: ${reasonOf(answer)}`);
   }

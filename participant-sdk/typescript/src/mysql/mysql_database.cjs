@@ -95,6 +95,14 @@ class MysqlDatabase {
     this.#fences = new DecisionPool(open, serverError);
   }
 
+  get hasMetadata() {
+    return this.#revisions.lists("keep_result");
+  }
+
+  async allowPublishing() {
+    throw new TypeError("a role needs PostgreSQL");
+  }
+
   /** @param {string} name @param {Value[]} values */
   async #decide(name, values) {
     if (name !== "ready" && name !== "facts") await this.info();

@@ -1,8 +1,9 @@
 // The library's calls in one transaction of the work, on MySQL and MariaDB. PgWork describes the methods.
 const { serverError } = require("../shared/failures.cjs");
 const { XID } = require("../shared/outcomes.cjs");
+const { keepingError } = require("../shared/schema_floor.cjs");
 
-/** @import { Claim, Entry } from "../participant/database.cjs" */
+/** @import { Claim, Entry, Reserved } from "../participant/database.cjs" */
 /** @import { Value } from "../index.cjs" */
 /** @import { Readiness } from "./mysql_database.cjs" */
 /** @import { MysqlReal } from "./mysql_real.cjs" */
@@ -76,7 +77,7 @@ class MysqlWork {
     return this.claimed !== null;
   }
 
-  /** @param {Entry} entry @returns {Promise<{ payload?: string } | null>} */
+  /** @param {Entry} entry @returns {Promise<Reserved | null>} */
   async claimReservation({ operation, xid, branch, body, work, payload }) {
     if (!(await this.#begin(xid, branch))) return null;
     return this.#claim("claim_reservation", [operation, xid, branch, body, work, payload]);
@@ -91,6 +92,13 @@ class MysqlWork {
     return { missesWrite: opened.misses_write };
   }
 
+  /** @param {Entry} entry @param {string} result */
+  async keepResult({ xid, branch }, result, isReservation = false) {
+    await this.#call("keep_result", [xid, branch, result, isReservation]).catch((error) => {
+      throw keepingError(serverError(error), error);
+    });
+  }
+
   prepare() {
     return this.#transaction.prepare();
   }
@@ -100,9 +108,10 @@ class MysqlWork {
     await this.#call("leave", [xid, branch, undone, result]);
   }
 
-  /** @param {Entry} entry */
-  async leaveReservation({ operation, xid, branch }) {
-    await this.#call("leave_reservation", [operation, xid, branch]);
+  /** @param {Entry} entry @param {string | null} result */
+  async leaveReservation(entry, result) {
+    await this.#call("leave_reservation", [entry.operation, entry.xid, entry.branch]);
+    if (result) await this.keepResult(entry, result, true);
   }
 
   /** @param {Part} part @param {boolean} hasHooks */

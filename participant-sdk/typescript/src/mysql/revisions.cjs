@@ -16,6 +16,7 @@ const FIRST_REVISIONS = {
   inbox_next_retry: 23,
   inbox_health: 23,
   inbox_trim: 23,
+  keep_result: 26,
 };
 const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
@@ -34,6 +35,11 @@ class Revisions {
   /** The last read() has found a schema that the library accepts. */
   get isCurrent() {
     return this.#newest >= MYSQL_REVISION;
+  }
+
+  /** The last read() has found a later revision of the procedure than the first. @param {string} name */
+  lists(name) {
+    return this.#highest.has(name);
   }
 
   /** A slow answer does not replace a later one. @param {(sql: string) => Promise<unknown>} query */

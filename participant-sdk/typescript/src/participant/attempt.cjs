@@ -14,9 +14,10 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /**
  * @typedef {object} Plan
- * @property {(calls: WorkCalls) => Promise<boolean>} claim false: the work must not run
+ * @property {(calls: WorkCalls, control: TransactionControl) => Promise<boolean>} claim false: the work must not run
  * @property {(attempt: Attempt, tx: any) => CurrentBranch} branch
  * @property {(tx: any) => Promise<void>} work
+ * @property {(calls: WorkCalls) => Promise<unknown>} [keep] follows the work, whose failure it shares
  * @property {(calls: WorkCalls) => Promise<unknown>} [leave] comes before the commit
  * @property {(calls: WorkCalls, attempt: Attempt) => Promise<boolean>} [needsPrepare] Default: true without `leave`
  * @property {Doubts} doubts
@@ -154,13 +155,14 @@ class Attempt {
   /** @param {any} tx @param {TransactionControl} control */
   async #advance(tx, control) {
     const calls = (this.calls = this.#database.workIn(control));
-    const { claim, leave, needsPrepare } = this.#plan;
+    const { claim, keep, leave, needsPrepare } = this.#plan;
     this.stage = "claiming";
-    if (!(await claim(calls))) return void (this.stage = "unclaimed");
+    if (!(await claim(calls, control))) return void (this.stage = "unclaimed");
     this.stage = "working";
     this.#hooksOfStore = countHooks(control.hooks?.());
     await runInScope(this.#plan.scope ?? { handler: this }, () => this.#work(tx, control));
     if (control.isBroken?.()) throw new Unavailable("the connection of the work is lost");
+    if (keep) await keep(calls);
     this.stage = "ending";
     if (leave) return void (await leave(calls));
     if (needsPrepare && !(await needsPrepare(calls, this))) return void (this.stage = "unclaimed");

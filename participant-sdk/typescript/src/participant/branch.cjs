@@ -21,7 +21,7 @@ const isUndo = ({ operation, branch, body }) =>
  * @returns {CurrentBranch}
  */
 function branchOf(call, { participant, attempt, tx, database, json, log }) {
-  const { xid, branch, headers, payload } = call;
+  const { xid, branch, body, headers, payload } = call;
   /** @param {string} name */
   const header = (name) => headers[name.toLowerCase()]?.toString();
   const isStep = header("concordat-results") !== undefined;
@@ -42,6 +42,7 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
     isStep,
     isUndo: isUndo(call),
     results: hasResults ? payload.results : {},
+    metadata: Object.fromEntries(Object.entries(body.metadata ?? {}).filter(([, value]) => value !== null)),
     header,
     afterCommit: (hook) => add(attempt.hooks.afterCommit, hook),
     afterAbort: (hook) => add(attempt.hooks.afterAbort, hook),

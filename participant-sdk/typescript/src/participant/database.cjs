@@ -21,9 +21,12 @@ const { PgDatabase } = require("../postgres/pg_database.cjs");
  * @property {string} payload
  * @property {string | null} work the header Concordat-Work
  * @property {boolean} hasUse
+ * @property {boolean} wantsResult
+ * @property {boolean} hasCode the body has the code or the details of a refusal
  * @property {boolean} needsStep it is an undo that must find its step
  */
-/** @typedef {{ use?: string | null, refusal?: string }} Claim the use that is stored with the work, or a refusal */
+/** @typedef {{ use?: string | null, attempt?: string, refusal?: string }} Claim what concordat_claim_call() says */
+/** @typedef {{ payload?: string, metadata?: object | null, headers?: object | null }} Reserved */
 
 /** @param {Store<any>} store @param {Settings} settings */
 function databaseOf(store, settings) {

@@ -12,13 +12,14 @@ const { databaseOf } = require("./database.cjs");
 const { Entries } = require("./entries.cjs");
 const { Functions } = require("./functions.cjs");
 const { Identity } = require("./identity.cjs");
+const { Metadata } = require("./metadata.cjs");
 const { PreparedBranches, nameOf } = require("./prepared_branches.cjs");
 const { checkIntegers, isVote, isWork } = require("./routes.cjs");
 
 /** @import { Plan } from "./attempt.cjs" */
 /** @import { Entry, WorkCalls } from "./database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
-/** @import { ParticipantOptions, Store } from "../index.cjs" */
+/** @import { ParticipantOptions, Store, TransactionControl } from "../index.cjs" */
 /** @import { BranchId } from "./prepared_branches.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
@@ -26,22 +27,16 @@ const { checkIntegers, isVote, isWork } = require("./routes.cjs");
 
 const LONGEST_VOTE_PAUSE = 64;
 const IN_FAILED_TRANSACTION = "25P02"; // an earlier user has left the connection so
-const YES = '{"status": 200, "vote": "yes"}';
+const YES = '"vote": "yes"';
+const COMMITTED = '"outcome": "committed"';
 
-/** @param {string | null} [result] JSON text */
-const committed = (result) => `{"status": 200, "outcome": "committed"${result ? `, "result": ${result}` : ""}}`;
+/** @param {string} member @param {string | null} [result] JSON text */
+const success = (member, result) => `{"status": 200, ${member}${result ? `, "result": ${result}` : ""}}`;
 
 /** Adds the use that is stored with fresh work. @param {string} answer @param {Attempt} attempt */
 function withUse(answer, { calls, stage }) {
   const use = calls?.claimed?.use;
   return use ? `${answer.slice(0, -1)}, "use": ${JSON.stringify(use)}, "state": "${stage}"}` : answer;
-}
-
-/** Throws Refused if an undo lacks its step. @param {WorkCalls} calls @param {Entry} entry */
-async function claimStep(calls, entry) {
-  const isClaimed = await calls.claim(entry);
-  if (calls.claimed?.refusal) throw new Refused(calls.claimed.refusal);
-  return isClaimed;
 }
 
 class Protocol {
@@ -54,6 +49,7 @@ class Protocol {
     this.store = store;
     this.log = log;
     this.json = json;
+    this.metadata = new Metadata(store, options);
     this.metrics = metricsOf(store);
     this.database = databaseOf(store, { ...options, maxPrepares, log, isMigrating });
     this.identity = new Identity(this.database);
@@ -73,7 +69,7 @@ class Protocol {
   /** Lets a prepare share the statement for its record. @param {Call} call */
   announce(call) {
     const isReservation = this.functions.reservations.has(this.functions.resolve(call.body.participant));
-    if (call.operation === "prepare" && !isReservation) this.entries.announce(call);
+    if (call.operation === "prepare" && !isReservation && !this.metadata.lack(call)) this.entries.announce(call);
   }
 
   /** @param {Request} call @returns {Entry} */
@@ -86,6 +82,8 @@ class Protocol {
       branch,
       body: JSON.stringify({ ...body, payload: undefined, undoes }),
       hasUse: body?.use !== undefined,
+      wantsResult: body?.wants_result === true,
+      hasCode: (body?.code ?? body?.details) !== undefined,
       needsStep: undoes !== undefined,
       work: headers?.["concordat-work"]?.toString() || null,
       get payload() {
@@ -97,6 +95,27 @@ class Protocol {
   /** @param {unknown} payload @returns {string} */
   payloadText(payload) {
     return (this.json === DEFAULT_JSON ? stringifyExactly(payload) : this.json.stringify(payload)) ?? "null";
+  }
+
+  /** Returns the JSON of a function's value, or null if the call needs none. @param {Call} call @param {unknown} value */
+  resultText(call, value = null) {
+    const isAsked = call.body.wants_result === true;
+    const isWritten = value !== null && (isAsked || (call.operation === "commit-one-phase" && !isUndo(call)));
+    return (isWritten ? this.json.stringify(value) : null) ?? (isAsked ? "null" : null);
+  }
+
+  /**
+   * Throws Refused if an undo lacks its step, or a setting its value.
+   * @param {Call} call
+   * @param {Entry} entry
+   * @param {WorkCalls} calls
+   * @param {TransactionControl} control
+   */
+  async #claim(call, entry, calls, control) {
+    const isClaimed = await calls.claim(entry);
+    if (calls.claimed?.refusal) throw new Refused(calls.claimed.refusal);
+    if (isClaimed) await this.metadata.apply(call, control);
+    return isClaimed;
   }
 
   /** Votes on a joined branch, which any replica may be about to prepare. @param {Call} call */
@@ -125,16 +144,19 @@ class Protocol {
   async #workAndPrepare(call, entry) {
     const known = (await this.entries.enter(call)) ? null : await this.database.enter(entry);
     if (known !== null) return known;
+    /** @type {string | null} */
+    let result = null;
     const attempt = await this.attempt(call, {
-      claim: (calls) => calls.claim(entry),
-      work: async (tx) => void (await this.#work(call, tx)),
+      claim: (calls, control) => this.#claim(call, entry, calls, control),
+      work: async (tx) => void (result = this.resultText(call, await this.#work(call, tx))),
+      keep: async (calls) => result && calls.keepResult(entry, result),
     });
     const cause = attempt.failure?.error;
     if (attempt.stage === "connecting") throw new Unavailable(describe(cause), { cause });
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
     this.prepared.add(call, attempt.hooks);
-    return (await this.#needsConfirmation(attempt)) ? this.recorded(call) : withUse(YES, attempt);
+    return (await this.#needsConfirmation(attempt)) ? this.recorded(call) : withUse(success(YES, result), attempt);
   }
 
   /** A standby may have become synchronous since the database was last asked. @param {Attempt} attempt */
@@ -149,17 +171,14 @@ class Protocol {
     /** @type {string | null} */
     let result = null;
     const attempt = await this.attempt(call, {
-      claim: (calls) => claimStep(calls, entry),
-      work: async (tx) => {
-        const value = (await this.#work(call, tx)) ?? null;
-        result = value === null || undone !== null ? null : (this.json.stringify(value) ?? null);
-      },
+      claim: (calls, control) => this.#claim(call, entry, calls, control),
+      work: async (tx) => void (result = this.resultText(call, await this.#work(call, tx))),
       leave: (calls) => calls.leave(entry, undone, result),
     });
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
     const isCertain = attempt.isControlled && !(await this.#needsConfirmation(attempt));
-    const answer = isCertain ? withUse(committed(result), attempt) : await this.recorded(call);
+    const answer = isCertain ? withUse(success(COMMITTED, result), attempt) : await this.recorded(call);
     if (isCertain || JSON.parse(answer).outcome === "committed") {
       this.metrics.count("outcomes", "committed");
       this.prepared.runHooks(call, attempt.hooks, "committed");
@@ -206,12 +225,25 @@ class Protocol {
       this.log.warn(`concordat: ${nameOf(call)}: ${reason}`, ...(hasUsefulStack ? [error] : []));
     }
     if (verdict instanceof TryLater) throw verdict;
-    const answer = await this.recorded(call, verdict);
+    const answer = await this.recorded(this.#withCode(call, error), verdict);
     const { vote, outcome } = JSON.parse(answer);
     if (outcome === "aborted") this.metrics.count("outcomes", "aborted");
     if (attempt.stage === "ending" && (vote === "no" || outcome === "aborted"))
       this.prepared.runHooks(call, attempt.hooks, "aborted");
     return answer;
+  }
+
+  /** Adds a refusal's code and details as the SQL takes them. @param {Call} call @param {unknown} error */
+  #withCode(call, error) {
+    if (!(error instanceof Refused) || !this.database.hasMetadata) return call; // old SQL would store them
+    /** @type {Call["body"]} */
+    const body = { ...call.body, code: typeof error.code === "string" ? error.code : undefined };
+    try {
+      if (error.details !== undefined) body.details = this.json.stringify(error.details);
+    } catch {
+      this.log.warn(`concordat: ${nameOf(call)}: the refusal's details cannot be written as JSON`);
+    }
+    return { ...call, body };
   }
 
   /** Classifies a failure by where it arose. Throws if its effect is unknown. @param {Attempt} attempt */
@@ -252,7 +284,7 @@ class Protocol {
     const { isEnded, answer: given } = await this.database.finishPrepared(operation, this.entry(call), isPart);
     if (isEnded) this.metrics.count("outcomes", operation === "commit" ? "committed" : "aborted");
     const isCertain = isEnded && operation === "commit" && !(await this.database.needsConfirmation());
-    const answer = given ?? (isCertain ? committed() : await this.recorded(call));
+    const answer = given ?? (isCertain ? success(COMMITTED) : await this.recorded(call));
     this.prepared.settle({ xid, branch }, JSON.parse(answer).outcome);
     return answer;
   }

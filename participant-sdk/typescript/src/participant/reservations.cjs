@@ -85,24 +85,35 @@ class Reservations {
 
   /** @param {Call} call @param {Reservation<any, any>} reservation @param {"reserve" | "confirm" | "release"} name */
   async #run(call, reservation, name) {
-    const { json, prepared } = this.#protocol;
+    const { json, log, metadata, prepared } = this.#protocol;
     const entry = { ...this.#protocol.entry(call) }; // before the function can change the payload
+    const own = { ...call };
     let text = "null";
+    /** @type {string | null} */
+    let result = null;
     const stored = async () => {
       const [schema, value] = [reservation.payload, json.parse(text)];
       return validate(schema, json === DEFAULT_JSON ? await acceptable(schema, value) : value, "payload");
     };
-    const attempt = await this.#protocol.attempt(call, {
-      claim: async (calls) => {
+    const attempt = await this.#protocol.attempt(own, {
+      claim: async (calls, control) => {
         const claim = await calls.claimReservation(entry);
-        text = claim?.payload ?? text;
-        return claim !== null;
+        if (!claim) return false;
+        text = claim.payload ?? text;
+        own.body = { ...call.body, metadata: { ...call.body.metadata, ...claim.metadata } };
+        own.headers = { ...call.headers, ...claim.headers };
+        const lack = metadata.lack(own); // the reservation is older than the declaration
+        if (lack && name !== "release") throw lack; // the leader's call will have the key
+        if (lack) log.warn(`concordat: ${nameOf(call)} is released without some of the metadata ${metadata.keys}`);
+        await metadata.apply(own, control);
+        return true;
       },
       work: async (tx) => {
         const payload = name === "reserve" ? payloadOf(call, reservation) : stored();
-        await awaitQueries(reservation[name](tx, await payload));
+        const value = await awaitQueries(reservation[name](tx, await payload));
+        if (name === "reserve") result = this.#protocol.resultText(call, value);
       },
-      leave: (calls) => calls.leaveReservation(entry),
+      leave: (calls) => calls.leaveReservation(entry, result),
     });
     if (attempt.stage === "committed") prepared.runHooks(call, attempt.hooks, "committed");
     return attempt;

@@ -16,6 +16,7 @@ const { isObject } = require("../shared/json.cjs");
  * @property {any} payload as the application's JSON mapper has read it
  * @property {"exact" | "rounded" | undefined} [longIntegers] set if the payload may have integers beyond a number
  * @property {IncomingHttpHeaders} headers
+ * @property {string | undefined} [role] under which a test runs the function
  */
 
 const ORDERS = ["prepare", "commit", "abort", "commit-one-phase", "learn", "seal", "pre-commit"];

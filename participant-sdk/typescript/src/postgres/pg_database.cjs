@@ -1,7 +1,13 @@
 // Calls Concordat's SQL functions in PostgreSQL, each on the kind of connection that it belongs on.
-const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs");
-const { explain, isUnavailable } = require("../shared/failures.cjs");
-const { MISSING_STATES, POSTGRES_REVISION, TooOld } = require("../shared/schema_floor.cjs");
+const { Refused, Unavailable, describe, otherDatabase } = require("../shared/errors.cjs");
+const { explain, isUnavailable, showsLoss, unavailable } = require("../shared/failures.cjs");
+const {
+  MISSING_STATES,
+  NEEDS_MIGRATION,
+  POSTGRES_REVISION,
+  TooOld,
+  keepingError,
+} = require("../shared/schema_floor.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { Unanswered, inTime } = require("../shared/stores/silence.cjs");
@@ -12,6 +18,7 @@ const { HAS_PIPELINE } = require("./pg_driver.cjs");
 const { PgWork } = require("./pg_work.cjs");
 const { SharedCommits } = require("./shared_commits.cjs");
 const {
+  GRANT_OUTBOX,
   HAS_TABLES,
   PROBE_NAME,
   READ_PROBE,
@@ -37,11 +44,15 @@ const {
 const NOT_HERE = ["42704", "0A000", "55000"];
 const SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation";
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
+const SHARED_POOL = "a result needs connections for decisions: pass a second store as `decisions`";
+const METADATA_REVISION = 37;
 const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
 class PgDatabase {
   catalog = new CatalogCache(() => this.call("catalog", [], this.#decideWithoutValues));
+  /** The last refresh() has found SQL that knows metadata and codes. */
+  hasMetadata = false;
   /** @type {SchemaInfo | undefined} */
   #info;
   #hasTransactions;
@@ -148,7 +159,9 @@ class PgDatabase {
     try {
       const info = JSON.parse(String(await this.#decide(functionCall("ready", values), values)));
       if (this.#isMigrating) return info;
-      return info.identity && Number(await this.#decide(REVISION, [""])) >= POSTGRES_REVISION ? info : undefined;
+      const revision = info.identity ? Number(await this.#decide(REVISION, [""])) : 0;
+      this.hasMetadata = revision >= METADATA_REVISION;
+      return revision >= POSTGRES_REVISION ? info : undefined;
     } catch (error) {
       const isMissing = MISSING_STATES.includes(explain(this.store, error)?.sqlstate ?? "");
       if (isMissing && (await this.#decide(HAS_TABLES, [""]))) return undefined;
@@ -283,16 +296,40 @@ class PgDatabase {
     return new PgWork(this, control);
   }
 
+  /**
+   * Stores the result of work that is still open. The application's pool may be full of work that waits for this one.
+   * @param {Entry} entry
+   * @param {string} result
+   * @param {string | undefined} attempt
+   * @returns {Promise<boolean>} false if the work's transaction has failed or ended
+   */
+  async keepResult({ xid, branch }, result, attempt) {
+    if (!attempt || this.sharesPool) throw new Refused(attempt ? SHARED_POOL : NEEDS_MIGRATION);
+    const query = this.#pool?.query.bind(this.#pool);
+    return this.call("keep_result", [xid, branch, result, attempt], query).catch((error) => {
+      const known = explain(this.store, error);
+      throw error instanceof Unavailable || showsLoss(known)
+        ? unavailable(this.store, error)
+        : keepingError(known, error);
+    });
+  }
+
+  /** Prepares the role of a test. Concurrent grants would fail, so it asks first. @param {string} role */
+  async allowPublishing(role) {
+    const grant = await this.#decide(GRANT_OUTBOX, [`${(await this.info()).schema}.concordat_outbox`, role]);
+    if (grant) await this.#decide(String(grant), []);
+  }
+
   /** Votes on a joined branch. @param {Entry} entry @returns {Promise<string>} */
   vote({ xid, branch, body }) {
     return this.call("vote", [xid, branch, body]);
   }
 
   /** @param {Entry} entry @param {Refusal} [refusal] @returns {Promise<string>} */
-  async answer({ operation, xid, branch, body, hasUse }, refusal) {
+  async answer({ operation, xid, branch, body, hasUse, wantsResult, hasCode }, refusal) {
     const why = refusal?.reason ?? (operation === "abort" ? "the transaction was aborted" : null);
     const values = [operation, xid, branch, why, refusal?.sqlstate ?? ""];
-    if (hasUse) return this.call("answer_call", [...values, body]);
+    if (hasUse || wantsResult || hasCode) return this.call("answer_call", [...values, body]);
     return this.call("answer", values);
   }
 

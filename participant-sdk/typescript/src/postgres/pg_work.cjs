@@ -1,9 +1,11 @@
 // The library's calls in one transaction of the work, on PostgreSQL. Each claim returns the SQL that ends the work.
-const { isUnavailable } = require("../shared/failures.cjs");
+const { TryLater } = require("../shared/errors.cjs");
+const { explain, isUnavailable } = require("../shared/failures.cjs");
+const { keepingError } = require("../shared/schema_floor.cjs");
 const { PgControl } = require("./pg_driver.cjs");
-const { literalCall } = require("./statements.cjs");
+const { PING, literalCall } = require("./statements.cjs");
 
-/** @import { Claim, Entry } from "../participant/database.cjs" */
+/** @import { Claim, Entry, Reserved } from "../participant/database.cjs" */
 /** @import { Explanation, TransactionControl, Value } from "../index.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
 /** @import { PgDatabase } from "./pg_database.cjs" */
@@ -52,17 +54,18 @@ class PgWork {
   }
 
   /** Returns false if the work must not run. @param {Entry} entry */
-  async claim({ operation, xid, branch, body, hasUse, needsStep }) {
-    if (!hasUse && !needsStep) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
+  async claim({ operation, xid, branch, body, hasUse, needsStep, wantsResult }) {
+    if (!hasUse && !needsStep && !wantsResult) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
     // The text may become a literal, which logs of statements show.
-    const call = JSON.stringify({ ...JSON.parse(body), operation }, ["operation", "use", "step_age", "undoes"]);
+    const members = ["operation", "use", "step_age", "undoes", "wants_result"];
+    const call = JSON.stringify({ ...JSON.parse(body), operation }, members);
     if (!(await this.#claim("claim_call", [xid, branch, call]))) return false;
     const claim = JSON.parse(this.#ending);
     [this.claimed, this.#ending] = [claim, claim.ending];
     return true;
   }
 
-  /** @param {Entry} entry @returns {Promise<{ payload?: string } | null>} null if the function must not run */
+  /** @param {Entry} entry @returns {Promise<Reserved | null>} null if the function must not run */
   async claimReservation({ operation, xid, branch }) {
     const claim = JSON.parse(await this.#call("claim_reservation", [operation, xid, branch]));
     this.#ending = claim?.ending;
@@ -85,6 +88,13 @@ class PgWork {
     await this.#control.query(this.#ending, []);
   }
 
+  /** Stores the result of work that is about to be prepared. @param {Entry} entry @param {string} result */
+  async keepResult(entry, result) {
+    if (await this.#database.keepResult(entry, result, this.claimed?.attempt)) return;
+    await this.#control.query(PING, [""]); // fails as the ending would, if the work has caught an error
+    throw new TryLater(200, "the transaction of the work is lost");
+  }
+
   prepare() {
     return this.#control instanceof PgControl ? this.#control.prepare(this.#ending) : this.#end();
   }
@@ -95,10 +105,14 @@ class PgWork {
     await this.#control.query(`${this.#ending}; ${leave}`, []);
   }
 
-  /** @param {Entry} entry */
-  async leaveReservation({ operation, xid, branch, payload }) {
+  /** @param {Entry} entry @param {string | null} result */
+  async leaveReservation({ operation, xid, branch, payload }, result) {
     await this.#end();
     await this.#call("leave_reservation", [operation, xid, branch, operation === "prepare" ? payload : null]);
+    if (result)
+      await this.#call("keep_result", [xid, branch, result]).catch((error) => {
+        throw keepingError(explain(this.#database.store, error), error);
+      });
   }
 
   /** Ends the work of a part. @param {Part} part @param {boolean} hasHooks @returns {Promise<boolean>} */

@@ -9,6 +9,8 @@ const ROLLBACK = "ROLLBACK";
 const ISOLATION_LEVEL = "SHOW transaction_isolation";
 const HAS_TABLES = "SELECT to_regclass('concordat_outcome' || $1::text) IS NOT NULL";
 const REVISION = "SELECT concordat_revision() || $1::text";
+const GRANT_OUTBOX = `SELECT format('GRANT INSERT ON %s TO %I', $1::text, $2::text)
+  WHERE NOT has_table_privilege($2::text::name, $1::text, 'INSERT')`;
 const PING = "SELECT $1::text";
 // A setting that is local to the transaction reaches the next statement only if there is a transaction.
 const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
@@ -73,6 +75,7 @@ function transactionEnding(sql) {
 
 exports.BEGIN = BEGIN;
 exports.COMMIT = COMMIT;
+exports.GRANT_OUTBOX = GRANT_OUTBOX;
 exports.HAS_TABLES = HAS_TABLES;
 exports.ISOLATION_LEVEL = ISOLATION_LEVEL;
 exports.PING = PING;

@@ -100,8 +100,9 @@ class Recovery {
   #addRegistrations() {
     const { url, secretFile } = this.#options;
     if (!url) return;
-    const options = { url, token: this.#settings.token, wantsSecret: (secretFile ?? undefined) === undefined };
-    const { functions } = this.#protocol;
+    const { functions, metadata } = this.#protocol;
+    const wantsSecret = (secretFile ?? undefined) === undefined;
+    const options = { url, token: this.#settings.token, wantsSecret, keys: metadata.keys };
     for (const { name: group, coordinators } of this.#groups)
       for (const name of [...functions.names(), ...functions.joined]) {
         const subject = group ? `${name} in the group ${group}` : name;

@@ -5,11 +5,12 @@ const { REMEDY } = require("../participant/secret.cjs");
 /** @import { Inquiry } from "./inquiry.cjs" */
 /** @import { Token } from "../shared/token.cjs" */
 
-/** @typedef {{ url: string | undefined, token: Token, wantsSecret: boolean }} Options */
+/** @typedef {{ url: string | undefined, token: Token, wantsSecret: boolean, keys?: string[] }} Options */
 
 const LONGEST_PAUSE = 5; // polls between two attempts
 const MOST_SECRETS = 256; // that failed attempts may add up to
 const NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secretFile";
+const NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes, and allow it to register";
 const UNSPECIFIED = /^(0\.0\.0\.0|\[::\])$/;
 const THIS_MACHINE = /^(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/;
 
@@ -70,8 +71,9 @@ class Registration {
   /** @param {Inquiry["request"]} request @param {string} ids of the database */
   async attempt(request, ids) {
     const headers = { ...this.#options.token.header(), ...databaseHeader(ids) };
-    const { wantsSecret } = this.#options;
-    const body = JSON.stringify({ base_url: this.#options.url, ...(wantsSecret && { wants_secret: true }) });
+    const { wantsSecret, keys = [] } = this.#options;
+    const wishes = { ...(wantsSecret && { wants_secret: true }), ...(keys.length > 0 && { metadata_keys: keys }) };
+    const body = JSON.stringify({ base_url: this.#options.url, ...wishes });
     let why = "";
     let refusal = "";
     let status = 0; // of the refusal, or else of any answer
@@ -104,6 +106,8 @@ class Registration {
     }
     this.failure = { status, error: String(refusal || why) };
     this.problem = refusal ? this.#problemAfter(status, refusal, isKnown) : undefined;
+    if (keys.length > 0 && !this.#isRegistered && status !== 0)
+      this.problem = `${this.#name} ${NO_KEYS} (${this.failure.error})`;
     throw new Error(
       `no coordinator ${this.#isRegistered ? "renews" : "registers"} this participant: ${refusal || why}`,
     );

@@ -2,15 +2,29 @@
 
 const CONFLICT_MARK = "retryable: ";
 
+/** @typedef {ErrorOptions & { code?: string | undefined, details?: unknown }} RefusalOptions */
+
 class Refused extends Error {
   name = "Refused";
+  /** @type {string | undefined} */
+  code;
+  /** @type {any} */
+  details;
+
+  /** @param {string} [reason] @param {RefusalOptions} [options] */
+  constructor(reason, options) {
+    super(reason, options);
+    const hidden = (/** @type {unknown} */ value) => ({ value, enumerable: false }); // from logs
+    Object.defineProperties(this, { code: hidden(options?.code), details: hidden(options?.details) });
+  }
 }
 
 class Conflict extends Refused {
   name = "Conflict";
 
-  constructor(reason = "another transaction was in the way") {
-    super(reason);
+  /** @param {string} [reason] @param {RefusalOptions} [options] */
+  constructor(reason = "another transaction was in the way", options) {
+    super(reason, options);
   }
 }
 

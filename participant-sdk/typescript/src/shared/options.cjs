@@ -11,6 +11,7 @@ const NAMES = {
     ...ACCESS,
     ...["coordinators", "groups", "url", "instanceUrl", "secretFile", "strict", "json", "log", "decisions"],
     ...["maxPrepares", "maxQueued", "batches", "grace", "stopTimeout", "preparedTransactions", "ignoredTables"],
+    ...["metadata", "settings"],
   ],
   client: [...ACCESS, "strict", "deadline", "reserveRetryXids", "requireOutside", "json"],
   locks: [...ACCESS, "deadline", "owner", "ttl", "delay", "metadata", "under"],

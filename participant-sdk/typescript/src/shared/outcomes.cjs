@@ -15,9 +15,16 @@ class TransactionError extends Error {
 class Aborted extends TransactionError {
   #conflict;
 
-  /** @param {string} xid @param {string} reason @param {boolean} [conflict] */
-  constructor(xid, reason, conflict) {
+  /**
+   * @param {string} xid
+   * @param {string} reason
+   * @param {boolean} [conflict]
+   * @param {{ code?: string | undefined, details?: any }} [refusal]
+   */
+  constructor(xid, reason, conflict, { code, details } = {}) {
     super(xid, reason);
+    this.code = code;
+    this.details = details;
     this.#conflict = conflict;
   }
 

@@ -1,9 +1,18 @@
 // The oldest schema that services and consumers accept, and the error below it.
-const { Unavailable } = require("./errors.cjs");
+const { Refused, Unavailable } = require("./errors.cjs");
+const { isPermanent } = require("./failures.cjs");
+
+/** @import { Explanation } from "../index.cjs" */
 
 const POSTGRES_REVISION = 35;
 const MYSQL_REVISION = 25;
 const MISSING_STATES = ["42883", "42P01", "42501"]; // a function, a table or a privilege
+const NEEDS_MIGRATION =
+  "results and metadata need newer tables and privileges. " +
+  "As the tables' owner, run: concordat schema apply --database URL --grant service=ROLE";
+
+/** Explains an error of concordat_keep_result(). @param {Explanation | undefined} known @param {unknown} cause */
+const keepingError = (known, cause) => (isPermanent(known) ? new Refused(NEEDS_MIGRATION, { cause }) : cause);
 
 /** It is an Unavailable, because no work has been done. */
 class TooOld extends Unavailable {
@@ -19,5 +28,7 @@ class TooOld extends Unavailable {
 
 exports.MISSING_STATES = MISSING_STATES;
 exports.MYSQL_REVISION = MYSQL_REVISION;
+exports.NEEDS_MIGRATION = NEEDS_MIGRATION;
 exports.POSTGRES_REVISION = POSTGRES_REVISION;
 exports.TooOld = TooOld;
+exports.keepingError = keepingError;

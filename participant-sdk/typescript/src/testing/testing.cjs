@@ -31,13 +31,13 @@ class Rehearsal {
   }
 
   /** @param {string} participant @param {unknown} payload @param {CallOptions} [options] */
-  async prepare(participant, payload, { headers } = {}) {
+  async prepare(participant, payload, options = {}) {
     const xid = `test-${randomUUID()}`;
-    await this.#call("prepare", xid, 0, { participant, payload }, headers);
+    await this.#call("prepare", xid, 0, { participant, payload }, options);
     const finish = async (/** @type {string} */ operation) => {
       unfinished.delete(abort);
       if (unfinished.size === 0) process.off("beforeExit", abortUnfinished);
-      await this.#call(operation, xid, 0, { participant }, headers);
+      await this.#call(operation, xid, 0, { participant }, options);
       this.#aborts.delete(abort);
     };
     const abort = () => finish("abort");
@@ -50,11 +50,11 @@ class Rehearsal {
   /** @param {string} participant @param {unknown} payload @param {CallOptions} [options] */
   async step(participant, payload, options = {}) {
     const xid = `test-${randomUUID()}`;
-    const headers = { ...options.headers, "concordat-results": "1" };
-    const { result = null } = await this.#call("commit-one-phase", xid, 0, { participant, payload }, headers);
+    const ofStep = { ...options, headers: { ...options.headers, "concordat-results": "1" } };
+    const { result = null } = await this.#call("commit-one-phase", xid, 0, { participant, payload }, ofStep);
     const undo = async (compensation = payload) => {
       const undone = { compensates: "step", branch: 0, payload: compensation, result };
-      await this.#call("commit-one-phase", xid, FIRST_UNDO_BRANCH, { participant, payload: undone }, headers);
+      await this.#call("commit-one-phase", xid, FIRST_UNDO_BRANCH, { participant, payload: undone }, ofStep);
     };
     return { xid, result, undo };
   }
@@ -68,19 +68,19 @@ class Rehearsal {
    * @param {string} xid
    * @param {number} branch
    * @param {object} members
-   * @param {Record<string, string>} [headers]
+   * @param {CallOptions} options
    */
-  async #call(operation, xid, branch, members, headers = {}) {
+  async #call(operation, xid, branch, members, { headers = {}, metadata, role }) {
     if (currentContext()?.store)
       throw new Error(
         "a rehearsal cannot run inside a transaction: its branch would wait for that transaction's locks",
       );
     const lowerCase = Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]));
-    const body = { operation, ...ALONE, ...members };
+    const body = { operation, ...ALONE, ...members, metadata, role };
     const reply = await this.#service.carryOut(operation, xid, branch, body, lowerCase);
     const answer = JSON.parse(reply.body);
     if (answer.vote === "no" || (operation !== "abort" && answer.outcome === "aborted"))
-      throw new Refused(answer.reason);
+      throw new Refused(answer.reason, answer);
     if (reply.status === 503) throw new TryLater(answer.retry_after_ms, answer.reason);
     if (reply.status !== 200) throw new Error(`${reply.status}: ${answer.reason}`);
     return answer;

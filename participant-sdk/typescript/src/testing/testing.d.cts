@@ -37,6 +37,13 @@ export interface Step {
 export interface CallOptions {
   /** Headers of the call, for `currentBranch().header()`. */
   headers?: Record<string, string>;
+  /** The metadata of the transaction. The functions get the keys that the service declares. */
+  metadata?: Record<string, string>;
+  /**
+   * The role of PostgreSQL under which the functions run, so that row-level security applies. It gets the privilege to
+   * publish events, and keeps it.
+   */
+  role?: string;
 }
 /** Plays the coordinator in the process of a test. */
 export class Rehearsal {
