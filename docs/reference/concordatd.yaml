@@ -89,6 +89,8 @@ log:
   snapshot_after: "96MiB"
   # Entries kept behind a snapshot for slow followers.
   trailing_entries: "1024"
+  # How often a node takes a snapshot and deletes its log, which removes the payloads of finished transactions from its disk; 0s: only after log.snapshot_after.
+  sweep_interval: "1h"
   # false loses acknowledged decisions at a power cut: for tests only.
   fsync: "true"
 
@@ -123,6 +125,8 @@ transactions:
   finished_retained: "50000"
   # Memory for the texts and steps of finished transactions; must be equal on all nodes of a cluster.
   finished_size: "64MiB"
+  # Age at which a finished transaction loses its metadata, results and reason, and keeps only its outcome; 0s: no limit. (a reload takes it)
+  finished_age: "0s"
   # Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be equal on all nodes.
   remembered: "4000000"
 

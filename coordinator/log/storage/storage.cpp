@@ -343,7 +343,8 @@ IoResult<void> Storage::close_segment() {
     if (!writer_ || segments_.back().end == segment_header_bytes) {
         return {};
     }
-    const auto started = start_segment(next_index_, segment_header_bytes + writer_->room(), false);
+    const auto room = std::max<std::uint64_t>(writer_->room(), segment_header_bytes);
+    const auto started = start_segment(next_index_, room, false);
     // Without space the next append asks again.
     return started || started.error().is_no_space() ? IoResult<void>{} : started;
 }

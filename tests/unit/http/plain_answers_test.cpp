@@ -368,6 +368,7 @@ TEST(PlainWarnings, name_what_is_valid_and_probably_a_mistake) {
     for (const auto& [action, undo, expected] : cases) {
         core::PlainService service;
         service.action.text = '{' + action + '}';
+        service.action.has_result = true; // without one, each service gets a warning
         service.undo.emplace().text = '{' + undo + '}';
         const std::vector<std::string> warnings = warnings_about(service);
         ASSERT_EQ(warnings.size(), expected.empty() ? 0U : 1U) << action << undo;

@@ -83,7 +83,7 @@ core::RestorePoint sample_restore_point() {
 }
 
 std::vector<core::Command> one_of_each_kind() {
-    static_assert(std::variant_size_v<core::Command> == 25, "add the new kind of command here");
+    static_assert(std::variant_size_v<core::Command> == 27, "add the new kind of command here");
     return {
         sample_begin(),
         core::Enlist{core::Xid{"x"}, {core::ParticipantName{"p"}, bytes_of("1"), {}}, {}},

@@ -231,6 +231,28 @@ TEST(Storage, waits_for_space_without_losing_or_tearing_anything) {
     EXPECT_EQ(opened->recovered.entries.back(), batches.front().front());
 }
 
+TEST(Storage, closes_a_segment_on_a_full_disk_and_goes_on) {
+    MemoryFileSystem files;
+    auto opened = open(files);
+    ASSERT_TRUE(opened) << opened.error();
+    ASSERT_TRUE(append(*opened->storage, batch(2, 1, 1, "a street")));
+    ASSERT_TRUE(opened->storage->store_snapshot(snapshot_at(2, 1), "state"));
+    files.capacity = 0;
+    for (const auto& [path, content] : files.contents()) {
+        files.capacity += content.size();
+    }
+    ASSERT_TRUE(opened->storage->close_segment());
+    ASSERT_TRUE(append(*opened->storage, batch(3, 1, 1)));
+    ASSERT_TRUE(opened->storage->compact(2));
+    for (const auto& [path, content] : files.contents()) {
+        EXPECT_FALSE(content.contains("a street")) << path;
+    }
+    opened = std::unexpected("closed");
+    opened = open(files);
+    ASSERT_TRUE(opened) << opened.error();
+    EXPECT_EQ(opened->recovered.entries, batch(3, 1, 1));
+}
+
 TEST(Storage, waits_for_space_that_was_reserved_in_vain) {
     // Btrfs and ZFS write each block to a new place: a segment may lack the space that it reserved.
     using Operation = MemoryFileSystem::Operation;
