@@ -8021,7 +8021,7 @@ components:
         last_error:
           type: string
           description: The error of the last failed attempt.
-        code:
+        refusal_code:
           type: string
           description: The participant's code for its refusal, if it gave one.
         details:
@@ -8203,7 +8203,7 @@ components:
         detail:
           type: string
           description: A human-readable explanation, such as which participant refused and why.
-        code:
+        refusal_code:
           type: string
           description: The participant's code for the refusal that has aborted the transaction, if it gave one.
         details:

@@ -376,9 +376,10 @@ void print_transaction(const std::string& body, bool json) {
     }
     print_fact("xid", cell(*document, "xid"));
     print_fact("protocol", protocol_of(*document));
-    for (const char* name : {"mode", "caller", "state", "outcome", "reason", "detail", "code"}) {
+    for (const char* name : {"mode", "caller", "state", "outcome", "reason", "detail"}) {
         print_fact(name, cell(*document, name));
     }
+    print_fact("code", cell(*document, "refusal_code"));
     print_fact("details", document->contains("details") ? document->at("details").dump() : "");
     for (const char* name : {"created_at", "decided_at", "finished_at"}) {
         print_fact(name, cell(*document, name));

@@ -152,6 +152,19 @@ void add_pin(CommandLine& line, CLI::App& group) {
     line.on(command, [name](Session& session) { return pin_current_database(session, *name); });
 }
 
+void add_metadata_keys(CLI::App& command, ParticipantArguments& definition) {
+    command
+        .add_option_function<std::vector<std::string>>(
+            "--metadata-keys",
+            [&definition](std::vector<std::string> keys) {
+                std::erase(keys, "");
+                definition.metadata_keys = std::move(keys);
+            },
+            "KEY,...: send this metadata in each call's body, and no other; '' sends none")
+        ->delimiter(',')
+        ->allow_extra_args(false);
+}
+
 void add_set(CommandLine& line, CLI::App& group) {
     struct Arguments {
         std::string name;
@@ -183,16 +196,7 @@ void add_set(CommandLine& line, CLI::App& group) {
                     "KEY=HEADER: send this metadata of a transaction in this header; repeat")
         ->take_all()
         ->allow_extra_args(false);
-    command
-        .add_option_function<std::vector<std::string>>(
-            "--metadata-keys",
-            [arguments](std::vector<std::string> keys) {
-                std::erase(keys, "");
-                arguments->definition.metadata_keys = std::move(keys);
-            },
-            "KEY,...: send this metadata in each call's body, and no other; '' sends none")
-        ->delimiter(',')
-        ->allow_extra_args(false);
+    add_metadata_keys(command, arguments->definition);
     command
         .add_option("--database", arguments->definition.database,
                     "Pin the name to the database with this id; any removes the pin")

@@ -64,7 +64,7 @@ function branchTable({ branches, protocol, joined }) {
 /** @param {any} transaction @param {() => void} again */
 function page(transaction, again) {
   const { tone, text } = sentence(transaction, moment);
-  const { xid, branches, timeline = [], code, details } = transaction;
+  const { xid, branches, timeline = [], refusal_code: code, details } = transaction;
   const results = branches.filter((/** @type {any} */ { result = null }) => result !== null);
   const metadata = Object.entries(transaction.metadata || {}).map((pair) => pair.join("="));
   return [

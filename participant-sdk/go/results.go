@@ -162,13 +162,13 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
 	return nil, &TransactionError{
-		XID: xid, Reason: d.AbortReason(), Code: d.Code, Details: d.Details, kind: ErrAborted,
+		XID: xid, Reason: d.AbortReason(), Code: d.RefusalCode, Details: d.Details, kind: ErrAborted,
 		isConflict: d.Conflict, isForgotten: d.IsReasonForgotten(),
 	}
 }
 
 func statusOf(d *client.Document, xid string) *Status {
 	return &Status{
-		xid, d.State, d.Outcome, d.AbortReason(), d.Conflict, d.IsComplete(), d.Results(), d.Text, d.Code, d.Details,
+		xid, d.State, d.Outcome, d.AbortReason(), d.Conflict, d.IsComplete(), d.Results(), d.Text, d.RefusalCode, d.Details,
 	}
 }

@@ -164,7 +164,7 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	case found.IsRejection():
 		return s.abortedOrStopped(ctx, found.Failure(subject+" is rejected: "))
 	case found.Phase == "refused":
-		return RefusalError{cmp.Or(found.LastError, subject+" is refused"), found.Code, string(found.Details)}
+		return RefusalError{cmp.Or(found.LastError, subject+" is refused"), found.RefusalCode, string(found.Details)}
 	case !slices.Contains(donePhases, found.Phase):
 		return s.abortedOrStopped(ctx, errors.New(subject+" is "+found.Phase))
 	case step.Result && found.Result == nil:

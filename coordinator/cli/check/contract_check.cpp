@@ -27,8 +27,6 @@ using std::chrono::steady_clock;
 
 constexpr std::string_view rule_of_3pc =
     R"(A service that cannot do three-phase commit must vote no to "protocol": "3pc")";
-constexpr std::string_view advice_on_metadata =
-    "the service declares metadata: give each of its keys a value with --metadata KEY=VALUE";
 constexpr const char* capability = "4f2a";
 constexpr std::chrono::seconds patience{20}; ///< with "later"
 constexpr std::chrono::milliseconds pause_between_looks{100};
@@ -141,11 +139,8 @@ private:
         if (done.status == 0) {
             return options_.url + ": " + done.text;
         }
-        if (lacks_metadata(done)) {
-            return std::string(advice_on_metadata);
-        }
-        if (lacks_secret(done)) {
-            return advice_on_secret(done);
+        if (lacks_secret(done) || lacks_metadata(done)) {
+            return advice_on_options(done);
         }
         if (cell(done.body, "outcome") == "aborted" || done.status == 409) {
             return refusal_of_yes(done);
@@ -158,7 +153,10 @@ private:
         return {};
     }
 
-    [[nodiscard]] std::string advice_on_secret(const ContractAnswer& answer) const {
+    [[nodiscard]] std::string advice_on_options(const ContractAnswer& answer) const {
+        if (lacks_metadata(answer)) {
+            return "the service declares metadata: give each key a value with --metadata KEY=VALUE";
+        }
         return fmt::format(
             "{} {} (HTTP {}). The check needs the same secret file at both ends: run "
             "`openssl rand -hex 32 > secret`, start the service with that file as its "
@@ -186,11 +184,8 @@ private:
         if (vote.status == 0) {
             return options_.url + " does not answer a PREPARE: " + vote.text;
         }
-        if (lacks_metadata(vote)) {
-            return std::string(advice_on_metadata);
-        }
-        if (lacks_secret(vote)) {
-            return advice_on_secret(vote);
+        if (lacks_secret(vote) || lacks_metadata(vote)) {
+            return advice_on_options(vote);
         }
         send(one, {{"send", "abort"}});
         if (vote.status == 200 && cell(vote.body, "vote") == "no") {

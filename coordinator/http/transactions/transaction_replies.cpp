@@ -48,7 +48,7 @@ void append_reason(std::string& out, wire::ObjectWriter& writer, std::string_vie
         writer.text(name, refusal.reason);
     }
     if (!refusal.code.empty()) {
-        writer.text("code", refusal.code);
+        writer.text("refusal_code", refusal.code); // clients take a "code" for that of a problem
     }
     if (!refusal.details.empty()) {
         writer.key("details");

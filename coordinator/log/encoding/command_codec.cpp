@@ -174,6 +174,16 @@ core::LockedBegin locked_begin_of(wire::LockedBegin& stored, Checked& check) {
     return locked;
 }
 
+core::Accept accept_of(const wire::Accept& accept, Checked& check) {
+    return {core::Xid{accept.xid()}, get(accept.ballot()),
+            check.word<core::Outcome>(accept.value()), wall_time(accept.at_ms())};
+}
+
+core::BranchResult result_of(const wire::BranchResult& returned) {
+    return {core::Xid{returned.xid()}, static_cast<std::uint16_t>(returned.branch()),
+            std::make_shared<const std::string>(returned.result())};
+}
+
 core::Command extract(wire::Command& command, Checked& check) {
     switch (command.kind_case()) {
     case wire::Command::kBegin:
@@ -207,9 +217,7 @@ core::Command extract(wire::Command& command, Checked& check) {
         return core::Promise{core::Xid{command.promise().xid()}, get(command.promise().ballot()),
                              wall_time(command.promise().at_ms())};
     case wire::Command::kAccept:
-        return core::Accept{core::Xid{command.accept().xid()}, get(command.accept().ballot()),
-                            check.word<core::Outcome>(command.accept().value()),
-                            wall_time(command.accept().at_ms())};
+        return accept_of(command.accept(), check);
     case wire::Command::kStepEnded:
         return get(command.step_ended(), check);
     case wire::Command::kOpenSession:
@@ -235,10 +243,7 @@ core::Command extract(wire::Command& command, Checked& check) {
     case wire::Command::kGroupList:
         return get(command.group_list(), check);
     case wire::Command::kBranchResult:
-        return core::BranchResult{
-            core::Xid{command.branch_result().xid()},
-            static_cast<std::uint16_t>(command.branch_result().branch()),
-            std::make_shared<const std::string>(command.branch_result().result())};
+        return result_of(command.branch_result());
     case wire::Command::kExpire:
         return core::Expire{wall_time(command.expire().before_ms())};
     case wire::Command::KIND_NOT_SET:

@@ -165,6 +165,22 @@ std::string read_reason(JsonReader& reader) {
     return plain_text(reader.string().value_or(""), max_reason_characters);
 }
 
+void read_metadata(JsonReader& reader, BranchRequest& request) {
+    reader.lenient_object([&](std::string_view key) {
+        auto& value = request.metadata[std::string(key)];
+        if (reader.next() == 'n') {
+            reader.raw();
+        } else {
+            value = reader.string();
+        }
+    });
+}
+
+void read_headers(JsonReader& reader, BranchRequest& request) {
+    reader.lenient_object(
+        [&](std::string_view name) { read_string(reader, request.headers[std::string(name)]); });
+}
+
 enum RequestMember : unsigned {
     m_operation,
     m_epoch,
@@ -259,19 +275,10 @@ void read_request_member(JsonReader& reader, unsigned member, BranchRequest& req
         request.wants_result = reader.boolean().value_or(false);
         break;
     case m_metadata:
-        reader.lenient_object([&](std::string_view key) {
-            auto& value = request.metadata[std::string(key)];
-            if (reader.next() == 'n') {
-                reader.raw();
-            } else {
-                value = reader.string();
-            }
-        });
+        read_metadata(reader, request);
         break;
     case m_headers:
-        reader.lenient_object([&](std::string_view name) {
-            read_string(reader, request.headers[std::string(name)]);
-        });
+        read_headers(reader, request);
         break;
     }
 }

@@ -162,7 +162,7 @@ func TestTheKitRunsUnderThePoliciesOfARole(t *testing.T) {
 }
 
 func TestASagaPassesTheCodeOnAndTakesNoAbsentResultForNull(t *testing.T) {
-	refused := answer{200, `{"phase": "refused", "last_error": "full", "code": "no_stock", "details": [1]}`}
+	refused := answer{200, `{"phase": "refused", "last_error": "full", "refusal_code": "no_stock", "details": [1]}`}
 	undone, held := answer{200, `{"outcome": "aborted"}`}, answer{200, `{"phase": "prepared"}`}
 	url, _ := coordinator(t, opened, refused, undone, opened, held)
 	client := concordat.NewClient(url, concordat.ClientOptions{})

@@ -162,7 +162,7 @@ def test_the_details_of_a_refusal_are_encoded_as_results_are(url, details, reaso
 
 
 def test_a_saga_function_passes_the_code_on_and_takes_no_absent_result_for_null(node):
-    refused = {"phase": "refused", "last_error": "full", "code": "no_stock", "details": [1]}
+    refused = {"phase": "refused", "last_error": "full", "refusal_code": "no_stock", "details": [1]}
     node.answers = [OPENED, (200, refused), (200, {"outcome": "aborted"}), OPENED, (200, {"phase": "prepared"})]
     with pytest.raises(Aborted) as aborted:
         Client([node.url]).saga("x", lambda saga: saga.hold("rooms", 1))

@@ -144,7 +144,7 @@ BranchStatus read_branch(JsonReader& reader) {
             branch.step = read_text(reader);
         } else if (name == "result") {
             branch.result = reader.raw().value_or("");
-        } else if (name == "code") {
+        } else if (name == "refusal_code") {
             branch.code = read_text(reader);
         } else if (name == "details") {
             branch.details = reader.raw().value_or("");
@@ -308,7 +308,7 @@ ClientResult<TransactionStatus> read_transaction(std::string_view body) {
             status.reason = read_text(reader);
         } else if (name == "detail") {
             status.detail = read_text(reader);
-        } else if (name == "code") {
+        } else if (name == "refusal_code") {
             status.code = read_text(reader);
         } else if (name == "details") {
             status.details = reader.raw().value_or("");

@@ -4,7 +4,7 @@ import contextlib
 
 from fake_participant import answer
 from stack import Cluster, call, wait_until
-from test_results import asking, results
+from test_branch_results import asking, results
 
 SWEEPS = {"log.sweep_interval": "500ms", "log.segment_size": "1MiB"}
 

@@ -51,6 +51,27 @@ TEST(SagaFunction, a_refusal_is_not_aborted_without_the_coordinators) {
     }
 }
 
+TEST(SagaFunction, takes_no_absent_result_of_a_held_step_for_null) {
+    Node node({{201, active}, {200, R"({"phase":"prepared"})"}});
+    const auto done = Client(patient_options_for(node)).saga(Xid::random(), [](const Saga& saga) {
+        return saga.hold_for_result("p", "1");
+    });
+    ASSERT_FALSE(done);
+    EXPECT_EQ(done.error().kind, TransactionError::Kind::stopped);
+}
+
+TEST(SagaFunction, aborts_with_the_code_and_the_details_of_its_refusal) {
+    Node node({{201, active},
+               {200, R"({"phase":"refused","refusal_code":"no_stock","details":[2]})"},
+               {200, R"({"xid":"x","state":"aborted","outcome":"aborted"})"}});
+    const auto done = Client(patient_options_for(node)).saga(Xid::random(), [](const Saga& saga) {
+        saga.hold("p", "1").value();
+    });
+    ASSERT_FALSE(done);
+    EXPECT_EQ(done.error().kind, TransactionError::Kind::aborted);
+    EXPECT_EQ(done.error().code + done.error().details, "no_stock[2]");
+}
+
 // Purpose: a consumer learns from the error of a saga whether its record must wait.
 TEST(SagaFunction, tells_an_outage_from_a_fault_of_the_request) {
     const auto waits = [](Node& node) {

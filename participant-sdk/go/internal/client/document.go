@@ -20,7 +20,8 @@ type Document struct {
 	State, Outcome, Reason, Detail string
 	CreatedAt                      string `json:"created_at"`
 	Conflict                       bool
-	Details                        json.RawMessage // of a refusal, like Code
+	Details                        json.RawMessage // of a refusal
+	RefusalCode                    string          `json:"refusal_code"`
 	DetailsExpired                 bool            `json:"details_expired"`
 	Branches                       []struct {
 		Branch int

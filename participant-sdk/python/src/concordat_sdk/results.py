@@ -111,7 +111,7 @@ class Status:
     @property
     def code(self) -> str | None:
         """The code of the refusal that has aborted the transaction."""
-        return self.answer.get("code")
+        return self.answer.get("refusal_code")
 
     @property
     def details(self) -> Any:

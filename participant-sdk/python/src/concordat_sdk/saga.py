@@ -118,7 +118,7 @@ class _Run:
             self._under_way.remove(name)
             if phase == "refused":
                 reason = response.body.get("last_error") or f"{title} was refused"
-                code, details = response.body.get("code"), numbers.for_types(response.body.get("details"))
+                code, details = response.body.get("refusal_code"), numbers.for_types(response.body.get("details"))
                 raise (Conflict if reason.startswith(CONFLICT_MARK) else Refused)(reason, code=code, details=details)
             if asks and "result" not in response.body:
                 self.stop(SagaStopped(self.xid, f"the answer for {title} lacks the result"))

@@ -259,7 +259,7 @@ class Client {
       isConflict: outcome === "aborted" && conflict === true,
       results: Object.fromEntries(steps.map((one) => [one.step, one.result])),
       answer,
-      ...("code" in answer && { code: answer.code }),
+      ...("refusal_code" in answer && { code: answer.refusal_code }),
       ...("details" in answer && { details: mapped.details }),
       resultOf(/** @type {number | string} */ which) {
         const branch = typeof which === "number" ? branches[which] : steps.find(({ step }) => step === which);

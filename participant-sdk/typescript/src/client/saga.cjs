@@ -116,8 +116,10 @@ class SagaRun {
     signal.throwIfAborted();
     const phase = answer.ok && answer.body.phase;
     const reason = answer.body.last_error ?? "refused";
-    if (phase === "refused")
-      throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason, this.#json.parse(answer.text));
+    if (phase === "refused") {
+      const { refusal_code: code, details } = this.#json.parse(answer.text);
+      throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason, { code, details });
+    }
     if (!DONE.includes(phase)) {
       const stopped = new SagaStopped(this.#xid, `step ${name}: ${phase || reasonOf(answer)}`);
       throw this.#end((await this.#abortBehind(answer)) ?? (phase ? stopped : markedBy(answer, stopped)));
@@ -150,7 +152,7 @@ class SagaRun {
     const answer = await this.#group.commit(this.#xid, this.#done);
     const aborted = !answer.ok && (await this.#abortBehind(answer));
     if (aborted) throw aborted;
-    if (!answer.ok && answer.body.code === "steps-differ") throw new SagaStopped(this.#xid, reasonOf(answer));
+    if (answer.body.code === "steps-differ") throw new SagaStopped(this.#xid, reasonOf(answer));
     checkCommitted(this.#xid, answer);
   }
 

@@ -14,9 +14,9 @@ const FAILURE_WAIT = 2500;
 /** Cuts a text to 200 bytes, between two characters. @param {string} text */
 const shorten = (text) => new TextDecoder().decode(Buffer.from(text).subarray(0, 200), { stream: true });
 
-/** @param {string} xid @param {Record<string, any>} answer a transaction, or a problem with a code of its own */
-const abortedBy = (xid, answer) =>
-  new Aborted(xid, answer.detail ?? answer.reason ?? "aborted", answer.conflict === true, answer.title ? {} : answer);
+/** @param {string} xid @param {Record<string, any>} answer a transaction or a problem */
+const abortedBy = (xid, { detail, reason, conflict, refusal_code: code, details }) =>
+  new Aborted(xid, detail ?? reason ?? "aborted", conflict === true, { code, details });
 
 /** Throws unless the answer to a commit says committed. @param {string} xid @param {Answer} answer */
 function checkCommitted(xid, answer) {

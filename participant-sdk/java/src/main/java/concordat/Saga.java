@@ -209,7 +209,7 @@ public final class Saga {
     }
 
     static Refused refusalIn(JsonNode answer, String reason) {
-        return new Refused(reason, answer.path("code").asText(), answer.path("details"));
+        return new Refused(reason, answer.path("refusal_code").asText(), answer.path("details"));
     }
 
     /**

@@ -45,7 +45,7 @@ public record TransactionState(String xid, JsonNode answer) {
 
     /** Returns the code of the refusal that has aborted the transaction, or an empty text. */
     public String code() {
-        return answer.has("title") ? "" : answer.path("code").asText(); // a problem has its own
+        return answer.path("refusal_code").asText();
     }
 
     /** Returns the details of that refusal, or a missing node. */

@@ -64,9 +64,8 @@ public final class Requests {
             return status / 100 == 4 && status != 408 && status != 425 && status != 429;
         }
 
-        /** Returns the code of a problem. That of a transaction or a step is the application's. */
         public String code() {
-            return status / 100 == 2 ? "" : body.path("code").asText();
+            return body.path("code").asText();
         }
 
         public String detail() {

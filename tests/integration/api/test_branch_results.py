@@ -138,8 +138,8 @@ def test_the_code_and_details_of_a_refusal_reach_the_client(api, cluster, make_p
     stock.script("commit-one-phase", answer(200, outcome="aborted", **refusal))
     body = saga(step(orders, "order"), step(stock, "stock")) if is_saga else transaction(orders, stock)
     for got in (api("PUT", f"/v1/transactions/{xid}", body), ended(api, xid)):
-        assert [got.json[name] for name in ("detail", "code", "details")] == [f"{stock.name}: sold out", "no_stock", details]
-        assert [got.json["branches"][1][name] for name in ("last_error", "code")] == ["sold out", "no_stock"]
+        assert [got.json[name] for name in ("detail", "refusal_code", "details")] == [f"{stock.name}: sold out", "no_stock", details]
+        assert [got.json["branches"][1][name] for name in ("last_error", "refusal_code")] == ["sold out", "no_stock"]
     assert "secret-lamp" not in json.dumps(got.json["timeline"]) + cluster.nodes[0].log_text()
     assert "no_stock" in command(api.url, "txn", "get", xid).stdout
 
@@ -147,9 +147,9 @@ def test_the_code_and_details_of_a_refusal_reach_the_client(api, cluster, make_p
 def test_no_text_becomes_a_code(api, make_participant, xid):
     orders, stock, forged = make_participant(), make_participant(), 'no\n{"code": "forged"}'
     stock.script("prepare", answer(200, vote="no", reason=forged))
-    assert "code" not in api("PUT", f"/v1/transactions/{xid}", transaction(orders, stock)).json
+    assert "refusal_code" not in api("PUT", f"/v1/transactions/{xid}", transaction(orders, stock)).json
     api("PUT", f"/v1/transactions/{xid}.b", {"mode": "interactive"})
-    assert "code" not in api("POST", f"/v1/transactions/{xid}.b/abort", {"reason": forged}).json
+    assert "refusal_code" not in api("POST", f"/v1/transactions/{xid}.b/abort", {"reason": forged}).json
 
 
 def test_calls_carry_the_declared_metadata_and_no_other(api, make_participant, xid):
