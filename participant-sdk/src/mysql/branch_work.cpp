@@ -3,8 +3,8 @@
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
-#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/store/answers.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 
 #include <fmt/format.h>
 
@@ -225,7 +225,7 @@ std::optional<VoteCast> call_work(const MysqlWork& work, const store::ErrorSink&
     try {
         MysqlBranch branch(order.key, order.payload, session, order.result, order.is_step,
                            order.metadata());
-        const participant::CallScope call(order.context);
+        const store::CallScope call(order.context);
         return work(branch);
     } catch (const TryLater& wish) {
         return vote_no("later: " + later.emplace(store::answer_to(wish)).reason);

@@ -14,7 +14,7 @@
 #include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
-#include "participant-sdk/src/participant/call_headers.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
@@ -472,7 +472,7 @@ private:
         const MysqlSecondPhase& function = commits ? work_.confirm : work_.release;
         const bool runs_function = function && row.payload;
         const auto context = runs_function
-                                 ? participant::context_of_decision(key, row.facts.context, decided)
+                                 ? store::context_of_decision(key, row.facts.context, decided)
                                  : BranchContext{};
         if (!context) {
             return std::unexpected(context.error());

@@ -5,7 +5,6 @@ concordat_add_library(
         acceptor.cpp
         batch.cpp
         branch_routes.cpp
-        call_headers.cpp
         callers.cpp
         clean_up.cpp
         database_check.cpp
@@ -27,6 +26,7 @@ concordat_add_library(
         # What the resources of all databases share.
         ../store/branch_context.cpp
         ../store/branch_hooks.cpp
+        ../store/call_headers.cpp
         ../store/joined_work.cpp
         ../store/service_work.cpp
     PUBLIC concordat::wire

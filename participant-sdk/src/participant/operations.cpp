@@ -68,8 +68,8 @@ void Operations::stop() {
     patience_.stop();
 }
 
-void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, CallHeaders&& headers,
-                     const Tell& tell) {
+void Operations::run(wire::BranchRequest&& order, TraceContext&& trace,
+                     store::CallHeaders&& headers, const Tell& tell) {
     if (needs_no_run(order, tell)) {
         return;
     }
@@ -88,7 +88,8 @@ void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, CallHead
 
 bool Operations::needs_no_run(const wire::BranchRequest& order, const Tell& tell) {
     if (std::string missing =
-            brings_work(order) ? missing_metadata(keys_, order.metadata, order.participant) : "";
+            brings_work(order) ? store::missing_metadata(keys_, order.metadata, order.participant)
+                               : "";
         !missing.empty()) {
         ++counters_.later;
         wire::BranchAnswer answer = not_begun();
@@ -117,7 +118,7 @@ void Operations::run_now(Job&& job, bool is_announced) {
     about.use = job.order.use;
     about.metadata = job.order.metadata;
     const bool gets_result = job.order.is_step || job.order.wants_result;
-    const CallScope call({keys_, {&about, 1}, job.headers});
+    const store::CallScope call({keys_, {&about, 1}, job.headers});
     wire::BranchAnswer done = run_traced(std::move(job.order), std::move(job.trace), is_announced);
     if (!gets_result) {
         done.result.clear();
@@ -153,7 +154,7 @@ void Operations::run_together(Jobs&& jobs) {
         spans.push_back(begin_span(job.order, std::move(job.trace)));
         orders.push_back(std::move(job.order));
     }
-    const CallScope call({.keys = keys_, .requests = orders});
+    const store::CallScope call({.keys = keys_, .requests = orders});
     const std::vector<wire::BranchAnswer> answers = delivery_.run_all(orders);
     for (std::size_t at = 0; at < jobs.size(); ++at) {
         end_span(spans[at], answers[at]);

@@ -9,12 +9,12 @@
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/batch.hpp"
-#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/preparers.hpp"
 #include "participant-sdk/src/participant/repetitions.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 
 #include <concordat/participant.hpp>
 #include <concordat/tracing.hpp>
@@ -33,7 +33,7 @@ public:
     Operations(Resource& resource, Delivery& delivery, Counters& counters,
                const ParticipantOptions& options);
 
-    void run(wire::BranchRequest&& order, TraceContext&& trace, CallHeaders&& headers,
+    void run(wire::BranchRequest&& order, TraceContext&& trace, store::CallHeaders&& headers,
              const Tell& tell);
     /// As many traces as orders. `answer` gets the body for the whole batch.
     void run_batch(std::vector<wire::BranchRequest>&& orders, std::vector<TraceContext>&& traces,
@@ -41,7 +41,7 @@ public:
     /// Other work that never waits behind prepares. False: overloaded() is the answer.
     [[nodiscard]] bool finish(WorkerPool::Task&& task) {
         return finishers_.submit([this, task = std::move(task)]() mutable {
-            const CallScope call({.keys = keys_});
+            const store::CallScope call({.keys = keys_});
             task();
         });
     }
@@ -62,8 +62,8 @@ private:
         wire::BranchRequest order;
         TraceContext trace;
         Tell tell;
-        std::size_t index = 0; ///< in its batch
-        CallHeaders headers{}; ///< none in a batch
+        std::size_t index = 0;        ///< in its batch
+        store::CallHeaders headers{}; ///< none in a batch
     };
     using Jobs = std::vector<Job>;
     using BatchPointer = std::shared_ptr<PendingBatch>;

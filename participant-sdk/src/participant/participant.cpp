@@ -212,7 +212,7 @@ public:
 
     std::size_t recover_now() {
         const std::lock_guard lock(looking_);
-        const participant::CallScope call({.keys = operations_.keys()});
+        const store::CallScope call({.keys = operations_.keys()});
         return recovery_.look();
     }
 
@@ -375,7 +375,7 @@ private:
         order->is_step = is_about_steps(request);
         const auto tell = [answer](const wire::BranchAnswer& done) { answer(response_of(done)); };
         operations_.run(std::move(*order), tracing::read_headers(request.headers),
-                        participant::own_headers_of(request), tell);
+                        store::own_headers_of(request), tell);
     }
 
     void run_ballot(const BranchRoute& route, const HttpRequest& request, Answer answer) {
@@ -438,7 +438,7 @@ private:
     /// True when the next look should follow at once.
     bool look_on() {
         const std::lock_guard lock(looking_);
-        const participant::CallScope call({.keys = operations_.keys()});
+        const store::CallScope call({.keys = operations_.keys()});
         (void)recovery_.look();
         return recovery_.has_more();
     }

@@ -206,6 +206,15 @@ def test_a_reader_leaves_no_trace_but_its_vote(database):
     assert (database.count("a"), service.calls("release", "c")) == (0, 0)
 
 
+def test_a_reader_that_is_asked_for_its_result_votes_yes(database):
+    service, reader = database.service(), work("a", vote="read_only")
+    votes = [service.ask("prepare", "a", reader, wants_result=True) for _ in range(2)]
+    assert [(one.vote, one.body["result"]) for one in votes] == [("yes", None)] * 2
+    assert service.ask("commit", "a").outcome == "committed"
+    assert [service.ask("commit-one-phase", "b", reader, wants_result=True).body["result"] for _ in range(2)] == [None] * 2
+    assert (database.count("a"), service.calls("confirm", "a")) == (0, 0)
+
+
 def test_one_of_many_equal_ballots_is_promised(database, pool):
     services = [database.service(), database.service()]
     assert services[0].ask("prepare", "a", work("a"), protocol="3pc", participants=PEERS, quorum=2, capability="c").vote == "yes"

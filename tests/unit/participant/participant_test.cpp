@@ -76,6 +76,12 @@ TEST_F(ParticipantTest, gives_the_work_the_headers_of_its_call) {
     EXPECT_EQ(call_header("X-Tenant"), std::nullopt);
 }
 
+TEST(StoredReason, has_a_second_line_only_for_a_code) {
+    EXPECT_EQ(stored_reason({.reason = "no\n{\"code\": \"a\"}"}), R"(no {"code": "a"})");
+    EXPECT_EQ(stored_reason({.reason = "settled", .code = "a", .details = "1"}),
+              "refused: settled\n{\"code\": \"a\", \"details\": 1}");
+}
+
 // Purpose: a service's text must not be stored as a mark on which coordinators act.
 TEST(EscapedReason, differs_from_every_mark_but_that_of_a_conflict) {
     for (const std::string text : {"settled", "settled payments cannot be voided", "undone",

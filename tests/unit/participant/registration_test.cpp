@@ -105,6 +105,28 @@ TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
     EXPECT_EQ(last_headers[0].second, "000000000000000a,000000000000000b");
 }
 
+TEST_F(ServiceRegistration, with_keys_of_metadata_is_ready_only_without_nodes_or_after_a_success) {
+    Registration declaring{"orders",
+                           "http://orders",
+                           {.coordinators = {"http://a"}},
+                           std::make_unique<Nodes>(*this),
+                           [this] { return ids; },
+                           {},
+                           {"tenant"}};
+    const auto problem_after = [&](int status) {
+        statuses = {status};
+        declaring.attempt();
+        return declaring.problem();
+    };
+    EXPECT_EQ(problem_after(0), "");
+    EXPECT_TRUE(problem_after(503).contains("upgrade all nodes"));
+    body = R"({"detail":"/metadata_keys is not known","effect":"none"})";
+    EXPECT_TRUE(problem_after(400).contains("upgrade all nodes"));
+    EXPECT_EQ(problem_after(200), "");
+    EXPECT_EQ(problem_after(503), "");
+    EXPECT_EQ(last_body, R"({"base_url":"http://orders","metadata_keys":["tenant"]})");
+}
+
 TEST_F(ServiceRegistration, asks_for_no_secret_unless_it_needs_one) {
     EXPECT_TRUE(is_ready_after({200}));
     EXPECT_EQ(last_body, R"({"base_url":"http://orders"})");

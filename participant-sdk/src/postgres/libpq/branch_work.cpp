@@ -4,12 +4,12 @@
 #include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/client/joined_work.hpp"
-#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_view.hpp"
 #include "participant-sdk/src/postgres/libpq/statement_text.hpp"
 #include "participant-sdk/src/store/answers.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 
 #include <algorithm>
 #include <exception>
@@ -364,7 +364,7 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
         LibpqBranchSession session(libpq(connection), hooks);
         PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step,
                               order.metadata());
-        const participant::CallScope call(order.context);
+        const store::CallScope call(order.context);
         VoteCast vote = store::checked(errors, order.key, work(branch), order.keeps_result);
         if (vote.vote != Vote::no) {
             session.finish(rest);

@@ -1,9 +1,9 @@
 #include "participant-sdk/src/postgres/protocol/reserved_branches.hpp"
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
-#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
 #include "participant-sdk/src/store/uses.hpp"
 
@@ -523,7 +523,7 @@ private:
     std::expected<void, NotDone> call_and_finish(Outcome decided, Connection& connection,
                                                  const BranchKey& key, const LockedBranch& branch,
                                                  const Commands& outcome) {
-        auto context = participant::context_of_decision(key, branch.context, decided);
+        auto context = store::context_of_decision(key, branch.context, decided);
         if (!context) {
             return std::unexpected(std::move(context.error()));
         }

@@ -229,6 +229,7 @@ struct Arguments {
     std::int64_t batch_patience_ms = concordat::ParticipantOptions().batch_patience.count();
     std::size_t connections = 18;
     std::vector<std::string> coordinators;
+    std::vector<std::string> metadata;
 };
 
 Arguments read_arguments(int argc, char** argv) {
@@ -253,6 +254,7 @@ Arguments read_arguments(int argc, char** argv) {
     app.add_option("--batch-patience-ms", arguments.batch_patience_ms);
     app.add_option("--connections", arguments.connections);
     app.add_option("--coordinator", arguments.coordinators);
+    app.add_option("--metadata", arguments.metadata);
     if (const auto parsed = concordat::command_line::parse(app, argc, argv); !parsed) {
         std::exit(parsed.error());
     }
@@ -331,6 +333,7 @@ int main(int argc, char** argv) {
     options.recovery.coordinators = arguments.coordinators;
     options.batch_patience = std::chrono::milliseconds(arguments.batch_patience_ms);
     options.secret_file = arguments.secret_file;
+    options.metadata = arguments.metadata;
     options.on_alarm = [](const concordat::Alarm& alarm) {
         fmt::print("alarm {}: {}\n", name_of(alarm.kind), alarm.detail);
     };

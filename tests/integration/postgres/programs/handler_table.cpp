@@ -3,8 +3,9 @@
 // With the flags of a Service it serves them, and the payload is a handler's name. POST /query
 // gives its body to Service::query(), and POST /local runs a handler in a local transaction.
 // `handler_table test URL TIMES` runs each in a TemporaryDatabase instead, and prints what
-// happened.
+// happened. `handler_table tenants URL` does so for a handler under row-level security.
 
+#include <concordat/call_headers.hpp>
 #include <concordat/log.hpp>
 #include <concordat/outbox.hpp>
 #include <concordat/service.hpp>
@@ -403,6 +404,36 @@ Json test_all(const std::string& url, int times) {
     return seen;
 }
 
+Json test_tenants(const std::string& url) {
+    concordat::testing::TemporaryDatabase database(
+        {.url = url, .settings = {{"app.tenant", "tenant"}}}, R"(
+        CREATE TABLE sale (number serial, tenant text);
+        CREATE TABLE stock (tenant text, quantity bigint);
+        INSERT INTO stock VALUES ('acme', 3), ('other', 0);
+        ALTER TABLE stock ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY own ON stock USING (tenant = current_setting('app.tenant')))",
+        "the shop");
+    const concordat::PostgresWork sell = [](Branch& branch) {
+        if (branch.run({"UPDATE stock SET quantity = quantity - 1 WHERE quantity > 0"})
+                .affected_rows == 0) {
+            return concordat::vote_no("sold out", "no_stock", Json{{"left", 0}});
+        }
+        branch.add(sql("INSERT INTO sale (tenant) VALUES ($1)", branch.metadata("tenant")));
+        branch.add(concordat::outbox::statement({.topic = "sales", .payload = "{}"}).value());
+        return concordat::vote_yes(Json(concordat::call_header("x-tenant").value_or("-")));
+    };
+    const concordat::testing::Call acme{{{"tenant", "acme"}}, {{"X-Tenant", "A"}}, true};
+    Json seen = Json::array();
+    for (const concordat::VoteCast& cast :
+         {database.vote(sell, "{}", {.metadata = {{"tenant", "other"}}}), database.vote(sell, "{}"),
+          database.vote(sell, "{}", acme), database.step(sell, "{}", acme),
+          database.undo(sell, "{}", {}, acme)}) {
+        seen.push_back({cast.reason, cast.code, cast.details, cast.result});
+    }
+    seen.push_back(first_column(database.query({"SELECT tenant FROM sale"})));
+    return seen;
+}
+
 Json run_locally(concordat::Service& service, const Json& order) {
     Json seen{{"hooks", Json::array()}};
     const auto done = service.local_transaction([&](Branch& branch) {
@@ -436,6 +467,10 @@ Json run_locally(concordat::Service& service, const Json& order) {
 int main(int argc, char** argv) {
     if (argc == 4 && argv[1] == std::string("test")) {
         std::cout << test_all(argv[2], std::stoi(argv[3]));
+        return 0;
+    }
+    if (argc == 3 && argv[1] == std::string("tenants")) {
+        std::cout << test_tenants(argv[2]);
         return 0;
     }
     concordat::log_to([](const concordat::LogLine& line) { std::cerr << line.detail << '\n'; });

@@ -1,4 +1,4 @@
-#include "participant-sdk/src/participant/call_headers.hpp"
+#include "participant-sdk/src/store/call_headers.hpp"
 
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/wire/database_ids.hpp"
@@ -17,7 +17,7 @@
 namespace concordat {
 namespace {
 
-thread_local participant::ThreadCall this_call;
+thread_local store::ThreadCall this_call;
 
 std::optional<std::string> header_in(const auto& headers, std::string_view name) {
     for (const auto& [known, value] : headers) {
@@ -30,7 +30,7 @@ std::optional<std::string> header_in(const auto& headers, std::string_view name)
 
 } // namespace
 
-participant::CallHeaders participant::own_headers_of(const HttpRequest& request) {
+store::CallHeaders store::own_headers_of(const HttpRequest& request) {
     constexpr std::array<std::string_view, 8> usual{
         "Host",           "Content-Length",    "Content-Type",       "Authorization",
         "Concordat-Work", "Concordat-Results", "Concordat-Database", wire::secret_header};
@@ -43,20 +43,19 @@ participant::CallHeaders participant::own_headers_of(const HttpRequest& request)
     return own;
 }
 
-participant::CallScope::CallScope(const ThreadCall& call) noexcept
+store::CallScope::CallScope(const ThreadCall& call) noexcept
     : before_(std::exchange(this_call, call)) {}
 
-participant::CallScope::CallScope(const BranchContext* branch) noexcept : before_(this_call) {
+store::CallScope::CallScope(const BranchContext* branch) noexcept : before_(this_call) {
     this_call.branch = branch;
 }
 
-participant::CallScope::~CallScope() {
+store::CallScope::~CallScope() {
     this_call = before_;
 }
 
-std::string participant::missing_metadata(std::span<const std::string> keys,
-                                          const BranchMetadata& metadata,
-                                          std::string_view participant) {
+std::string store::missing_metadata(std::span<const std::string> keys,
+                                    const BranchMetadata& metadata, std::string_view participant) {
     for (const std::string& key : keys) {
         if (!metadata.contains(key)) {
             return fmt::format(
@@ -69,7 +68,7 @@ std::string participant::missing_metadata(std::span<const std::string> keys,
 }
 
 std::expected<BranchContext, NotDone>
-participant::context_of_decision(const BranchKey& key, std::string_view stored, Outcome outcome) {
+store::context_of_decision(const BranchKey& key, std::string_view stored, Outcome outcome) {
     BranchContext context = store::decode_context(stored).value_or(BranchContext{});
     for (const wire::BranchRequest& request : this_call.requests) {
         if (request.xid == key.xid.value() && request.branch == key.branch) {

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-namespace concordat::participant {
+namespace concordat::store {
 
 using CallHeaders = decltype(HttpRequest::headers);
 
@@ -51,4 +51,4 @@ private:
 [[nodiscard]] std::expected<BranchContext, NotDone>
 context_of_decision(const BranchKey& key, std::string_view stored, Outcome outcome);
 
-} // namespace concordat::participant
+} // namespace concordat::store
