@@ -18,6 +18,7 @@ concordat_add_library(
         modelled_execution.cpp
         modelled_postgres.cpp
         modelled_reservations.cpp
+        modelled_results.cpp
         modelled_session.cpp
         modelled_statements.cpp
         modelled_uses.cpp
@@ -30,6 +31,7 @@ concordat_add_library(
         plain_sagas.cpp
         plain_services.cpp
         rare_courses.cpp
+        result_ledger.cpp
         second_groups.cpp
         saga_ledger.cpp
         saga_batches.cpp

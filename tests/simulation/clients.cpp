@@ -96,6 +96,7 @@ World::Order World::make_order(const std::string& name) {
         if (plain_) {
             make_plain(order.begin);
         }
+        ask_for_results(order.begin);
         if (!exempt::repetition_after_restore.covers(group_may_be_restored_) &&
             timeline_.chance(200)) {
             make_interactive(order);
@@ -122,6 +123,7 @@ World::Order World::make_order(const std::string& name) {
         order.begin.branches.push_back(
             {core::ParticipantName{one}, payload_of(amounts[one], blanks), std::nullopt});
     }
+    ask_for_results(order.begin);
     if (timeline_.chance(300)) {
         order.begin.mode = core::Mode::interactive;
         const auto first_part = static_cast<std::ptrdiff_t>(timeline_.pick(names.size() + 1));
@@ -375,6 +377,7 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
     } else if (const auto* transaction = std::get_if<core::TransactionReply>(&reply)) {
         const std::string& xid = transaction->view.xid.value();
         ledger_.told_begun(xid);
+        ledger_.results().told(transaction->view, ledger_.has_begun_again(xid));
         if (transaction->prepare) {
             ledger_.calling(*transaction->prepare);
         }

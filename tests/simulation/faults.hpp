@@ -97,6 +97,7 @@ enum class Bug : std::uint8_t {
     effect_applied_twice,           ///< a repeated COMMIT is carried out again
     disk_confirms_too_early,        ///< a client is told before the decision is durable
     disk_trusts_a_failed_sync,      ///< what is read at a start is not written again
+    any_attempt_gives_the_result,   ///< a repeated yes has the result of work that was rolled back
     // Those of the course `tickets`.
     signature_ignored,        ///< a replica believes any ticket
     turn_not_checked,         ///< an owner runs a request with any count

@@ -76,6 +76,8 @@ void Ledger::applied(const log::Entry& entry, const std::vector<core::Command>& 
         if (const auto* enlist = std::get_if<core::Enlist>(&command);
             enlist != nullptr && done.effect == core::Applied::Effect::changed) {
             add_branch(enlist->xid.value(), enlist->branch);
+            results_.accepted(enlist->xid.value(), done.transaction->begin.branches.size() - 1,
+                              enlist->branch);
         } else if (const auto* decide = std::get_if<core::Decide>(&command)) {
             check_first_stands(decide->xid);
         }
@@ -92,10 +94,13 @@ void Ledger::restored(core::SnapshotContent content) {
                    history_.end());
     leaders_.clear();
     sagas_.restored(state_);
+    results_.restored();
     std::erase_if(decisions_, [this](const auto& decision) {
         const std::string& xid = decision.first;
         const core::TransactionRecord* record = state_.find(core::Xid{xid});
-        const bool is_lost = record == nullptr || !core::is_decided(record->state);
+        const bool has_only_name =
+            expects_expiry_ && state_.transactions().find_name(core::FinishedNames::Kind::xid, xid);
+        const bool is_lost = record == nullptr ? !has_only_name : !core::is_decided(record->state);
         // A saga is asked for again, and ends as before. Only a lost abort that has reached no
         // participant is known to nobody (docs/operating/members-and-backup.md).
         if (exempt::lost_history.covers(is_lost) &&
@@ -133,6 +138,9 @@ void Ledger::begun(const core::Begin& begin) {
         past_ends_[xid].merge(ends_[xid]);
         ends_.erase(xid);
         plans_.erase(xid);
+    }
+    for (std::size_t number = 0; number < begin.branches.size(); ++number) {
+        results_.accepted(xid, number, begin.branches[number]);
     }
     if (begin.protocol == core::Protocol::saga) {
         sagas_.begun(begin);
@@ -299,6 +307,7 @@ void Ledger::calling(const core::ParticipantCall& call) {
     }
     if (call.protocol == core::Protocol::saga) {
         sagas_.calling(call);
+        results_.calling(call);
         return;
     }
     const core::TransactionRecord* record = state_.find(call.key.xid);
@@ -357,9 +366,9 @@ bool Ledger::is_committed_somewhere(const std::string& xid) const {
 
 bool Ledger::may_be_forgotten(const std::string& xid) const {
     const auto found = decisions_.find(xid);
-    return found != decisions_.end() &&
-           finished_ - found->second.finished_before >=
-               limits_.finished_transactions + limits_.remembered_names / names_of_one;
+    return found != decisions_.end() && finished_ - found->second.finished_before >=
+                                            (expects_expiry_ ? 0 : limits_.finished_transactions) +
+                                                limits_.remembered_names / names_of_one;
 }
 
 void Ledger::voted_yes(const std::string& xid, const std::string& participant) {

@@ -8,6 +8,7 @@
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/log/log_types.hpp"
 #include "tests/simulation/lock_ledger.hpp"
+#include "tests/simulation/result_ledger.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 #include "tests/simulation/timeline.hpp"
 
@@ -96,6 +97,9 @@ public:
     [[nodiscard]] SagaLedger& sagas() noexcept { return sagas_; }
     [[nodiscard]] const SagaLedger& sagas() const noexcept { return sagas_; }
     [[nodiscard]] LockLedger& locks() noexcept { return locks_; }
+    [[nodiscard]] ResultLedger& results() noexcept { return results_; }
+    /// Records expire by their age, so only the number of names says how long an xid is known.
+    void expect_expiry() noexcept { expects_expiry_ = true; }
     /// With which somebody holds the lock now; 0: nobody does.
     [[nodiscard]] std::uint64_t token_of(const std::string& lock) const;
     [[nodiscard]] bool has_applied(log::Index index) const { return history_.contains(index); }
@@ -160,6 +164,7 @@ private:
     core::ReplicatedState state_; ///< what a node that applied everything knows
     SagaLedger sagas_;
     LockLedger locks_;
+    ResultLedger results_;
     std::map<std::string, Amounts> plans_;
     std::map<log::Term, log::Peer> leaders_;
     std::map<log::Index, log::Entry> history_;
@@ -177,6 +182,7 @@ private:
     std::size_t aborted_ = 0;
     Amounts expected_; ///< by the decisions
     bool expects_repetitions_ = false;
+    bool expects_expiry_ = false;
     bool was_restored_ = false;
 };
 

@@ -349,6 +349,7 @@ void ModelledPostgres::apply(WalRecord& record) {
     case WalRecord::Kind::prepare:
         preparing_.erase(record.gid);
         prepared_[record.gid] = {record.transaction, clock(), false};
+        note_receipts(*record.transaction);
         observer_.prepared(record.gid);
         return;
     case WalRecord::Kind::commit_prepared:
@@ -366,10 +367,11 @@ void ModelledPostgres::apply(WalRecord& record) {
 
 void ModelledPostgres::apply_writes(WalRecord& record) {
     ++last_change_;
+    note_receipts(*record.transaction);
     for (const auto& [name, row] : record.transaction->writes) {
         Version& version = rows_[name];
         record.before.emplace_back(name, version);
-        version = {row, last_change_};
+        version = {row, last_change_, record.transaction->number};
         const std::string branch = name.substr(1);
         if (row && name.front() == 'o') {
             observer_.decided(branch, std::get<OutcomeRow>(*row).outcome);
@@ -384,7 +386,7 @@ void ModelledPostgres::apply_writes(WalRecord& record) {
 
 void ModelledPostgres::undo(WalRecord& record) {
     for (auto& [name, version] : record.before) {
-        rows_[name] = {std::move(version.row), ++last_change_};
+        rows_[name] = {std::move(version.row), ++last_change_, version.writer};
     }
 }
 

@@ -61,10 +61,13 @@ struct UseRow {
     std::string first_use;
     std::int64_t stored_at = 0;
 };
-using Row = std::variant<OutcomeRow, BranchRow, AccountRow, UseRow>;
+struct TextRow {
+    std::string text;
+};
+using Row = std::variant<OutcomeRow, BranchRow, AccountRow, UseRow, TextRow>;
 
-/// A row, or a lock: 'o' (outcome), 'b' (branch), 'u' (use) or 'a' (account) before the key, 'L'
-/// before a gid.
+/// A row, or a lock: 'o' (outcome), 'b' (branch), 'u' (use), 'r' (result), 'p' (receipt) or
+/// 'a' (account) before the key, 'L' before a gid.
 using RowName = std::string;
 [[nodiscard]] RowName row_name(char table, const std::string& xid, const std::string& branch);
 
@@ -78,6 +81,8 @@ public:
     virtual void rolled_back(const std::string& gid) = 0;
     /// An outcome row is visible. `xid/branch`.
     virtual void decided(const std::string& branch, const std::string& outcome) = 0;
+    /// The transaction that has written this receipt is prepared or committed.
+    virtual void worked(const std::string& /*branch*/, const std::string& /*receipt*/) {}
     virtual void acceptor_changed(const std::string& branch, const BranchRow& before,
                                   const BranchRow& after) = 0;
 };
@@ -153,6 +158,8 @@ public:
     void forget_prepared();
     /// The same: the effect of a committed branch is applied once more.
     void apply_again(const std::string& xid);
+    /// The same: a copy of the result, whichever attempt has stored it.
+    [[nodiscard]] std::string any_result(const std::string& xid, const std::string& branch) const;
 
     // For the observer of the run.
 
@@ -171,6 +178,7 @@ private:
     struct Version {
         std::optional<Row> row;
         std::uint64_t changed_at = 0;
+        std::uint64_t writer = 0; ///< xmin
     };
     struct Lock {
         std::uint64_t owner = 0; ///< number of a transaction
@@ -232,6 +240,13 @@ private:
     [[nodiscard]] OneResult update_branch_by_use(Transaction& transaction,
                                                  const Statement& statement);
     [[nodiscard]] OneResult forget_uses(Transaction& transaction, const Statement& statement);
+
+    // Results (modelled_results.cpp).
+    [[nodiscard]] OneResult execute_result(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult copy_result(Transaction& transaction, const Statement& statement);
+    [[nodiscard]] OneResult read_result(const Transaction& transaction,
+                                        const Statement& statement) const;
+    void note_receipts(const Transaction& transaction);
 
     // Transactions (modelled_postgres.cpp).
     void begin(Backend& backend, TransactionIsolation isolation, bool is_implicit);

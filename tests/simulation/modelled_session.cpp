@@ -81,6 +81,8 @@ public:
     SqlDone execute(Commands commands) override {
         auto answer = run(sql_of(commands));
         if (!answer) {
+            answer.error().source =
+                has_opened_ ? SqlError::Source::statement : SqlError::Source::opening;
             return std::unexpected(std::move(answer.error()));
         }
         for (std::size_t at = 0; at < commands.size(); ++at) {
@@ -100,7 +102,11 @@ public:
         // The model has no planner.
         std::erase_if(opening,
                       [](const auto& one) { return one.sql.starts_with("SET LOCAL enable_"); });
-        return execute(std::move(opening));
+        SqlDone done = execute(std::move(opening));
+        if (!done) {
+            done.error().source = SqlError::Source::opening;
+        }
+        return done;
     }
 
     // The statements that renew the session change nothing here, but time passes between them.

@@ -183,6 +183,16 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "c (xid, branch, epoch, context, payload, its_use) "
      "LEFT JOIN concordat_use USING (xid, branch) "
      "WHERE (b.xid, b.branch) = (c.xid, c.branch) RETURNING b.epoch, b.payload, first_use"},
+    {Shape::read_attempt, "SELECT pg_catalog.pg_current_xact_id()"},
+    {Shape::copy_result, "SELECT concordat_keep_result(?, ?, ?, ?)"},
+    {Shape::upsert_result,
+     "INSERT INTO concordat_outcome (xid, branch, outcome, reason) VALUES (?, ?, 'committed', ?) "
+     "ON CONFLICT (xid, branch) DO UPDATE SET reason = excluded.reason"},
+    {Shape::read_prepared_result,
+     "SELECT result FROM concordat_result WHERE (xid, branch) = (?, ?) AND attempt::xid IN "
+     "(SELECT transaction FROM pg_prepared_xacts WHERE gid = ? AND database = current_database())"},
+    {Shape::read_stored_result, "SELECT concordat_stored_result(?, ?)"},
+    {Shape::write_receipt, "INSERT INTO receipt VALUES (?, ?) RETURNING number"},
     {Shape::list_blockers,
      "WITH locks AS MATERIALIZED (SELECT granted, virtualtransaction AS holder, "
      "transactionid, (locktype, database, relation, page, tuple, transactionid, classid, "

@@ -73,6 +73,12 @@ enum class Shape : std::uint8_t {
     replace_use,          ///< xid, branch, use
     read_use,             ///< xid, branch
     update_branch_by_use, ///< xid, branch, epoch, context, payload, use
+    read_attempt,
+    copy_result,          ///< xid, branch, result, attempt or NULL
+    upsert_result,        ///< xid, branch, result
+    read_prepared_result, ///< xid, branch, gid
+    read_stored_result,   ///< xid, branch
+    write_receipt,        ///< xid, branch: the work of the service
     book,                 ///< amount, account: the work of the service
 };
 

@@ -61,7 +61,7 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
         forget(backend, statement, 'o');
         return forget_uses(transaction, statement);
     default:
-        return execute_outcome(backend, statement);
+        return execute_result(backend, statement);
     }
 }
 

@@ -37,6 +37,7 @@ log::ReplicaOptions Node::replica_options() {
     options.max_entry_bytes = 3'100; // hardly more than the core fills
     options.snapshot_after_bytes = 12'000;
     options.trailing_entries = 15;
+    options.sweep_interval = host_.sweep_interval();
     return options;
 }
 
@@ -61,6 +62,7 @@ std::expected<void, std::string> Node::start() {
     options.plain_reading = &http::plain::reading;
     options.silence_holds_up = std::chrono::milliseconds{silence_holds_up};
     options.recheck_after = host_.recheck_after();
+    options.finished_age = host_.finished_age();
     process_ = std::make_unique<Process>(options, static_cast<app::CoordinatorOutlet&>(*this),
                                          [this](core::RequestToken token, core::Reply&& reply) {
                                              host_.reply(id_, token, std::move(reply));

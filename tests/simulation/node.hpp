@@ -35,6 +35,8 @@ public:
     /// Its address leads to a copy of its database.
     [[nodiscard]] virtual bool may_lack_commits(const core::ParticipantName& name) const = 0;
     [[nodiscard]] virtual bool prepares_in_order() const = 0;
+    [[nodiscard]] virtual Milliseconds sweep_interval() const = 0;
+    [[nodiscard]] virtual core::Duration finished_age() const = 0;
     /// Nodes that start now act as those of a version without stamps.
     [[nodiscard]] virtual bool writes_old_log() const = 0;
     virtual void send(log::Message message) = 0;

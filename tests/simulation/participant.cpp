@@ -154,6 +154,9 @@ void Participant::serve(const core::ParticipantCall& call,
         response.status = 404;
         answer({call.key, http::answer_from(call.key.operation, response)});
     } else if (const ReplicaPtr replica = some_replica()) {
+        if (call.wants_result && !has_library_) {
+            host_.ledger().results().ignored(call.key.xid.value());
+        }
         replica->serve(call, std::move(answer), database);
     } else {
         // A leader closes a step that it never reached, although an earlier use of the xid may
@@ -473,6 +476,16 @@ void Participant::decided(const std::string& branch, const std::string& outcome)
         guarded([&] { host_.ledger().voted_yes(xid, name_); });
     }
     ended(xid, core::Outcome::committed, "committed");
+}
+
+void Participant::worked(const std::string& branch, const std::string& receipt) {
+    const std::string xid = xid_of(branch);
+    const core::BranchNumber number{
+        static_cast<std::uint16_t>(std::stoul(branch.substr(xid.size() + 1)))};
+    guarded([&] {
+        host_.ledger().results().worked(
+            xid, is_saga(xid) ? core::step_run_of(number).step : number.value(), receipt);
+    });
 }
 
 // An abort is rolled back first and leaves its tombstone then; each of them may be repeated. A

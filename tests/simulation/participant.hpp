@@ -55,7 +55,7 @@ public:
     /// A call of a peer; no answer when the process dies.
     void serve(const PeerCall& call, PeerAnswer answer);
 
-    /// It gets a library. Without one, it registers without an id, and its steps have no results.
+    /// It gets a library. Without one, it registers without an id, and gives no results.
     void upgrade() noexcept { has_library_ = true; }
     /// Before any work. It restarts with a library, prepared branches and few places.
     void prepare_for_a_sale();
@@ -83,6 +83,7 @@ private:
     void prepared(const std::string& gid) override;
     void rolled_back(const std::string& gid) override;
     void decided(const std::string& branch, const std::string& outcome) override;
+    void worked(const std::string& branch, const std::string& receipt) override;
     void acceptor_changed(const std::string& branch, const BranchRow& before,
                           const BranchRow& after) override;
     // ReplicaHost.

@@ -81,6 +81,12 @@ public:
         return listed;
     }
 
+    std::expected<std::string, NotDone> stored_result(const BranchKey& key) override {
+        return bug_ == Bug::any_attempt_gives_the_result
+                   ? database_.any_result(key.xid.value(), std::to_string(key.branch))
+                   : resource_->stored_result(key);
+    }
+
     std::expected<std::size_t, NotDone> forget_finished() override {
         return resource_->forget_finished();
     }
@@ -104,6 +110,7 @@ std::shared_ptr<Resource> misbehaving(std::shared_ptr<Resource> resource, Bug bu
         Bug::termination_ignores_accepted,
         Bug::participant_decides_by_timeout,
         Bug::minority_terminates,
+        Bug::any_attempt_gives_the_result,
     };
     return known.contains(bug)
                ? std::make_shared<Misbehaving>(std::move(resource), bug, timeline, database)

@@ -42,6 +42,14 @@ std::int64_t amount_to_book(const BranchKey& key, std::string_view payload) {
     return amount_in(payload) * (core::step_run_of(core::BranchNumber{key.branch}).undo ? -1 : 1);
 }
 
+/// The end of work whose result is asked for.
+VoteCast with_receipt(postgres::Connection& session, const BranchKey& key) {
+    const auto written = session.run("INSERT INTO receipt VALUES ('" + key.xid.value() + "', " +
+                                     std::to_string(key.branch) + ") RETURNING number");
+    return written ? vote_yes(std::string(written->front().text(0, 0)))
+                   : vote_no(postgres::reason_of(written.error()));
+}
+
 wire::BranchAnswer put_off(std::string reason) {
     wire::BranchAnswer answer;
     answer.status = 503;
@@ -120,19 +128,25 @@ std::shared_ptr<Resource> Replica::open_resource() {
     auto sessions = modelled_sessions(host_.database(), host_.fibers(), host_.timeline(),
                                       host_.observer(), process_);
     const auto first_phase = [this](postgres::Connection& session, const PrepareOrder& order) {
-        return work(session, order.key, order.payload);
+        const VoteCast vote = work(session, order.key, order.payload);
+        return order.wants_result && vote.vote == Vote::yes ? with_receipt(session, order.key)
+                                                            : vote;
     };
     if (host_.style() == BranchStyle::prepared) {
         return postgres::prepared_branches(options, std::move(sessions), first_phase);
     }
     const bool is_outside = host_.style() == BranchStyle::reserved_outside;
-    return postgres::reserved_branches(
-        options, std::move(sessions),
-        {.reserve = first_phase,
-         .confirm = std::bind_front(&Replica::second_phase, this, is_outside ? 1 : 0),
-         .release = std::bind_front(&Replica::second_phase, this, is_outside ? 0 : -1),
-         .release_when_begun = is_outside,
-         .now = [this] { return now(); }});
+    const auto booking = [this](int factor) {
+        return [this, factor](postgres::Connection& session, const PrepareOrder& order) {
+            return second_phase(factor, session, order.key, order.payload);
+        };
+    };
+    return postgres::reserved_branches(options, std::move(sessions),
+                                       {.reserve = first_phase,
+                                        .confirm = booking(is_outside ? 1 : 0),
+                                        .release = booking(is_outside ? 0 : -1),
+                                        .release_when_begun = is_outside,
+                                        .now = [this] { return now(); }});
 }
 
 bool Replica::is_over() const {
@@ -215,6 +229,7 @@ wire::BranchAnswer Replica::deliver(std::string_view xid, std::uint16_t branch,
     if (!request) {
         return malformed(request.error());
     }
+    request->wants_result &= host_.has_library();
     const bool begins = request->operation == wire::Operation::prepare ||
                         request->operation == wire::Operation::commit_one_phase;
     if (begins && (places_.waiting() >= most_waiting ||

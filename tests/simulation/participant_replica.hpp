@@ -70,7 +70,7 @@ public:
                         core::Epoch before) = 0;
     virtual void commits_in_one_phase(const std::string& xid) = 0;
     [[nodiscard]] virtual bool is_saga(const std::string& xid) const = 0;
-    /// Without one, its steps give no results.
+    /// Without one, it gives no results.
     [[nodiscard]] virtual bool has_library() const = 0;
     [[nodiscard]] virtual BranchStyle style() const = 0;
     [[nodiscard]] virtual bool has_sale() const = 0;

@@ -52,6 +52,27 @@ void World::make_saga(core::BeginRequest& begin) {
     }
 }
 
+/// Of some branches and steps on hold. As in the API, a step that uses one on hold asks for it.
+void World::ask_for_results(core::BeginRequest& begin) {
+    if (!asks_for_results_ || writes_old_log_ || plain_ || !timeline_.chance(600)) {
+        return;
+    }
+    for (core::BranchSpec& branch : begin.branches) {
+        branch.wants_result = (!branch.step || branch.step->hold) && timeline_.chance(500);
+        if (!branch.step) {
+            continue;
+        }
+        core::Step step = *branch.step;
+        for (std::size_t earlier = 0; earlier < begin.branches.size(); ++earlier) {
+            if ((step.after & core::step_bit(earlier)) != 0 && begin.branches[earlier].step->hold) {
+                step.uses |= core::step_bit(earlier);
+                begin.branches[earlier].wants_result = true;
+            }
+        }
+        branch.step = std::make_shared<const core::Step>(std::move(step));
+    }
+}
+
 /// A program sends the steps one by one, and decides. In a joined transaction all are on hold.
 void World::make_interactive(Order& order) {
     order.begin.mode = core::Mode::interactive;
@@ -66,6 +87,7 @@ void World::make_interactive(Order& order) {
         step.hold = branch.step->hold || order.begin.joined;
         if (order.begin.joined) {
             step.joined = std::make_shared<const core::JoinedRequest>();
+            branch.wants_result = false;
         } else if (!step.hold) {
             step.undo = branch.step->undo.value_or(core::Undo{});
         }

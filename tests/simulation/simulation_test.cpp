@@ -105,6 +105,11 @@ TEST(Simulation, keeps_its_promises_under_all_faults) {
     }
 }
 
+// Small seeds ask for no results, and a run in which none arrives would check nothing.
+TEST(Simulation, compares_results_with_their_work) {
+    EXPECT_GT(World(last_plain_seed + 1, Bug::none).run().results, 50U);
+}
+
 // Two of three disks are lost at any moment, and the nodes come back in any order: what the third
 // one holds stays the only truth, though nobody may hear it any more.
 TEST(Simulation, founds_no_second_group_when_a_majority_loses_its_disks) {
@@ -352,8 +357,11 @@ TEST_P(SimulationBugs, are_noticed) {
     const std::uint64_t limit = 300;
     const Course course = GetParam() >= first_ticket_bug ? Course::tickets : Course::trouble;
     // One of them is rarely met.
-    const std::uint64_t first = GetParam() == Bug::minority_terminates ? 39 : 1;
-    for (std::uint64_t seed = first; seed <= limit; ++seed) {
+    const std::uint64_t first = GetParam() == Bug::minority_terminates ? 39
+                                : GetParam() == Bug::any_attempt_gives_the_result
+                                    ? last_plain_seed + 1
+                                    : 1;
+    for (std::uint64_t seed = first; seed < first + limit; ++seed) {
         const std::string violation = violation_of(seed, GetParam(), course);
         if (!violation.empty()) {
             std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed),

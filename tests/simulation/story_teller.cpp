@@ -68,6 +68,7 @@ constexpr std::array bug_names{
     CONCORDAT_BUG_NAME(effect_applied_twice),
     CONCORDAT_BUG_NAME(disk_confirms_too_early),
     CONCORDAT_BUG_NAME(disk_trusts_a_failed_sync),
+    CONCORDAT_BUG_NAME(any_attempt_gives_the_result),
     CONCORDAT_BUG_NAME(signature_ignored),
     CONCORDAT_BUG_NAME(turn_not_checked),
     CONCORDAT_BUG_NAME(count_not_compared),

@@ -15,8 +15,15 @@ World::World(std::uint64_t seed, Bug bug, TraceSink sink, Length length)
       length_(length),
       ledger_([this](const log::Entry& entry) { return is_on_majority(entry); },
               [this](const std::string& xid) { return is_prepared(xid); }, retention, timeline_) {
-    // Small seeds keep their runs, because tests and seeded bugs name them.
-    prepares_in_order_ = seed > 10'000 && seed % 4 != 0;
+    if (seed > last_plain_seed) {
+        prepares_in_order_ = seed % 4 != 0;
+        asks_for_results_ = seed % 3 != 0;
+        sweep_interval_ = timeline_.chance(400) ? timeline_.between(500, 10'000) : 0;
+        finished_age_ = timeline_.chance(300) ? timeline_.between(500, 10'000) : 0;
+    }
+    if (finished_age_ > 0) {
+        ledger_.expect_expiry();
+    }
     timeline_.listen(std::move(sink));
     spdlog::set_level(spdlog::level::off); // nodes say much when so much goes wrong
     for (log::Peer id = 1; id <= first_members; ++id) {
@@ -128,7 +135,8 @@ Figures World::run(Course course) {
             .steps_that_stay = ledger_.sagas().steps_that_stay(),
             .cuts = cutter_ ? cutter_->counts() : CutCounts{},
             .resumptions = resumptions_,
-            .rechecked = rechecked_};
+            .rechecked = rechecked_,
+            .results = ledger_.results().compared()};
 }
 
 void World::go_through_trouble() {

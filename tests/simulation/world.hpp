@@ -39,6 +39,9 @@ namespace concordat::simulation {
 
 inline constexpr const char* participant_names[] = {"alpha", "beta", "gamma", "delta"};
 
+/// Seeds up to this one keep their runs, because tests and seeded bugs name them.
+inline constexpr std::uint64_t last_plain_seed = 10'000;
+
 struct Figures {
     std::uint64_t fingerprint = 0; ///< same seed, same fingerprint
     Milliseconds simulated = 0;
@@ -52,6 +55,7 @@ struct Figures {
     CutCounts cuts;
     std::size_t resumptions = 0; ///< requests for participants that were paused
     std::size_t rechecked = 0;   ///< commits, at the end of the run
+    std::size_t results = 0;     ///< that were asked for, and compared with their work
 };
 
 /// How long a run takes. The default is that of the test suite.
@@ -129,6 +133,10 @@ private:
     }
     bool writes_old_log() const override { return writes_old_log_; }
     bool prepares_in_order() const override { return prepares_in_order_; }
+    Milliseconds sweep_interval() const override { return sweep_interval_; }
+    core::Duration finished_age() const override {
+        return std::chrono::milliseconds{writes_old_log_ ? 0 : finished_age_};
+    }
     Ledger& ledger() override { return ledger_; }
     void send(log::Message message) override;
     void introduce(log::Peer to, log::Introduction introduction) override;
@@ -201,6 +209,7 @@ private:
     void place_order();
     [[nodiscard]] Order make_order(const std::string& name);
     void make_saga(core::BeginRequest& begin);
+    void ask_for_results(core::BeginRequest& begin);
     void add_locks(core::BeginRequest& begin);
     void ask_for_locks();
     void make_interactive(Order& order);
@@ -345,6 +354,9 @@ private:
     bool writes_old_log_ = false;
     bool is_upgrading_ = false; ///< until the old log's transactions have ended
     bool prepares_in_order_ = false;
+    bool asks_for_results_ = false;
+    Milliseconds sweep_interval_ = 0; ///< 0: none
+    Milliseconds finished_age_ = 0;   ///< 0: none
     bool only_commits_ = false;       ///< no sagas, no locks
     bool peers_have_moved_ = false;   ///< only the group knows the participants' addresses
     Participant* stranger_ = nullptr; ///< has the name and the address of another

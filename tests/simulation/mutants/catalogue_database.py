@@ -102,16 +102,16 @@ ANSWERING = [
     Mutant(
         "no_without_tombstone", "Q2", "a refusal leaves, and its tombstone is not written",
         "world", ("I", "S", "L8"),
-        (statement(FIRST_PHASE, "reason = escaped_reason(std::move(reason));", "return vote_no(reason);"),)),
+        (statement(FIRST_PHASE, 'CONCORDAT_FAILPOINT("branch.refusal_tombstone.before");', "return no;"),)),
     Mutant(
         "refused_prepare_counts", "I2", "a PREPARE TRANSACTION that the database refused counts as prepared",
         "world", ("I", "S5"),
-        (expression(FIRST_PHASE, "refuse(call, reason)",
-                    "call.phases == Phases::two ? Voted(vote_yes()) : refuse(call, reason)"),)),
+        (expression(FIRST_PHASE, "refuse(call, vote_no(std::move(reason)))",
+                    "call.phases == Phases::two ? Voted(vote_yes()) : refuse(call, vote_no(reason))"),)),
     Mutant(
         "reader_writes", "I6", "what a branch has written before it votes read-only is committed",
         "world", ("I6",),
-        (expression(FIRST_PHASE, "vote == Vote::read_only ? undo_work(key) : Commands()", "Commands()"),)),
+        (expression(FIRST_PHASE, "vote.vote == Vote::read_only && !is_undone", "false"),)),
     Mutant(
         "abort_keeps_prepared", "I5", "an abort does not roll the prepared transaction back",
         "world", ("I5", "I9"),

@@ -189,10 +189,10 @@ STORAGE_MUTANTS = [
         "restart_not_marked", "C17", "the log after a received snapshot does not say that it starts anew",
         "disk", ("C19",),
         (statement(STORAGE, """
-            if (auto started = start_segment(next, 0, true); !started) {
+            if (auto started = start_segment(next, options_.segment_bytes, true); !started) {
                 return started;
             }""", """
-            if (auto started = start_segment(next, 0, false); !started) {
+            if (auto started = start_segment(next, options_.segment_bytes, false); !started) {
                 return started;
             }"""),)),
 ]
