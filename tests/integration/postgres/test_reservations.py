@@ -1,5 +1,6 @@
 """Branches in the reservation style: no prepared transactions, the same promises."""
 
+import pytest
 from branch_process import at_gate, closed_gate
 from stack import wait_until
 
@@ -37,6 +38,16 @@ def test_read_only_vote_does_not_change_when_its_prepare_is_repeated(database):
     assert prepare(service, steps=work, vote="read_only").vote == "read_only"
     assert [service.commit("x").status, service.abort("x").status] == [200, 200]
     assert database.count("reserved") == 0
+
+
+@pytest.mark.parametrize("context", [{"protocol": "3pc", "quorum": 2}, {"wants_result": True}], ids=["3pc", "result"])
+def test_a_reader_that_has_to_vote_yes_is_neither_confirmed_nor_released(database, context):
+    service = database.service(style="reservation")
+    ran = ["INSERT INTO item VALUES ('a', 1)"]
+    for xid, decide in (("x", service.commit), ("y", service.abort)):
+        votes = [service.prepare(xid, confirm=ran, release=ran, vote="read_only", context=context) for _ in range(2)]
+        assert ([one.vote for one in votes], decide(xid).status) == (["yes", "yes"], 200)
+    assert database.count() == 0
 
 
 def test_abort_before_prepare_refuses_the_late_prepare(database):

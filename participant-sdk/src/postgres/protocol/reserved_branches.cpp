@@ -17,6 +17,9 @@ namespace concordat::postgres {
 
 namespace {
 
+// Before the payload of a reader that has voted yes. It has nothing to confirm or release.
+constexpr std::string_view reader_mark = "read:";
+
 // A branch whose lock is held, as its rows say.
 struct LockedBranch {
     std::optional<Outcome> outcome;
@@ -29,6 +32,7 @@ struct LockedBranch {
     std::string context;     ///< as it was before this call
     std::string use{};       ///< the first one; read only for a call that has a use
     bool lacks_step = false; ///< it is an undo that must find its step, and does not
+    bool has_only_read = false;
 
     [[nodiscard]] FirstUse first_use() const {
         if (outcome == Outcome::committed) {
@@ -49,6 +53,12 @@ struct Entry {
 Command for_branch(const std::string& sql, const BranchKey& key, Values more = {}) {
     return {sql + " WHERE (xid, branch) = ($1::text, $2::integer)",
             name_of_branch(key, std::move(more))};
+}
+
+Command mark_as_reserved(const BranchKey& key, std::string_view mark) {
+    return for_branch("UPDATE concordat_branch SET reserved = true, "
+                      "payload = $3::text || coalesce(payload, ''), created_at = clock_timestamp()",
+                      key, {std::string(mark)});
 }
 
 // A prepare and a commit in one phase belong to different transactions. Version 0.5.0 has stored
@@ -250,7 +260,8 @@ private:
             if (branch.needs_release && !branch.reserved) {
                 payload.remove_prefix(begun_mark.size());
             }
-            branch.payload = payload;
+            branch.has_only_read = payload.starts_with(reader_mark);
+            branch.payload = payload.substr(branch.has_only_read ? reader_mark.size() : 0);
             branch.epoch = row.number(0, 2);
         }
         BranchFacts facts = facts_of(outcome);
@@ -287,11 +298,7 @@ private:
                     store::digests_differ(branch.use, order.context.use)) {
                     return {}; // reserve() has the answer
                 }
-                return finish(connection,
-                              {for_branch("UPDATE concordat_branch SET reserved = true, "
-                                          "payload = $3::text || coalesce(payload, ''), "
-                                          "created_at = clock_timestamp()",
-                                          order.key, {std::string(begun_mark)})});
+                return finish(connection, {mark_as_reserved(order.key, begun_mark)});
             },
             attempt.failure);
     }
@@ -338,7 +345,7 @@ private:
 
     // What a vote that is no refusal leaves behind.
     static Commands store_vote(const Attempt& attempt, const LockedBranch& branch,
-                               const VoteCast& cast) {
+                               const VoteCast& cast, bool has_only_read) {
         const PrepareOrder& order = attempt.order;
         const Vote vote = cast.vote;
         Commands records;
@@ -359,7 +366,9 @@ private:
                            {readable(order.payload),
                             readable(store::encode_context(context, attempt.operation))}));
         }
-        if (vote == Vote::yes) {
+        if (vote == Vote::yes && has_only_read) {
+            records.push_back(mark_as_reserved(order.key, reader_mark));
+        } else if (vote == Vote::yes) {
             records.push_back(for_branch(
                 "UPDATE concordat_branch SET reserved = true, created_at = clock_timestamp()",
                 order.key));
@@ -431,7 +440,8 @@ private:
             vote.vote = Vote::yes;
         }
         vote.result = store::result_to_keep(attempt.order, vote);
-        const auto done = finish(connection, store_vote(attempt, branch, vote), undo);
+        const auto done =
+            finish(connection, store_vote(attempt, branch, vote, !undo.empty()), undo);
         if (done) {
             vote.first_use = {branch.use, BranchState::prepared};
             return vote;
@@ -523,6 +533,9 @@ private:
     std::expected<void, NotDone> call_and_finish(Outcome decided, Connection& connection,
                                                  const BranchKey& key, const LockedBranch& branch,
                                                  const Commands& outcome) {
+        if (branch.has_only_read) {
+            return finish(connection, settled(key, outcome));
+        }
         auto context = store::context_of_decision(key, branch.context, decided);
         if (!context) {
             return std::unexpected(std::move(context.error()));
