@@ -91,7 +91,7 @@ concordat_add_library(
             registry/registry_routes.cpp
             transactions/list_query.cpp
             transactions/result_search.cpp
-        transactions/saga_requests.cpp
+            transactions/saga_requests.cpp
             transactions/transaction_replies.cpp
             transactions/transaction_requests.cpp
             transactions/transaction_routes.cpp

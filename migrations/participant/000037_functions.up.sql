@@ -158,70 +158,29 @@ BEGIN
     RETURN '{"status": 200}';
 END $$;
 
-CREATE OR REPLACE FUNCTION concordat_clean_up(retention interval, gid_prefix text, OUT deleted integer)
-LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = off SET enable_bitmapscan = on SET jit = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
-<<batch>>
+CREATE OR REPLACE FUNCTION concordat_forget_uses(retention interval) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
-    branches_before timestamptz := now() - interval '1 day';
-    outcomes_before timestamptz := now() - retention;
-    newest          timestamptz;
-    outcomes        integer;
+    deleted integer := 0;
+    results integer := 0;
 BEGIN
-    BEGIN -- Replicas take turns, so that they do not choose the same rows.
-        PERFORM pg_advisory_xact_lock(hashtextextended('concordat clean-up', 'concordat_outcome'::regclass::oid::bigint));
-    EXCEPTION WHEN lock_not_available THEN -- The other replica is slow, and reports that itself.
-        deleted := 0;
-        EXIT batch;
-    END;
-    IF has_function_privilege(to_regprocedure('concordat_has_age_indexes()'), 'EXECUTE') THEN
-        IF concordat_has_age_indexes() THEN
-            SET LOCAL enable_bitmapscan = off;
-            IF (retention > '0') IS NOT FALSE
-               AND concordat_dead_rows('concordat_branch', 'created_at', branches_before - interval '1 day', 100)
-                 + concordat_dead_rows('concordat_outcome', 'decided_at', outcomes_before - interval '1 day', 1) > 100000 THEN
-                branches_before := branches_before - interval '1 day';
-                outcomes_before := outcomes_before - interval '1 day';
-            END IF;
-        END IF;
+    IF concordat_has_identity() THEN
+        DELETE FROM concordat_use t USING (
+            SELECT xid, branch, ctid, xmin FROM concordat_use u WHERE u.stored_at < now() - retention
+               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (u.xid, u.branch) OFFSET 0)
+               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (u.xid, u.branch) OFFSET 0) LIMIT 1000) expired
+         WHERE (t.xid, t.branch, t.ctid) = (expired.xid, expired.branch, expired.ctid) AND t.xmin = expired.xmin;
+        GET DIAGNOSTICS deleted = ROW_COUNT;
     END IF;
-
-    WITH gone AS (
-        DELETE FROM concordat_branch t USING (
-            SELECT xid, branch, ctid, xmin FROM concordat_branch b
-             WHERE b.created_at < branches_before AND NOT b.reserved
-               AND gid_prefix || ':' || b.xid || ':' || b.branch NOT IN (SELECT gid FROM pg_prepared_xacts)
-               AND (b.promised_round = 0 AND b.accepted_round IS NULL -- a promise holds until there is an outcome
-                    -- After a leap of the clock, the work may still be running. Rows of a middle age show that time has really passed.
-                    AND EXISTS (SELECT FROM concordat_branch WHERE created_at BETWEEN now() - interval '12 hours' AND now() - interval '6 hours')
-                    OR EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (b.xid, b.branch) OFFSET 0))
-             LIMIT 1000) expired
-         WHERE (t.xid, t.branch, t.ctid) = (expired.xid, expired.branch, expired.ctid) AND t.xmin = expired.xmin
-        RETURNING t.created_at)
-    SELECT count(*), max(created_at) INTO deleted, newest FROM gone;
-
-    IF retention <= '0' OR EXISTS (SELECT FROM concordat_outcome WHERE decided_at BETWEEN now() - retention / 2 AND now() - retention / 4) THEN
-        IF deleted = 1000 THEN -- A promise that outlived its outcome would stay for ever. Only B-trees rule that out.
-            outcomes_before := least(outcomes_before, newest);
-        END IF;
-        WITH gone AS (
-            DELETE FROM concordat_outcome t USING (
-                SELECT xid, branch, ctid, xmin FROM concordat_outcome WHERE decided_at < outcomes_before LIMIT 1000) expired
-             WHERE (t.xid, t.branch, t.ctid) = (expired.xid, expired.branch, expired.ctid) AND t.xmin = expired.xmin
-            RETURNING t.decided_at)
-        SELECT count(*), max(decided_at) INTO outcomes, newest FROM gone;
-        deleted := greatest(deleted, outcomes);
-
-        IF outcomes = 1000 THEN -- Later uses still have their outcomes, so reading them would be in vain.
-            outcomes_before := newest;
-        END IF;
-    ELSE -- Likewise while all outcomes stay.
-        outcomes_before := coalesce((SELECT decided_at FROM concordat_outcome WHERE decided_at < outcomes_before LIMIT 1), outcomes_before);
+    IF has_table_privilege('concordat_result', 'DELETE') THEN
+        DELETE FROM concordat_result t USING (
+            SELECT xid, branch, attempt, xmin FROM concordat_result r WHERE r.stored_at < now() - retention
+               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (r.xid, r.branch) OFFSET 0)
+               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (r.xid, r.branch) OFFSET 0) LIMIT 1000) expired
+         WHERE (t.xid, t.branch, t.attempt) = (expired.xid, expired.branch, expired.attempt) AND t.xmin = expired.xmin;
+        GET DIAGNOSTICS results = ROW_COUNT;
     END IF;
-
-    IF has_function_privilege(to_regprocedure('concordat_forget_uses(interval)'), 'EXECUTE') THEN
-        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'),
-                            concordat_forget_results(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
-    END IF;
+    RETURN greatest(deleted, results);
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_missing_tables() RETURNS text[]
@@ -533,22 +492,6 @@ BEGIN
     RETURN answer;
 END $$;
 
-CREATE OR REPLACE FUNCTION concordat_forget_results(retention interval) RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_hashjoin = off SET enable_mergejoin = off AS $$
-DECLARE
-    deleted integer := 0;
-BEGIN
-    IF has_table_privilege('concordat_result', 'DELETE') THEN
-        DELETE FROM concordat_result t USING (
-            SELECT xid, branch, attempt, xmin FROM concordat_result r WHERE r.stored_at < now() - retention
-               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (r.xid, r.branch) OFFSET 0)
-               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (r.xid, r.branch) OFFSET 0) LIMIT 1000) expired
-         WHERE (t.xid, t.branch, t.attempt) = (expired.xid, expired.branch, expired.attempt) AND t.xmin = expired.xmin;
-        GET DIAGNOSTICS deleted = ROW_COUNT;
-    END IF;
-    RETURN deleted;
-END $$;
-
 CREATE OR REPLACE FUNCTION concordat_outcome_answer(state text, detail text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN state = 'aborted' THEN concordat_with_reason(jsonb_strip_nulls(jsonb_build_object('status', 200, 'outcome', state,
@@ -574,7 +517,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_clean_up concordat_dead_rows concordat_facts concordat_forget_results concordat_forget_uses concordat_free_connections concordat_has_age_indexes concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_fail concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_has_expired_since concordat_inbox_health concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_locate concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_next_retry concordat_inbox_park concordat_inbox_park_record concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_review_failure concordat_inbox_trim concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_result concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_oldest_event concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_silent_client_seconds concordat_standby_names concordat_standbys concordat_stored_result concordat_stored_use concordat_synchronous_subscribers concordat_use_of concordat_with_reason concordat_with_result concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_clean_up concordat_dead_rows concordat_facts concordat_forget_uses concordat_free_connections concordat_has_age_indexes concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_fail concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_has_expired_since concordat_inbox_health concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_locate concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_next_retry concordat_inbox_park concordat_inbox_park_record concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_review_failure concordat_inbox_trim concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_result concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_oldest_event concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_silent_client_seconds concordat_standby_names concordat_standbys concordat_stored_result concordat_stored_use concordat_synchronous_subscribers concordat_use_of concordat_with_reason concordat_with_result concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;

@@ -13,7 +13,8 @@ namespace concordat::cli {
 struct ContractAnswer {
     int status = 0; ///< 0: none came
     Json body = Json::object();
-    std::string text; ///< for people: the body, or why no answer came
+    std::string text;     ///< for people: the body, or why no answer came
+    std::string result{}; ///< raw JSON text; empty: none
     /// Why a coordinator cannot use what the answer says of a step; empty when it can.
     std::string breach{};
 };

@@ -99,8 +99,8 @@ private:
     struct Case {
         std::string xid;
         std::atomic<unsigned> attempt = 0;
-        Json result{};         ///< of a step
-        std::string outcome{}; ///< in the last answer
+        std::string result = "null"; ///< raw JSON text
+        std::string outcome{};       ///< in the last answer
     };
     enum class Turn : std::uint8_t { beside, first, last };
 
@@ -308,21 +308,21 @@ private:
         }
     }
 
-    static void check_result(Case& one, const Json& step, const ContractAnswer& answer) {
-        Json returned = answer.body.value("result", Json());
+    void check_result(Case& one, const Json& step, const ContractAnswer& answer) const {
+        const std::string returned = answer.result.empty() ? "null" : answer.result;
         const bool is_first = step.at("result") == "first";
-        if (step.value("with", Json::object()).contains("wants_result") &&
-            !answer.body.contains("result")) {
+        if (step.value("with", Json::object()).contains("wants_result") && answer.result.empty()) {
             if (is_first) {
                 throw Skipped("it returns no result with its vote");
             }
             throw Wrong(contract::words_of(step) + " told no result, although it was told before");
         }
         if (is_first) {
-            one.result = std::move(returned);
-        } else if (returned != one.result) {
+            one.result = returned;
+        } else if (options_.steps ? Json::parse(returned) != Json::parse(one.result)
+                                  : returned != one.result) {
             throw Wrong(fmt::format("{} told the result {}; right is {}, as before",
-                                    contract::words_of(step), returned.dump(), one.result.dump()));
+                                    contract::words_of(step), returned, one.result));
         }
     }
 
@@ -557,7 +557,7 @@ private:
                                                     "$id", one.xid);
         if (wanted == "undo") {
             return fmt::format(R"({{"compensates":"checked","branch":0,"payload":{},"result":{}}})",
-                               text, one.result.dump());
+                               text, one.result);
         }
         return wanted == "reordered" ? contract::reordered(text) : text;
     }
@@ -572,6 +572,7 @@ private:
         return {.status = got->status,
                 .body = body.is_object() ? std::move(body) : Json::object(),
                 .text = got->body.substr(0, enough),
+                .result = wire::decode_answer(200, got->body).value_or(wire::BranchAnswer{}).result,
                 .breach =
                     options_.steps ? contract::breach_in(got->status, got->body) : std::string()};
     }

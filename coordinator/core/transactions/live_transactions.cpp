@@ -72,7 +72,7 @@ const VolatileTransaction* LiveTransactions::walk_on() noexcept {
 
 void LiveTransactions::note(VolatileTransaction& transaction, EventKind kind,
                             const VolatileBranch* branch, std::string detail) {
-    detail = std::string(vocabulary::without_details(detail));
+    detail.resize(vocabulary::without_details(detail).size());
     if (transaction.events.size() >= options_.max_timeline_events ||
         ((transaction.events.size() >= events_reserved || !detail.empty()) &&
          !keep_event(transaction, is_last_detail(transaction, detail) ? 0 : detail.size()))) {
@@ -169,11 +169,15 @@ void LiveTransactions::finished(VolatileTransaction& transaction) {
     recent_.push_back(&transaction);
 }
 
-void LiveTransactions::drop_old_stories() {
+void LiveTransactions::drop_old_stories(WallTime expired_before) {
     const std::size_t too_many = std::max(recent_.size(), stories_kept) - stories_kept;
     const std::size_t all = recent_.size();
-    for (std::size_t dropped = 0;
-         dropped < too_many || (story_bytes_ > most_story_bytes && dropped < all); ++dropped) {
+    const auto is_due = [&] {
+        const std::vector<CompactEvent>& events = recent_.front()->events;
+        return story_bytes_ > most_story_bytes ||
+               (!events.empty() && events.back().at < expired_before);
+    };
+    for (std::size_t dropped = 0; dropped < too_many || (dropped < all && is_due()); ++dropped) {
         VolatileTransaction* oldest = recent_.front();
         recent_.pop_front();
         const bool is_called = std::ranges::any_of(

@@ -62,8 +62,9 @@ public:
     void decided(VolatileTransaction& transaction);
     void finished(VolatileTransaction& transaction);
     /// Keeps the last thousand, or fewer large ones, and every one with a call outstanding: its
-    /// answer gives the participant's slot back.
-    void drop_old_stories();
+    /// answer gives the participant's slot back. Those that have ended before `expired_before` go
+    /// too.
+    void drop_old_stories(WallTime expired_before);
     void clear();
 
     /// Marks those that are older than the attention age. A transaction that its client still works

@@ -172,7 +172,7 @@ void Transactions::has_locks(const Xid& xid) {
 
 void Transactions::entry_applied() {
     clients_.entry_applied();
-    live_.drop_old_stories();
+    live_.drop_old_stories(state_.transactions().expired_before());
 }
 
 void Transactions::answered(CallResult& result) {

@@ -175,7 +175,8 @@ void WaitingClients::answer(const Waiter& waiter, const TransactionRecord& recor
 
 void WaitingClients::reply(RequestToken token, const TransactionRecord& record, bool pending,
                            bool created, bool with_timeline, std::optional<std::uint16_t> step) {
-    VolatileTransaction* live = live_.find_known(record.begin.xid);
+    VolatileTransaction* live =
+        record.is_outcome_only ? nullptr : live_.find_known(record.begin.xid);
     TransactionView view =
         make_view(record, live, state_.locks().find(record.begin.xid), with_timeline);
     if (step) { // which is answered alike, however far the saga has come

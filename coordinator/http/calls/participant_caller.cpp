@@ -100,7 +100,7 @@ tracing::Span begin_span(core::ParticipantCall& call) {
 
 void end_span(tracing::Span& span, const core::CallResult& result) {
     if (const auto* refused = std::get_if<core::CallResult::Refused>(&result.answer)) {
-        span.fail(refused->reason);
+        span.fail(std::string(vocabulary::without_details(refused->reason)));
     } else if (const auto* unknown = std::get_if<core::CallResult::Unknown>(&result.answer)) {
         span.fail(unknown->detail);
     } else if (const auto* later = std::get_if<core::CallResult::Later>(&result.answer)) {

@@ -8,8 +8,6 @@
 -- A row is deleted by its key. Its ctid saves a look-up, and its xmin spares a row that has changed meanwhile.
 
 -- Deletes up to 1000 rows of each table, and returns the largest number. A `retention` of NULL keeps outcomes for ever.
--- For a schema without this function, the C++ SDK runs the first body of this file as a DO block. So that body has no
--- RETURN, and needs only the tables of the first migration.
 CREATE OR REPLACE FUNCTION concordat_clean_up(retention interval, gid_prefix text, OUT deleted integer)
 LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = off SET enable_bitmapscan = on SET jit = off
     SET enable_hashjoin = off SET enable_mergejoin = off AS $$
@@ -72,8 +70,7 @@ BEGIN
     END IF;
 
     IF has_function_privilege(to_regprocedure('concordat_forget_uses(interval)'), 'EXECUTE') THEN
-        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'),
-                            concordat_forget_results(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
+        deleted := greatest(deleted, concordat_forget_uses(extract(epoch FROM now() - outcomes_before) * interval '1 s'));
     END IF;
 END $$;
 
@@ -85,11 +82,12 @@ BEGIN
     RETURN concordat_clean_up(keep_days * interval '1 day', concordat_gid_prefix());
 END $$;
 
--- Deletes up to 1000 old uses whose branches are forgotten, and returns their number.
+-- Deletes up to 1000 old uses, and as many results, whose branches are forgotten. Returns the larger number.
 CREATE OR REPLACE FUNCTION concordat_forget_uses(retention interval) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     deleted integer := 0;
+    results integer := 0;
 BEGIN
     IF concordat_has_identity() THEN
         DELETE FROM concordat_use t USING (
@@ -99,7 +97,15 @@ BEGIN
          WHERE (t.xid, t.branch, t.ctid) = (expired.xid, expired.branch, expired.ctid) AND t.xmin = expired.xmin;
         GET DIAGNOSTICS deleted = ROW_COUNT;
     END IF;
-    RETURN deleted;
+    IF has_table_privilege('concordat_result', 'DELETE') THEN
+        DELETE FROM concordat_result t USING (
+            SELECT xid, branch, attempt, xmin FROM concordat_result r WHERE r.stored_at < now() - retention
+               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (r.xid, r.branch) OFFSET 0)
+               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (r.xid, r.branch) OFFSET 0) LIMIT 1000) expired
+         WHERE (t.xid, t.branch, t.attempt) = (expired.xid, expired.branch, expired.attempt) AND t.xmin = expired.xmin;
+        GET DIAGNOSTICS results = ROW_COUNT;
+    END IF;
+    RETURN greatest(deleted, results);
 END $$;
 
 -- False until `concordat schema index` has run, if the database had rows before migration 000033.

@@ -52,20 +52,3 @@ BEGIN
     END IF;
     RETURN answer;
 END $$;
-
--- Deletes up to 1000 old results whose branches are forgotten, and returns their number.
-CREATE OR REPLACE FUNCTION concordat_forget_results(retention interval) RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_hashjoin = off SET enable_mergejoin = off AS $$
-DECLARE
-    deleted integer := 0;
-BEGIN
-    IF has_table_privilege('concordat_result', 'DELETE') THEN
-        DELETE FROM concordat_result t USING (
-            SELECT xid, branch, attempt, xmin FROM concordat_result r WHERE r.stored_at < now() - retention
-               AND NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (r.xid, r.branch) OFFSET 0)
-               AND NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (r.xid, r.branch) OFFSET 0) LIMIT 1000) expired
-         WHERE (t.xid, t.branch, t.attempt) = (expired.xid, expired.branch, expired.attempt) AND t.xmin = expired.xmin;
-        GET DIAGNOSTICS deleted = ROW_COUNT;
-    END IF;
-    RETURN deleted;
-END $$;

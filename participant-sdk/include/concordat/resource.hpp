@@ -64,7 +64,6 @@ struct PrepareOrder {
     /// The client asks for the result. The store keeps it with the work, `null` if there is none,
     /// and votes yes in place of read-only.
     bool wants_result = false;
-    bool is_one_phase = false; ///< its result is kept even if nobody asks for it
 };
 
 /// The use under which a prepared or committed branch did its work. A store need not keep uses. It

@@ -19,15 +19,13 @@ namespace concordat::participant {
 namespace {
 
 PrepareOrder order_of(wire::BranchRequest&& request, const BranchKey& key) {
-    const bool is_one_phase = request.operation == wire::Operation::commit_one_phase;
     return {.key = key,
             .epoch = request.epoch,
             .payload = std::move(request.payload),
             .context = store::take_context(request),
-            .is_step = request.is_step && is_one_phase,
+            .is_step = request.is_step && request.operation == wire::Operation::commit_one_phase,
             .step_age = request.step_age,
-            .wants_result = request.wants_result,
-            .is_one_phase = is_one_phase};
+            .wants_result = request.wants_result};
 }
 
 wire::BranchAnswer refusal(std::string reason) {

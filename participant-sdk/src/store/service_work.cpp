@@ -47,7 +47,7 @@ WorkOrder work_order(const PrepareOrder& order, const std::optional<wire::UndoOr
             .is_step = order.is_step,
             .context = &order.context,
             .wants_result = order.wants_result,
-            .keeps_result = order.wants_result || order.is_step || order.is_one_phase};
+            .keeps_result = order.wants_result || order.is_step};
 }
 
 bool is_same_payload(std::string_view left, std::string_view right) {
@@ -58,7 +58,7 @@ bool is_same_payload(std::string_view left, std::string_view right) {
 VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote, bool needs_result) {
     if (vote.vote != Vote::no && !is_result(vote.result)) {
         if (needs_result) {
-            tell(errors, key, "not a result: " + vote.result);
+            tell(errors, key, "not a result: " + std::to_string(vote.result.size()) + " bytes");
             return vote_no("the result of the work is not JSON text of at most 16 KiB");
         }
         vote.result.clear();

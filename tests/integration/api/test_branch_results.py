@@ -7,6 +7,7 @@ from api_client import Api, transaction
 from fake_participant import answer, hang
 from plain_stage import command
 from stack import Cluster, call, wait_until
+from stub import Stub
 from test_participant_secrets import misses_a_node
 from test_sagas import ended, phases, saga, step
 
@@ -74,6 +75,30 @@ def test_a_held_step_without_its_result_seals_the_pivot_and_is_released(api, mak
     assert got.member("outcome") == "aborted" and "Upgrade all replicas" in got.member("detail")
     assert phases(ended(api, xid)) == ["aborted", "aborted"]
     assert [one.operation for one in orders.of(xid)] in ([], ["seal"]) and old.of(xid, "abort")
+
+
+@pytest.mark.parametrize("shape", ["2pc", "held", "used"])
+def test_a_retry_of_a_lost_commit_is_committed_without_its_result(api, xid, shape):
+    """The service has the work of an earlier use, and has lost its result, as after a move by pg_dump."""
+
+    def respond(_method, path, _headers, body):
+        if "use" not in body or path.endswith("/commit"):
+            return 200, {"status": 200, "outcome": "committed"}
+        earlier = {"use": f"{'1' * 16}-{'2' * 16}.{'3' * 10}{body['use'][44:]}", "state": "committed"}
+        return 200, {"status": 200} | earlier | ({"vote": "yes"} if path.endswith("/prepare") else {"outcome": "committed"})
+
+    with Stub(respond) as service:
+        service.name = f"lost-{shape}"
+        registered = api("PUT", f"/v1/participants/{service.name}", {"base_url": service.url}, {"Concordat-Database": "4" * 16})
+        assert registered.status == 200
+        bodies = {
+            "2pc": asking(service, service),
+            "held": saga(held(service) | {"result": True}, pivot(service)),
+            "used": saga(held(service), pivot(service, uses=["stock"])),
+        }
+        got = api("PUT", f"/v1/transactions/{xid}", bodies[shape], {"Prefer": "wait=60"})
+        assert (got.member("outcome"), results(got)) == ("committed", ["absent"] * 2), got.text
+        ended(api, xid)
 
 
 def hand_over(cluster):

@@ -73,6 +73,8 @@ def test_only_the_outcome_outlasts_the_age(tmp_path, make_participant):
 
         wait_until(is_expired, "the newest record has expired")
         wait_until(lambda: not holders(cluster, *texts), "no file has a text", 20, lambda: str(holders(cluster, *texts)))
+        for answer_now in (call("GET", f"{cluster.urls[0]}/v1/transactions/newest"), submit(cluster, "newest", orders, stock)):
+            assert not any(text in answer_now.text for text in ("in-reason", "in-details")), answer_now.text
         for node in cluster.nodes:
             node.kill()
         assert not holders(cluster, *texts)

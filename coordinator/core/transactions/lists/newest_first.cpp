@@ -101,6 +101,8 @@ void NewestFirst::begin_scans(const ListRequest& request, TransactionPage& page)
     page.remembered = table.unfinished().size() + finished.size() + forgotten.size();
     if (!finished.empty()) {
         page.complete_since = end_of(*finished.front());
+    } else if (table.expired_before() != WallTime{}) {
+        page.complete_since = table.expired_before();
     }
     const bool with_aborts = may_list_finished(request, Outcome::aborted);
     if (page.next || (!with_aborts && !may_list_finished(request, Outcome::committed))) {

@@ -183,6 +183,7 @@ public:
     }
     /// Whether an Expire with this time would forget something.
     [[nodiscard]] bool has_texts_before(WallTime before) const;
+    [[nodiscard]] WallTime expired_before() const noexcept { return expired_before_; }
     /// No record is missing that ended later.
     [[nodiscard]] WallTime complete_since() const;
     /// In the order of their end.

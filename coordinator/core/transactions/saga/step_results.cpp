@@ -22,6 +22,19 @@ Duration pause_after(std::uint16_t run) {
     return std::min(longest_pause, first_pause * (1 << std::min(run, doublings)));
 }
 
+/// The saga may have committed, and no step still needs this one's result. It then stays unknown.
+bool goes_on_without_result(const VolatileBranch& held) {
+    const VolatileTransaction& transaction = *held.transaction;
+    const SagaProgress now = progress_of(transaction);
+    const auto needs_it = [&](const VolatileBranch& other) {
+        return !undoes(other) && (other.spec.step->uses & step_bit(step_of(held))) != 0 &&
+               (now.done & step_bit(step_of(other))) == 0;
+    };
+    return (transaction.earlier_uses.may_have_committed() ||
+            (transaction.saga->plan.pivot() & now.done) != 0) &&
+           std::ranges::none_of(transaction.branches, needs_it);
+}
+
 } // namespace
 
 BranchNumber SagaDriver::called_as(const VolatileBranch& branch) const {
@@ -127,6 +140,9 @@ bool SagaDriver::keep_held_result(VolatileBranch& branch, SharedBytes result) {
     VolatileTransaction& transaction = *branch.transaction;
     SharedBytes& kept = transaction.saga->results[step_of(branch)];
     if (transaction.decision || (kept && (!result || *result == *kept))) {
+        return true;
+    }
+    if (!result && goes_on_without_result(branch)) {
         return true;
     }
     if (result && !kept) {

@@ -127,7 +127,9 @@ bool TwoPhaseDriver::keep_result(VolatileBranch& branch, SharedBytes result) {
 bool TwoPhaseDriver::abort_without_result(VolatileBranch& branch) {
     VolatileTransaction& transaction = *branch.transaction;
     branch.vote = VoteState::yes; // so that the abort reaches it
-    if (transaction.decision || !may_abort(transaction)) {
+    const EarlierUses& earlier = transaction.earlier_uses;
+    if (transaction.decision || !may_abort(transaction) ||
+        earlier.need_proof(earlier.are_possible() && state_.may_lack_history(turn_.wall()))) {
         return false;
     }
     decide(transaction, Outcome::aborted, DecisionReason::participant_refused,
