@@ -126,9 +126,10 @@ func TestAServiceWithKeysIsReadyOnceItHasRegistered(t *testing.T) {
 	r := newScriptedRegistration(false)
 	r.MetadataKeys = []string{"tenant"}
 	equal(t, r.hear(0, ""), "")
-	for _, status := range []int{http.StatusBadRequest, http.StatusServiceUnavailable, 0} {
+	for _, status := range []int{http.StatusBadRequest, http.StatusServiceUnavailable} {
 		includes(t, r.hear(status, "{}"), "upgrade all nodes")
 	}
+	equal(t, r.hear(http.StatusForbidden, "{}"), "") // an operator has registered the name
 	equal(t, r.hear(http.StatusOK, "{}")+r.hear(http.StatusServiceUnavailable, "{}"), "")
 	includes(t, r.sent, `"metadata_keys":["tenant"]`)
 }

@@ -117,6 +117,14 @@ def test_a_service_with_keys_is_ready_once_it_has_registered(url, node):
     assert [one.body["metadata_keys"] for one in node.requests] == [["region", "tenant"]] * 4
 
 
+def test_a_service_with_keys_that_may_not_register_is_ready_if_an_operator_has_registered_it(url, node):
+    service = Registering(url, node, secret_file=SECRET_FILE, metadata=["tenant"])
+    assert "upgrade all nodes" in service.hears((503, {}))
+    assert "is not registered" in service.hears((403, {}), (404, {}))
+    assert service.hears((403, {}), (200, {})) is None
+    assert "needs secret_file" in Registering(url, node, metadata=["tenant"]).hears((403, {}))
+
+
 def test_settings_need_postgresql():
     with pytest.raises(ValueError, match="needs PostgreSQL"):
         Participants(MySQLStore(lambda: None), settings=TENANT)

@@ -159,6 +159,7 @@ test("a service with metadata keys is not ready until a node has taken them", as
   const { hears, sent } = registration(false, ["tenant"]);
   assert.equal(await hears(0), undefined);
   for (const status of [400, 503]) assert.match(await hears(status), /metadata keys.*upgrade all nodes/);
+  assert.equal(await hears(403), undefined); // an operator has registered the name
   assert.deepEqual([await hears(200), await hears(503)], [undefined, undefined]);
   for (const body of sent) assert.deepEqual(body, { base_url: url, metadata_keys: ["tenant"] });
 });

@@ -16,7 +16,7 @@ const (
 	maxRoundsBetweenAttempts = 5
 
 	noSecretYet = " has no secret from its cluster yet: start and upgrade all nodes, or set Options.SecretFile"
-	noKeysYet   = " has not declared its metadata keys yet: start and upgrade all nodes, and let the service register"
+	noKeysYet   = " has not declared its metadata keys yet: start and upgrade all nodes"
 )
 
 // Registration registers a participant, and checks from then on that the group still knows it. The first registration
@@ -28,7 +28,6 @@ type Registration struct {
 	token               *shared.Token
 	wantsSecret         bool
 	MetadataKeys        []string
-	undeclared          string // the problem, if a node has answered and none knows the keys
 	secrets             drawnSecrets
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	Problem           atomic.Value
@@ -93,7 +92,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 		response.Decode(&answer)
 		r.secrets.take(answer.Secrets, response.Accepted())
 		if response.Accepted() {
-			r.isRegistered, r.undeclared = true, ""
+			r.isRegistered = true
 			r.failure.Store(nil)
 			if r.lacksSecret() {
 				r.Problem.Store(r.name + noSecretYet)
@@ -121,18 +120,17 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 		}
 	}
 	r.failure.Store(&failedRegistration{Status: status, Error: cmp.Or(refusal, why)})
-	if len(r.MetadataKeys) > 0 && status != 0 && !r.isRegistered {
-		r.undeclared = r.name + noKeysYet + " (" + cmp.Or(refusal, why) + ")"
-	}
-	r.Problem.Store(cmp.Or(r.undeclared, r.problemAfter(status, refusal, isKnown)))
+	r.Problem.Store(r.problemAfter(status, refusal, why, isKnown))
 	return errors.New("no coordinator " + verb + " this participant: " + cmp.Or(refusal, why))
 }
 
 func (r *Registration) lacksSecret() bool { return r.wantsSecret && len(r.secrets.all()) == 0 }
 
 // problemAfter judges a failed attempt. The refusal is empty if the cluster is down.
-func (r *Registration) problemAfter(status int, refusal string, isKnown bool) string {
+func (r *Registration) problemAfter(status int, refusal, why string, isKnown bool) string {
 	switch {
+	case len(r.MetadataKeys) > 0 && !r.isRegistered && status != 0 && status != http.StatusForbidden:
+		return r.name + noKeysYet + " (" + cmp.Or(refusal, why) + ")" // after 403 an operator declares them
 	case refusal == "", isKnown && !r.lacksSecret():
 		return ""
 	case r.lacksSecret() && (isKnown || status == http.StatusBadRequest): // older nodes reject wants_secret

@@ -10,7 +10,7 @@ const { REMEDY } = require("../participant/secret.cjs");
 const LONGEST_PAUSE = 5; // polls between two attempts
 const MOST_SECRETS = 256; // that failed attempts may add up to
 const NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secretFile";
-const NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes, and allow it to register";
+const NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes";
 const UNSPECIFIED = /^(0\.0\.0\.0|\[::\])$/;
 const THIS_MACHINE = /^(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/;
 
@@ -106,7 +106,8 @@ class Registration {
     }
     this.failure = { status, error: String(refusal || why) };
     this.problem = refusal ? this.#problemAfter(status, refusal, isKnown) : undefined;
-    if (keys.length > 0 && !this.#isRegistered && status !== 0)
+    // After 403 an operator declares the keys.
+    if (keys.length > 0 && !this.#isRegistered && status !== 0 && status !== 403)
       this.problem = `${this.#name} ${NO_KEYS} (${this.failure.error})`;
     throw new Error(
       `no coordinator ${this.#isRegistered ? "renews" : "registers"} this participant: ${refusal || why}`,

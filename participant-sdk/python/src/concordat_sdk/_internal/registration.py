@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LONGEST_PAUSE = 5  # polls between two attempts
 MOST_SECRETS = 256  # that failed attempts may add up to
 NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or set secret_file"
-NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes, and let the service register"
+NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes"
 
 
 def _address(url: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
@@ -51,7 +51,6 @@ class Registration:
         self._wants_secret, self._keys = settings.secret_file is None, settings.metadata
         members = {"base_url": settings.url, "wants_secret": self._wants_secret, "metadata_keys": self._keys}
         self._body = json.dumps({name: value for name, value in members.items() if value})
-        self._undeclared: str | None = None  # the problem, if a node has answered and none knows the keys
         self._coordinators = coordinators
         self._token = settings._token
         self._ids = ""  # of the database
@@ -78,7 +77,7 @@ class Registration:
             response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
             self._take_secrets(response)
             if 200 <= response.status < 300:
-                self._is_registered, self._failure, self._undeclared = True, None, None
+                self._is_registered, self._failure = True, None
                 self.problem = f"{self._name} {NO_SECRET}" if self._lacks_secret() else None
                 return
             if self._is_registered and response.body.get("code") == "participant-not-found":
@@ -93,9 +92,10 @@ class Registration:
             # An operator may have registered the participant, but only a registration brings a secret.
             if response.status == 403 and not is_known and not self._wants_secret:
                 is_known = (await request("GET", url, self._token.header())).status == 200
-        if self._keys and status and not self._is_registered:
-            self._undeclared = f"{self._name} {NO_KEYS} ({refusal or why})"
-        self.problem = self._undeclared or (self._problem_after(status, refusal, is_known) if refusal else None)
+        if self._keys and not self._is_registered and status not in (0, 403):  # after 403 an operator declares them
+            self.problem = f"{self._name} {NO_KEYS} ({refusal or why})"
+        else:
+            self.problem = self._problem_after(status, refusal, is_known) if refusal else None
         self._failure = {"status": status, "error": str(refusal or why)}
         verb = "renews" if self._is_registered else "registers"
         raise ConnectionError(f"no coordinator {verb} this participant: {refusal or why}")

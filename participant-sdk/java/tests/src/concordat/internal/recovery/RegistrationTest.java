@@ -79,6 +79,7 @@ class RegistrationTest {
         assertThat(hear(0, "{}")).isNull();
         assertThat(hear(400, "{}")).contains("metadata keys", "upgrade all nodes");
         assertThat(hear(503, "{}")).contains("metadata keys");
+        assertThat(hear(403, "{}")).contains("if an operator registers it, set secret-file");
         assertThat(hear(200, "{'secrets': ['a']}")).isNull();
         assertThat(hear(503, "{}")).isNull();
     }

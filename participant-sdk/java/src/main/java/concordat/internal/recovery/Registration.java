@@ -27,7 +27,7 @@ final class Registration {
     private static final String NO_SECRET =
             " has no secret from its cluster yet: start and upgrade all nodes, or set secret-file";
     private static final String NO_KEYS =
-            " has not declared its metadata keys yet: start and upgrade all nodes, and allow it to register";
+            " has not declared its metadata keys yet: start and upgrade all nodes";
 
     private final String name;
     private final String body;
@@ -143,8 +143,8 @@ final class Registration {
             }
         }
         failure = new Facts.FailedRegistration(reported, refusal == null ? why : refusal);
-        problem =
-                hasKeys && !isRegistered && reported != 0
+        problem = // after 403 an operator declares the keys
+                hasKeys && !isRegistered && reported != 0 && reported != 403
                         ? name + NO_KEYS + " (" + failure.error() + ")"
                         : problemAfter(reported, refusal, isKnown);
         throw new Failure.Explained(
