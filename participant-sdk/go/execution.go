@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -45,8 +44,8 @@ type plan[Tx any] struct {
 	keep  func(ctx context.Context, tx adapters.TxAccess) error // stores the result of a prepare; may be nil
 	leave func(ctx context.Context, tx adapters.TxAccess) error // nil if the ending prepares the transaction
 
-	operation         string // whose function of a reservation runs; empty for other work
-	hasOutsideEffects bool   // the application itself undoes what the function does outside its transaction
+	isRelease         bool
+	hasOutsideEffects bool // the application itself undoes what the function does outside its transaction
 
 	bare adapters.TransactFunc[Tx] // nil if the driver begins and ends the transaction
 	// confirm is nil unless the claim may travel with the function's first statement. It tells whether the claim holds.
@@ -163,20 +162,20 @@ func (e *execution[Tx]) applyMetadata(ctx context.Context, tx adapters.QueryFunc
 	for name, value := range c.Claim.Headers {
 		e.branch.header.Set(name, value)
 	}
-	if key := participant.FirstMissing(options.Metadata, metadata); key != "" && e.operation == shared.Abort {
-		options.Log.WarnContext(ctx, "concordat: a reservation is released without the metadata "+key,
-			"xid", c.XID, "branch", c.Branch)
-	} else if key != "" { // the leader's call may have it
-		const lacking = "the reservation was made without the metadata %s, and this call lacks it: %w"
-		return fmt.Errorf(lacking, key, TryLater(time.Second))
-	}
+	missing := participant.FirstMissing(options.Metadata, metadata)
 	var settings []any
 	for _, name := range slices.Sorted(maps.Keys(options.Settings)) {
 		if key := options.Settings[name]; metadata[key] != "" {
 			settings = append(settings, name, metadata[key])
-		} else if e.operation != shared.Commit && e.operation != shared.Abort {
-			return Refuse("the transaction needs a value for the metadata " + key)
+		} else {
+			missing = key
 		}
+	}
+	if missing != "" && e.isRelease {
+		options.Log.WarnContext(ctx, "concordat: a reservation is released without the metadata "+missing,
+			"xid", c.XID, "branch", c.Branch)
+	} else if missing != "" { // a confirm cannot refuse, so it is repeated
+		return Refuse("the transaction needs a value for the metadata " + missing)
 	}
 	if c.Role != "" {
 		settings = append(settings, "role", c.Role)

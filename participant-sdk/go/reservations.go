@@ -105,7 +105,7 @@ func (r reservationCall[Tx]) run(ctx context.Context, operation string) error {
 		stored = shared.NilIfEmpty(string(r.Payload()))
 	}
 	hooks, err := r.execute(ctx, r.Call, r.name, plan[Tx]{
-		operation:         operation,
+		isRelease:         operation == shared.Abort,
 		hasOutsideEffects: r.functions.releaseWhenBegun,
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
 			return r.db.ClaimReservation(ctx, tx, operation, r.Call)

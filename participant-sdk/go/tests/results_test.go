@@ -122,6 +122,23 @@ func TestAReservationFromBeforeTheDeclaration(t *testing.T) {
 	equal(t, log.count("released without the metadata tenant"), 1)
 }
 
+func TestAReservationWithoutAValueForASettingIsOnlyReleased(t *testing.T) {
+	db, ctx, runs := database(t), t.Context(), 0
+	count := func(context.Context, *sql.Tx, int) error { runs++; return nil }
+	seats := concordat.Reserve(concordat.Reservation[*sql.Tx, int]{Reserve: count, Confirm: count, Release: count})
+	earlier := newService(concordat.SQL(db), concordat.Options{Metadata: []string{"tenant"}}).On("seats", seats)
+	reserved, err := concordattest.Prepare(ctx, earlier, "seats", 1)
+	must(t, err)
+
+	options, log := logged()
+	options.Settings = tenantSetting
+	service, body := newService(concordat.SQL(db), options).On("seats", seats), map[string]any{"epoch": 1}
+	err = errorOf(service.CarryOut(ctx, "commit", reserved.XID, 0, body))
+	equal(t, []any{errors.Is(err, concordat.ErrTryLater), runs}, []any{true, 1})
+	must(t, errorOf(service.CarryOut(ctx, "abort", reserved.XID, 0, body)))
+	equal(t, []int{runs, log.count("released without the metadata tenant")}, []int{2, 1})
+}
+
 func TestAServiceWithKeysIsReadyOnceItHasRegistered(t *testing.T) {
 	r := newScriptedRegistration(false)
 	r.MetadataKeys = []string{"tenant"}

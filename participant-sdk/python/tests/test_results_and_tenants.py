@@ -109,6 +109,17 @@ def test_a_reservation_from_before_the_declaration(url, caplog):
     assert "is released without the metadata tenant" in caplog.text
 
 
+@pytest.mark.parametrize("value", [None, ""])
+def test_a_reservation_without_a_value_for_a_setting_is_only_released(url, caplog, value):
+    seen, xid, metadata = [], str(uuid.uuid4()), {"tenant": value}
+    send(seats_on(url, [], metadata=["tenant"]), "prepare", xid, metadata=metadata)
+    service = seats_on(url, seen, settings=TENANT)
+    reply = send(service, "commit", xid, metadata=metadata)
+    assert (reply.status, "the metadata tenant" in reply.body, seen) == (503, True, [])
+    assert (send(service, "abort", xid, metadata=metadata).status, seen) == (200, [(value, None)])
+    assert "is released without the metadata tenant" in caplog.text
+
+
 def test_a_service_with_keys_is_ready_once_it_has_registered(url, node):
     service = Registering(url, node, secret_file=SECRET_FILE, metadata=["region"], settings=TENANT)
     for status in (400, 503):

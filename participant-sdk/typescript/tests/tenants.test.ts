@@ -81,6 +81,18 @@ test("a reservation from before the declaration is confirmed only with a value, 
     assert.match(log.lines.join(), /b\/0 is released without/);
   }));
 
+test("a reservation without a value for a setting is only released", () =>
+  withDatabase(async ({ seen, create }) => {
+    const [log, members] = [recorder(), { metadata: { tenant: null } }];
+    const service = create({ ...TENANT, log });
+    await send(create({ metadata: ["tenant"] }), "prepare", "a", "seats", members);
+    const { status, reason } = await send(service, "commit", "a", "seats", members);
+    assert.deepEqual([status, /the metadata tenant/.test(reason)], [503, true]);
+    await send(service, "abort", "a", "seats", members);
+    assert.deepEqual(seen, ["reserve -", "release -"]);
+    assert.match(log.lines.join(), /a\/0 is released without the metadata tenant/);
+  }));
+
 test("an old schema gives no result, and takes no metadata", () =>
   withDatabase(async ({ pool, create }) => {
     await pool.query(`DROP FUNCTION concordat_keep_result;

@@ -2,17 +2,19 @@
 const { Refused, TryLater } = require("../shared/errors.cjs");
 const { isObject } = require("../shared/json.cjs");
 
-/** @import { ParticipantOptions, Store, TransactionControl } from "../index.cjs" */
+/** @import { Log, ParticipantOptions, Store, TransactionControl } from "../index.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
 class Metadata {
   #settings;
+  #log;
 
-  /** @param {Store<any>} store @param {ParticipantOptions} options */
-  constructor(store, { metadata = [], settings = {} }) {
+  /** @param {Store<any>} store @param {ParticipantOptions} options @param {Log} log */
+  constructor(store, { metadata = [], settings = {} }, log) {
     if (!Array.isArray(metadata) || !isObject(settings))
       throw new TypeError("metadata must be an array of keys, and settings an object with a key for each setting");
     this.#settings = Object.entries(settings);
+    this.#log = log;
     if (this.#settings.length > 0 && store.dialect === "mysql")
       throw new TypeError("the option settings needs PostgreSQL: on MySQL, declare the keys as metadata");
     /** @type {string[]} */
@@ -32,12 +34,14 @@ class Metadata {
    * @param {Call} call
    * @param {TransactionControl} control
    */
-  async apply({ operation, body, role }, control) {
-    const values = this.#settings.flatMap(([setting, key]) => {
-      if (body.metadata?.[key]) return [setting, body.metadata[key]];
-      if (operation === "abort") return [];
-      throw new Refused(`the transaction needs a value for the metadata key ${key}`);
-    });
+  async apply({ operation, xid, branch, body: { metadata = {} }, role }, control) {
+    for (const key of this.keys) {
+      if (this.#settings.some(([, one]) => one === key) ? metadata[key] : Object.hasOwn(metadata, key)) continue;
+      // A confirm cannot refuse, so it is repeated.
+      if (operation !== "abort") throw new Refused(`the transaction needs a value for the metadata ${key}`);
+      this.#log.warn(`concordat: ${xid}/${branch} is released without the metadata ${key}`);
+    }
+    const values = this.#settings.flatMap(([setting, key]) => (metadata[key] ? [setting, metadata[key]] : []));
     if (role) values.push("role", role);
     const calls = values.flatMap((_, at) => (at % 2 ? `pg_catalog.set_config($${at}, $${at + 1}, true)` : []));
     if (calls.length > 0) await control.query(`SELECT ${calls.join(", ")}`, values);

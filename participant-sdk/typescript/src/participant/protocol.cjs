@@ -49,7 +49,7 @@ class Protocol {
     this.store = store;
     this.log = log;
     this.json = json;
-    this.metadata = new Metadata(store, options);
+    this.metadata = new Metadata(store, options, log);
     this.metrics = metricsOf(store);
     this.database = databaseOf(store, { ...options, maxPrepares, log, isMigrating });
     this.identity = new Identity(this.database);

@@ -85,7 +85,7 @@ class Reservations {
 
   /** @param {Call} call @param {Reservation<any, any>} reservation @param {"reserve" | "confirm" | "release"} name */
   async #run(call, reservation, name) {
-    const { json, log, metadata, prepared } = this.#protocol;
+    const { json, metadata, prepared } = this.#protocol;
     const entry = { ...this.#protocol.entry(call) }; // before the function can change the payload
     const own = { ...call };
     let text = "null";
@@ -102,9 +102,6 @@ class Reservations {
         text = claim.payload ?? text;
         own.body = { ...call.body, metadata: { ...call.body.metadata, ...claim.metadata } };
         own.headers = { ...call.headers, ...claim.headers };
-        const lack = metadata.lack(own); // the reservation is older than the declaration
-        if (lack && name !== "release") throw lack; // the leader's call will have the key
-        if (lack) log.warn(`concordat: ${nameOf(call)} is released without some of the metadata ${metadata.keys}`);
         await metadata.apply(own, control);
         return true;
       },

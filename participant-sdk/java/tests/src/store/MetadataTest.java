@@ -142,6 +142,20 @@ class MetadataTest {
     }
 
     @Test
+    void aReservationWithoutAValueForASettingIsOnlyReleased() throws Exception {
+        ConcordatSchema.apply(database);
+        String none = ", 'metadata': {'tenant': null}";
+        try (Participants earlier = create(Databases.withSecret(database).metadata("tenant"));
+                Participants service = create(withTenants())) {
+            send(earlier, "prepare", "a", "seats", none);
+            assertThat(send(service, "commit", "a", "seats", none).toString())
+                    .contains("503", "the metadata tenant");
+            send(service, "abort", "a", "seats", none);
+        }
+        assertThat(seen).containsExactly("reserve[]", "release[]");
+    }
+
+    @Test
     void anOldSchemaGivesNoResultAndTakesNoMetadata() throws Exception {
         try (Stream<Path> files = Files.list(Path.of("migrations/participant"))) {
             for (Path file :

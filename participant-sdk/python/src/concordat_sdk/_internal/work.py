@@ -120,18 +120,14 @@ class Work:
     async def _apply_metadata(self, tx: Any) -> None:
         """Gives the metadata to the branch, and the settings to the transaction."""
         call, options = self.call, self._database._settings
-        if missing := ", ".join(key for key in options.metadata if key not in self._metadata):
-            if call.operation != "abort":  # the leader's call may have the key
-                raise TryLater(1, f"the reservation was made without the metadata {missing}, and this call lacks it")
-            log.warning("%s/%s is released without the metadata %s", call.xid, call.branch, missing)
         metadata = self.state.branch.metadata = dict.fromkeys(options.metadata) | self._metadata
-        values = ["role", call._role] if call._role else []
-        for name, key in options.settings.items():
-            if value := metadata[key]:
-                values = [name, value, *values]
-            elif call.is_work:
-                raise Refused(f"the transaction needs a value for the metadata {key}")
-        if values:
+        for key in options.metadata:
+            if key not in self._metadata or (not metadata[key] and key in options.settings.values()):
+                if call.operation != "abort":  # a confirm cannot refuse, so it is repeated
+                    raise Refused(f"the transaction needs a value for the metadata {key}")
+                log.warning("%s/%s is released without the metadata %s", call.xid, call.branch, key)
+        settings = [*((name, metadata[key]) for name, key in options.settings.items()), ("role", call._role)]
+        if values := [text for name, value in settings if value for text in (name, value)]:
             setting = ", ".join(["pg_catalog.set_config(%s, %s, true)"] * (len(values) // 2))
             await self._database.store.query(f"SELECT {setting}", values, tx)
 

@@ -57,28 +57,25 @@ public record Metadata(List<String> keys, Map<String, String> settings) {
                 call.body().withObjectProperty(member).setAll(stored);
             }
         }
-        Optional<TryLater> lack = lack(call);
-        if (lack.isPresent() && call.operation().equals("commit")) {
-            throw lack.get(); // the leader's call will have the key
-        } else if (lack.isPresent()) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    call.key()
-                            + " was reserved without some of the metadata "
-                            + keys
-                            + ", and is released without it");
-        }
     }
 
     /** Makes the settings for the open transaction. Only a release may lack a value. */
     void apply(Connection connection, Call call) throws SQLException {
+        JsonNode given = call.body().path("metadata");
+        for (String key : keys) {
+            if (settings.containsValue(key)
+                    ? given.path(key).asText("").isEmpty()
+                    : !given.has(key)) {
+                if (!call.operation().equals("abort")) { // a confirm is then repeated
+                    throw new Refused("the transaction needs a value for the metadata " + key);
+                }
+                Log.LOG.log(Level.WARNING, call.key() + " is released without the metadata " + key);
+            }
+        }
         List<String> values = new ArrayList<>();
         settings.forEach((setting, key) -> {
-            String value = call.body().path("metadata").path(key).asText("");
-            if (!value.isEmpty()) {
-                Collections.addAll(values, setting, value);
-            } else if (!call.operation().equals("abort")) {
-                throw new Refused("the transaction needs a value for the metadata key " + key);
+            if (!given.path(key).asText("").isEmpty()) {
+                Collections.addAll(values, setting, given.path(key).asText());
             }
         });
         if (call.body().path("role").isPojo()) {
