@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import {
+  Aborted,
   Participants,
   Refused,
   currentBranch,
@@ -116,11 +117,12 @@ test("a store without connections for decisions refuses to prepare a result", ()
 test("a refusal keeps its code if its details cannot be written, and no log shows either", () =>
   withDatabase(async ({ create }) => {
     const details = { toJSON: () => assert.fail("secret") };
-    const refusal = new Refused("sold out", { code: "no_stock", details });
-    assert.doesNotMatch(inspect(refusal), /no_stock|toJSON/);
+    const refusal = new Refused("sold out", { code: "no_\0stock\ud800", details });
+    assert.doesNotMatch(inspect(refusal), /no_|toJSON/);
+    assert.doesNotMatch(inspect(Reflect.construct(Aborted, ["x", "sold out", false, refusal])), /toJSON/);
     const service = create().on("stock", () => Promise.reject(refusal));
     const step = rehearse(service, (rehearsal) => rehearsal.step("stock", {}));
-    await assert.rejects(step, { message: "sold out", code: "no_stock", details: undefined });
+    await assert.rejects(step, { message: "sold out", code: "no_stock\ufffd", details: undefined });
   }));
 
 test("settings need PostgreSQL", () => {

@@ -1,6 +1,6 @@
 // A participant's side of the protocol. Each answer is the JSON text of a response.
 const { Doubts } = require("../shared/doubts.cjs");
-const { Refused, TryLater, Unavailable, describe } = require("../shared/errors.cjs");
+const { Refused, TryLater, Unavailable, describe, firstLine } = require("../shared/errors.cjs");
 const { classify, explain, summarize, unavailable } = require("../shared/failures.cjs");
 const { stringifyExactly } = require("../shared/integers.cjs");
 const { DEFAULT_JSON, acceptable } = require("../shared/json.cjs");
@@ -237,7 +237,7 @@ class Protocol {
   #withCode(call, error) {
     if (!(error instanceof Refused) || !this.database.hasMetadata) return call; // old SQL would store them
     /** @type {Call["body"]} */
-    const body = { ...call.body, code: typeof error.code === "string" ? error.code : undefined };
+    const body = { ...call.body, code: error.code ? firstLine(error.code).toWellFormed() : undefined };
     try {
       if (error.details !== undefined) body.details = this.json.stringify(error.details);
     } catch {

@@ -24,7 +24,7 @@ class Aborted extends TransactionError {
   constructor(xid, reason, conflict, { code, details } = {}) {
     super(xid, reason);
     this.code = code;
-    this.details = details;
+    Object.defineProperty(this, "details", { value: details }); // hidden from logs
     this.#conflict = conflict;
   }
 

@@ -199,7 +199,7 @@ class MetadataTest {
                     "stock",
                     Object.class,
                     (connection, payload) -> {
-                        throw new Refused("sold out", "no_stock", new Object());
+                        throw new Refused("sold out", "no_\0stock", new Object());
                     });
             Refused refusal =
                     catchThrowableOfType(

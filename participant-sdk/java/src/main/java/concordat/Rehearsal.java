@@ -234,7 +234,9 @@ public final class Rehearsal implements AutoCloseable {
             throw new IllegalStateException(call.operation() + ": " + Failure.of(e).reason(), e);
         }
         if (Replies.isAborted(reply) && call.isWork()) {
-            throw Saga.refusalIn(Json.parse(reply.body()), Replies.member(reply, "reason"));
+            JsonNode details = Json.parse(reply.body()).path("details");
+            throw new Refused(
+                    Replies.member(reply, "reason"), Replies.member(reply, "code"), details);
         } else if (reply.status() != 200) {
             throw new IllegalStateException(call.operation() + ": " + reply.body());
         }

@@ -195,7 +195,9 @@ public final class Saga {
                 }
                 return Json.member(answer, "result");
             } else if (phase.equals("refused")) {
-                throw refusalIn(answer, answer.path("last_error").asText(title + " is refused"));
+                String reason = answer.path("last_error").asText(title + " is refused");
+                throw new Refused(
+                        reason, answer.path("refusal_code").asText(), answer.path("details"));
             } else if (!response.isRejection() || response.status() == 409) {
                 unwindIfAborted();
             }
@@ -206,10 +208,6 @@ public final class Saga {
         } finally {
             endStep();
         }
-    }
-
-    static Refused refusalIn(JsonNode answer, String reason) {
-        return new Refused(reason, answer.path("refusal_code").asText(), answer.path("details"));
     }
 
     /**

@@ -105,7 +105,7 @@ public record Worker(
     private Call withCode(Call call, Refused refusal) {
         ObjectNode body = call.body().deepCopy();
         if (!refusal.code().isEmpty()) {
-            body.put("code", refusal.code());
+            body.put("code", refusal.code().replace("\0", "")); // PostgreSQL cannot read that
         }
         try {
             JsonNode details = refusal.details(codec);
