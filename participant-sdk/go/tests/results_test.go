@@ -62,6 +62,24 @@ func TestAnOldSchemaRefusesResultsAndMetadataUntilItIsUpgraded(t *testing.T) {
 	}
 }
 
+func TestServersThePreviousSchemaKeepsNeitherResultsNorDetails(t *testing.T) {
+	must(t, errorOf(openMySQL(t, mysqlDSN(t)).Exec("CREATE DATABASE previous")))
+	dsn := strings.Replace(mysqlDSN(t), "/hall", "/previous", 1)
+	db := openMySQL(t, dsn)
+	for _, statement := range concordat.MySQLSchemaStatements() {
+		if strings.Contains(statement, "_26(") {
+			break
+		}
+		must(t, errorOf(db.Exec(statement)))
+	}
+	refuse := func(context.Context, *sql.Tx, int) error { return concordat.RefuseWith("no", "no_stock", "personal") }
+	service := newService(concordat.SQL(db), concordat.Options{}).WithDecisionPool(concordat.SQL(openMySQL(t, dsn))).
+		On("seats", concordat.Reserve(concordat.Reservation[*sql.Tx, int]{Reserve: refuse}))
+	includes(t, askResult(t, service, "seats", nil), "concordat schema apply")
+	includes(t, askResult(t, service, "seats", map[string]any{"wants_result": false}), `"vote": "no"`)
+	equal(t, column(t, db, "SELECT COUNT(*) FROM concordat_branch WHERE context LIKE '%personal%'"), []string{"0"})
+}
+
 func TestAPreparedResultNeedsAConnectionOutsideThePool(t *testing.T) {
 	db := database(t)
 	options, _ := logged()

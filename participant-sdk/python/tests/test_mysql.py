@@ -101,6 +101,20 @@ def store(request, server):
     return SQLAlchemyStore(sa.create_engine(url_of(server, "mysqldb"), **ONE_CONNECTION))
 
 
+def test_the_previous_schema_keeps_neither_results_nor_details(server):
+    def refuse(_tx, _order):
+        raise Refused("no", code="no_stock", details="personal")
+
+    server.create_database("previous")
+    for path in sorted((SOURCE / "migrations/participant-mysql").glob("*.up.sql"))[:25]:
+        server.execute("previous", *path.read_text(encoding="utf-8").split("-- statement-breakpoint\n"))
+    service = Participants(MySQLStore(connector(server, database="previous")), secret_file=SECRET_FILE)
+    service.reservation("orders", reserve=refuse, confirm=refuse, release=refuse)
+    assert "concordat schema apply" in send(service, "prepare", wants_result=True).body
+    assert '"vote": "no"' in send(service, "prepare").body
+    assert "personal" not in str(server.execute("previous", "SELECT context FROM concordat_branch"))
+
+
 def test_sagas_need_no_global_right(server, lamps):
     store = MySQLStore(connector(server, user="limited"))
     assert "XA_RECOVER_ADMIN" in Participants(store).problem()

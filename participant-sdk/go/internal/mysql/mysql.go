@@ -159,6 +159,9 @@ func (db *Database) Answer(ctx context.Context, operation string, c *participant
 func (db *Database) Refuse(
 	ctx context.Context, operation string, c *participant.Call, cause participant.Cause,
 ) (string, error) {
+	if !db.Known().KeepsResults { // older procedures would store them in the context
+		cause.Code, cause.Details = "", ""
+	}
 	if server := shared.MySQLErrorOf(cause.Unexpected); server.Number != 0 {
 		return db.answerWith(ctx, operation, c, cause, shared.FirstLine(server.Message), int(server.Number))
 	}

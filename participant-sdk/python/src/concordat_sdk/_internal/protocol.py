@@ -200,7 +200,9 @@ class Protocol:
                 members |= {} if error.details is None else {"details": encode_result(error.details)}
             except TypeError, ValueError:
                 reason += " (its details cannot be sent as JSON)"
-            return await self._database.answer(replace(call, body=call.body | members), reason)
+            if (await self._database.schema_info()).keeps_results:  # older SQL would store them in the context
+                call = replace(call, body=call.body | members)
+            return await self._database.answer(call, reason)
         if stage is Stage.ENDING and self._database.store.is_lost(error):
             raise error
         code = error_code(error)
