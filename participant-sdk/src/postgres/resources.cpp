@@ -31,8 +31,9 @@ ReservationResource::open(PostgresOptions options, ReservationWork work) {
     return postgres::reserved_branches(
         options, postgres::libpq_sessions(options),
         {postgres::on_libpq(std::move(work.reserve), work.undo, options, postgres::PutOff::is_sent),
-         postgres::second_phase_on_libpq(work.confirm, options),
-         postgres::second_phase_on_libpq(work.release, options), work.release_when_begun},
+         postgres::second_phase_on_libpq(work.confirm, Outcome::committed, options),
+         postgres::second_phase_on_libpq(work.release, Outcome::aborted, options),
+         work.release_when_begun},
         postgres::on_libpq(options.after_commit));
 }
 

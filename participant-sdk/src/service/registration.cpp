@@ -224,7 +224,8 @@ void Registration::attempt(const std::stop_token& stop) {
         }
     }
     timeout_ = later_timeout;
-    const bool lacks_keys = !metadata_keys_.empty() && !is_registered_ && status != 0;
+    const bool lacks_keys =
+        !metadata_keys_.empty() && !is_registered_ && status != 0 && status != 403;
     const bool is_ready = !lacks_keys && ((is_known && !lacks_secret()) || refusal.empty());
     const std::string& why = refusal.empty() ? failure : refusal;
     const std::string problem = is_ready ? "" : why_refused(status, why);

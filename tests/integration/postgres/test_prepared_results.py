@@ -74,6 +74,16 @@ def test_a_reservation_from_before_the_declaration(database):
         coordinator.close()
 
 
+def test_confirm_never_runs_without_its_setting(database):
+    earlier, no_tenant = database.service(style="reservation"), {"metadata": {"tenant": None}}
+    for xid in "xy":
+        assert earlier.prepare(xid, confirm=[ADD], release=[ADD], context=no_tenant).vote == "yes"
+    service = database.service(style="reservation", setting="app.tenant")
+    waits = service.operation("commit", "x", **no_tenant)
+    assert (waits.status, database.count()) == (503, 0) and "tenant" in waits.reason
+    assert (service.operation("abort", "y", **no_tenant).outcome, database.count()) == ("aborted", 1)
+
+
 def test_a_temporary_database_applies_the_policies(cluster):
     for _ in range(2):  # The second run finds the role.
         seen = json.loads(subprocess.check_output([program("handler_table"), "tenants", cluster.url()], timeout=120))

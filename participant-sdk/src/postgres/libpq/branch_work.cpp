@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/wire/branch_transaction.hpp"
 #include "participant-sdk/base/wire/doubts.hpp"
+#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
@@ -314,6 +315,8 @@ LibpqConnection& libpq(Connection& connection) {
     return static_cast<LibpqConnection&>(connection);
 }
 
+constexpr const char* no_value_for = "the transaction has no value for the metadata ";
+
 /// Queues those of PostgresOptions::settings that have a value. Returns a key that has none.
 std::optional<std::string> queue_settings(Connection& connection, const PostgresOptions& options,
                                           const BranchMetadata& metadata) {
@@ -394,7 +397,7 @@ BranchWork on_libpq(PostgresWork work, PostgresWork undo, const PostgresOptions&
         // Under row-level security, its writes would silently miss their rows.
         if (const auto key = queue_settings(connection, options, order.context.metadata)) {
             libpq(connection).drop_queue();
-            return vote_no("the transaction has no value for the metadata " + *key);
+            return vote_no(no_value_for + *key);
         }
         const auto step = store::undo_in(order.key, order.payload);
         const store::WorkOrder wanted = store::work_order(order, step);
@@ -405,15 +408,24 @@ BranchWork on_libpq(PostgresWork work, PostgresWork undo, const PostgresOptions&
     };
 }
 
-BranchWork second_phase_on_libpq(PostgresSecondPhase work, const PostgresOptions& options) {
-    return [work = std::move(work), options](Connection& connection, const PrepareOrder& order) {
+BranchWork second_phase_on_libpq(PostgresSecondPhase work, Outcome decided,
+                                 const PostgresOptions& options) {
+    return [work = std::move(work), decided, options](Connection& connection,
+                                                      const PrepareOrder& order) -> Worked {
         const auto unless_undo = [&work](PostgresBranch& branch) {
             if (!store::undo_in(branch.key(), branch.payload())) {
                 work(branch);
             }
             return vote_yes();
         };
-        std::ignore = queue_settings(connection, options, order.context.metadata);
+        if (const auto key = queue_settings(connection, options, order.context.metadata)) {
+            if (decided == Outcome::committed) {
+                libpq(connection).drop_queue();
+                return vote_no(no_value_for + *key);
+            }
+            wire::log({LogLevel::warning, "released_without_metadata", no_value_for + *key,
+                       order.key.xid.value()});
+        }
         const client::HandlerScope in_handler;
         return run_work(unless_undo, options.on_error, connection, store::work_order(order, {}));
     };

@@ -27,7 +27,7 @@ enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
                                   PutOff rest = PutOff::waits_for_the_end);
 
 /// `confirm` or `release` on such sessions. The vote is yes if it returned, and else a no.
-[[nodiscard]] BranchWork second_phase_on_libpq(PostgresSecondPhase work,
+[[nodiscard]] BranchWork second_phase_on_libpq(PostgresSecondPhase work, Outcome decided,
                                                const PostgresOptions& options);
 
 /// `act`, which may be empty, on sessions of libpq_sessions().

@@ -230,6 +230,7 @@ struct Arguments {
     std::size_t connections = 18;
     std::vector<std::string> coordinators;
     std::vector<std::string> metadata;
+    std::string setting; ///< gets the metadata `tenant`
 };
 
 Arguments read_arguments(int argc, char** argv) {
@@ -255,6 +256,7 @@ Arguments read_arguments(int argc, char** argv) {
     app.add_option("--connections", arguments.connections);
     app.add_option("--coordinator", arguments.coordinators);
     app.add_option("--metadata", arguments.metadata);
+    app.add_option("--setting", arguments.setting);
     if (const auto parsed = concordat::command_line::parse(app, argc, argv); !parsed) {
         std::exit(parsed.error());
     }
@@ -267,6 +269,9 @@ open_resource(const Arguments& arguments) {
     options.password_file = arguments.password_file;
     options.max_connections = arguments.connections;
     options.gid_prefix = arguments.prefix;
+    if (!arguments.setting.empty()) {
+        options.settings[arguments.setting] = "tenant";
+    }
     options.on_error = [](const concordat::BranchKey& key, const std::string& error) {
         fmt::print("error {}: {}\n", key.xid.value(), error);
     };
