@@ -21,6 +21,8 @@ constexpr const char* sql_missing_tables = R"sql(
 
 void run_in_turn(pqxx::connection& connection, const std::string& sql) {
     pqxx::work transaction(connection);
+    // At a stronger default level, the SQL would not see the transactions that it has waited for.
+    transaction.exec("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
     // Two CREATE TABLE IF NOT EXISTS at the same time collide, so replicas take turns.
     transaction.exec("SELECT pg_advisory_xact_lock(hashtext('tables of a service'))");
     transaction.exec(sql);
