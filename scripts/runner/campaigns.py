@@ -113,6 +113,12 @@ _PARTS = (
         _tests("fault/test_isolated_services.py", KILLS=100),
     ),
     _part(
+        "results",
+        _tests("fault/campaign_results.py", CHECKOUTS=1000),
+        targets=("bin/concordatd", "bin/order-service", "bin/inventory-service", "bin/parcel-service"),
+        needs=("pytest", "postgres", "proxies"),
+    ),
+    _part(
         "plain",
         shell("CONCORDAT_SEEDS=1000 build/release/bin/simulation_test --gtest_filter='*plain*'"),
         _tests("fault/test_plain_services.py", SAGAS=1000),
@@ -146,7 +152,7 @@ _PARTS = (
     _part(
         "day",
         _tests("fault/day/campaign_day.py", MINUTES=60),
-        targets=_SILENCE_PROGRAMS,
+        targets=(*_SILENCE_PROGRAMS, "bin/earlier-order-service"),
         needs=(*_SILENCE.needs, "kafka", "browser", "history", "clang"),
     ),
     _part("incidents", _tests("console/campaign_incidents.py")),

@@ -257,7 +257,7 @@ JOBS = (
         "upgrades",
         Pytest(("integration/upgrades",)),
         ("pytest", "postgres", "http"),
-        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordatd-next", "branch_service"),
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordatd-next", "earlier-order-service", "branch_service"),
         after=("fetch-broker", "build-released"),
         wants=(needs.history,),
         seeded=True,

@@ -12,7 +12,7 @@ from voice import DemoFailure, chapter, done, expect, say
 CANDLES = 100_000
 BUYERS = ("ida", "jon", "kim", "lea")
 PLAIN_REPORTS = 20
-SOLD = "SELECT sku, sum(quantity)::bigint FROM customer_order GROUP BY sku"
+SOLD = "SELECT sku, sum(quantity)::bigint FROM order_line GROUP BY sku"
 LEFT = "SELECT sku, quantity FROM stock"
 
 

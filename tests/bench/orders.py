@@ -4,7 +4,8 @@
         [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --production] [--peer-url http://127.0.0.1:9000/orders]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
-`POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its transaction straight to the leader instead.
+`POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its two branches straight to the leader
+instead, and asks for no result.
 The ceiling sends the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run
 in turns; the round with the median share counts. publish.py lists the programs to build.
 --by-hand compares with two services that use prepared transactions without a coordinator.
@@ -77,7 +78,7 @@ class Bench:
         for database in (Shop.ORDERS, Shop.INVENTORY):
             for table, in self.postgres.execute(database, "SELECT tablename FROM pg_tables"):
                 if table in ORDER_TABLES:
-                    self.postgres.execute(database, f"TRUNCATE {table}")
+                    self.postgres.execute(database, f"TRUNCATE {table} CASCADE")
         self.postgres.execute("postgres", "CHECKPOINT")
 
     def alone(self, clients: int) -> dict:
@@ -94,7 +95,7 @@ class Bench:
                           *(word for process in processes for word in ("--pid", process)))
 
     def orders(self, clients: int, protocol: str) -> dict:
-        """Submits their transactions straight to the leader."""
+        """Submits their transactions straight to the leader, and asks for no result."""
         return self.load(clients, self.leader().url, "--protocol", protocol, *self.trust, *self.token,
                          "--branch", f"{Shop.ORDER_PARTICIPANT}={ORDER}", "--branch", f"{Shop.INVENTORY_PARTICIPANT}={GOODS}")
 

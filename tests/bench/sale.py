@@ -85,7 +85,7 @@ class Sale(Bench):
 
     def check_books(self) -> None:
         taken = self.site.sql("inventory", "SELECT 1e9 - quantity FROM stock WHERE sku = 'sku-0'")
-        assert taken == self.site.sql("order", "SELECT count(*) FROM customer_order WHERE sku = 'sku-0'")
+        assert taken == self.site.sql("order", "SELECT count(*) FROM order_line WHERE sku = 'sku-0'")
 
 
 def measure(folder: Path, seconds: float, rounds: int) -> dict[str, dict[str, float]]:

@@ -98,6 +98,7 @@ def order_until_the_crash(shop: Shop, outage: Outage, crash: int, rng: random.Ra
         for number in itertools.takewhile(lambda _: not outage.has_begun.is_set(), itertools.count()):
             order = Order(f"{CLIENTS[client]}-{client}-{crash}-{number}", client, client, 1 + number % 9)
             answer = submit_once(url, order.order_id, {**shop.transaction(order), "protocol": CLIENTS[client]})
+            shop.note_number(order, answer)
             told[order.order_id] = answer.member("outcome") if answer.status == 200 else None
 
     with ThreadPoolExecutor(len(CLIENTS)) as threads:

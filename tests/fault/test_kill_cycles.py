@@ -91,6 +91,7 @@ def audit(shop, customers, since):
     """I1, I2, I3, I5, I6 in money and goods; asked in turn, every node says of an order what its client was told."""
     shop.wait_until_settled()
     assert shop.imbalances(customers.committed()) == []
+    assert {order_id for order_id, _ in shop.numbers_told} == customers.committed()
     for position, order_id in enumerate(sorted(customers.outcomes.keys() - since)):
         url = shop.cluster.urls[position % 3]
         wait_until(lambda: outcome_is(url, order_id, customers.outcomes[order_id]),

@@ -8,6 +8,7 @@ Books that balance:
   * stock now + quantities of all orders == stock at the start, sku by sku
   * balance now + totals of all orders == balance at the start, customer by customer
   * the orders that are there are exactly those that clients were told committed
+  * each order number that a client was told is that of the order's row
   * no prepared transaction is left in either database
 
 Threads: submit() may be called from many; everything else by one owner.
@@ -53,6 +54,10 @@ class Shop:
     INVENTORY = "inventory"
     ORDER_PARTICIPANT = "order"  # names under which the services register themselves
     INVENTORY_PARTICIPANT = "inventory"
+    ASKS_FOR_NUMBERS = True
+    # A row for each line. The first has the order's amount.
+    PLACED = ("SELECT id, customer, sku, quantity, CASE WHEN line > 1 THEN 0 ELSE amount END"
+              " FROM customer_order LEFT JOIN order_line ON order_id = id ORDER BY line")
 
     def __init__(self, cluster: Cluster, postgres: PostgresCluster, folder: Path, keep: bool = False,
                  certificates: Certificates | None = None, in_a_hurry: bool = True, inventory: Language | None = None) -> None:
@@ -63,6 +68,7 @@ class Shop:
         self.postgres = postgres
         self.stock_at_start: dict[str, int] = {}
         self.balance_at_start: dict[str, int] = {}
+        self.numbers_told: set[tuple[str, int]] = set()  # with the ids of their orders
         orders_port, inventory_port = free_ports(2)
         self.certificates = certificates  # None: plain
         scheme = "https" if certificates else "http"
@@ -154,20 +160,31 @@ class Shop:
         """The transaction that the order service itself submits for an order; its xid is the order's id."""
         goods = {"sku": order.sku, "quantity": order.quantity}
         return {"branches": [
-            {"participant": self.ORDER_PARTICIPANT,
+            {"participant": self.ORDER_PARTICIPANT, **({"result": True} if self.ASKS_FOR_NUMBERS else {}),
              "payload": {"customer": order.customer, **goods, "amount": order.amount}},
             {"participant": self.INVENTORY_PARTICIPANT, "payload": goods},
         ]}
 
     def place(self, order: Order) -> Answer:
         """The same through the order service's own API, which makes the id."""
-        return call("POST", f"{self.orders_url}/orders", {
+        answer = call("POST", f"{self.orders_url}/orders", {
             "customer": order.customer, "sku": order.sku, "quantity": order.quantity, "amount": order.amount})
+        if answer.status == 201 and self.ASKS_FOR_NUMBERS:
+            self.numbers_told.add((answer.json["order"], answer.json["number"]))
+        return answer
 
     def submit_once(self, order: Order, url: str, timeout: float = 30, headers: dict | None = None) -> Answer:
         """Returns at the decision, so that a fault can hit the commits."""
         body = {"wait_for": "decision", **self.transaction(order)}
-        return call("PUT", f"{url}/v1/transactions/{order.order_id}", body, timeout, headers)
+        answer = call("PUT", f"{url}/v1/transactions/{order.order_id}", body, timeout, headers)
+        self.note_number(order, answer)
+        return answer
+
+    def note_number(self, order: Order, answer: Answer) -> None:
+        """Keeps the number in a node's answer for the audit. After a restore, an answer may have none."""
+        for branch in answer.member("branches") or ():
+            if branch["participant"] == self.ORDER_PARTICIPANT and "result" in branch:
+                self.numbers_told.add((order.order_id, branch["result"]["number"]))
 
     def submit(self, order: Order, first: int = 0) -> str:
         """Insists, node after node and under the same xid, until one says the outcome."""
@@ -204,9 +221,9 @@ class Shop:
         return dict(self.postgres.execute(self.ORDERS, "SELECT customer, balance FROM customer_balance"))
 
     def orders_placed(self) -> dict[str, tuple[str, str, int, int]]:
-        """order id -> (customer, sku, quantity, amount)"""
-        rows = self.postgres.execute(self.ORDERS, "SELECT id, customer, sku, quantity, amount FROM customer_order")
-        return {order_id: tuple(details) for order_id, *details in rows}
+        """order id -> (customer, sku, quantity, amount), of a cart with its first line"""
+        rows = self.postgres.execute(self.ORDERS, self.PLACED)
+        return {order_id: tuple(details) for order_id, *details in reversed(rows)}
 
     def wait_until_settled(self) -> None:
         """Until no branch is prepared any more (I5, I9)."""
@@ -217,8 +234,8 @@ class Shop:
         """What is wrong with the books, a sentence each; call when settled."""
         placed = self.orders_placed()
         sold, paid = Counter(), Counter()
-        for customer, sku, quantity, amount in placed.values():
-            sold[sku] += quantity
+        for _, customer, sku, quantity, amount in self.postgres.execute(self.ORDERS, self.PLACED):
+            sold[sku] += quantity or 0
             paid[customer] += amount
         wrong = []
         for sku, units in self.stock().items():
@@ -228,6 +245,10 @@ class Shop:
             if money + paid[customer] != self.balance_at_start[customer]:
                 wrong.append(f"{customer}: {money} left + {paid[customer]} spent "
                              f"is not {self.balance_at_start[customer]}")
+        if self.numbers_told:
+            numbers = dict(self.postgres.execute(self.ORDERS, "SELECT id, number FROM customer_order"))
+            wrong += [f"{order_id}: a client was told the number {number}, its row has {numbers.get(order_id)}"
+                      for order_id, number in self.numbers_told.copy() if number != numbers.get(order_id)]
         if told_committed is not None:
             for order_id in sorted(told_committed - placed.keys()):
                 wrong.append(f"{order_id}: the client was told committed, there is no such order")

@@ -184,10 +184,11 @@ class ReferenceInstallation(ExitStack):
             self.sql("order", f"INSERT INTO customer_balance {rows}", (list(CUSTOMERS), PLENTY))
 
     def install_todays_programs(self):
-        """Programs that start from now on are today's, instead of the release's."""
+        """Programs that start from now on are today's. The order service keeps its source, as a user's copy does."""
         self.release = None
         for name in _PROGRAMS:
             (self.hosts.folder / "bin" / name).unlink()
+        (self.hosts.folder / "bin/order-service").symlink_to(program("earlier-order-service"))
 
     def send(self, machine, path):
         self.hosts.run("admin", f"tar -cP /etc/concordat/{path} | ssh {machine} tar -xP")

@@ -12,6 +12,7 @@ using concordat::HttpRequest;
 using concordat::HttpResponse;
 using concordat::sql;
 using example::Cart;
+using example::Json;
 
 namespace {
 
@@ -28,10 +29,12 @@ CREATE TABLE IF NOT EXISTS stock (
 // does.
 concordat::VoteCast take_goods(concordat::PostgresBranch& branch, const Cart& cart) {
     for (const auto& [sku, quantity] : cart.sorted()) {
-        branch.require(
+        const auto taken = branch.run(
             sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2", sku,
-                quantity),
-            "out of stock");
+                quantity));
+        if (taken.affected_rows == 0) {
+            return concordat::vote_no("out of stock", "out_of_stock", Json{{"sku", sku}});
+        }
     }
     return concordat::vote_yes();
 }

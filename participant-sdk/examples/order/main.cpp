@@ -1,6 +1,7 @@
 // order-service: takes orders. Its share of a transaction creates the order and takes the payment
 // from the customer's balance; the inventory service takes the goods. Both happen, or neither.
-// With them goes the event "order.placed", through the outbox: concordat-relay publishes it if and
+// The database gives the order its number, which the client gets as the result of that share.
+// Each line becomes an event "order.placed" in the outbox: concordat-relay publishes it if and
 // only if the transaction commits. The shipping service beside this one consumes it.
 //
 //   POST /orders {"customer", "sku", "quantity", "amount", "protocol"?: "2pc"|"3pc"}
@@ -12,6 +13,7 @@
 
 #include "participant-sdk/examples/example.hpp"
 #include "participant-sdk/examples/order/order.hpp"
+#include "participant-sdk/examples/order/upgrade.hpp"
 
 #include <concordat/outbox.hpp>
 
@@ -23,6 +25,7 @@ using concordat::sql;
 using example::answer;
 using example::Json;
 using example::Order;
+using example::Receipt;
 
 namespace {
 
@@ -34,10 +37,16 @@ CREATE TABLE IF NOT EXISTS customer_balance (
 CREATE TABLE IF NOT EXISTS customer_order (
     id       text PRIMARY KEY,
     customer text NOT NULL REFERENCES customer_balance,
+    amount   bigint NOT NULL CHECK (amount >= 0),
+    number   bigint GENERATED ALWAYS AS IDENTITY (START 1001) UNIQUE
+);
+CREATE TABLE IF NOT EXISTS order_line (
+    order_id text REFERENCES customer_order,
+    line     integer,
     sku      text NOT NULL,
     quantity bigint NOT NULL CHECK (quantity > 0),
-    amount   bigint NOT NULL CHECK (amount >= 0)
-))";
+    PRIMARY KEY (order_id, line)
+);)";
 
 // The two services, as the coordinator knows them.
 struct Names {
@@ -53,52 +62,64 @@ concordat::VoteCast place_order(concordat::PostgresBranch& branch, Order order) 
     if (order.id.empty()) {
         order.id = branch.key().xid.value();
     }
-    branch.require(sql("UPDATE customer_balance SET balance = balance - $2"
-                       " WHERE customer = $1 AND balance >= $2",
-                       order.customer, order.amount),
-                   "out of money");
-    for (const Order& entry : entries_of(order)) {
-        const auto& [sku, quantity] = entry.cart.lines.front();
-        branch.add(sql("INSERT INTO customer_order (id, customer, sku, quantity, amount) "
-                       "VALUES ($1, $2, $3, $4, $5)",
-                       entry.id, entry.customer, sku, quantity, entry.amount));
+    const auto number = concordat::row_as<std::int64_t>(
+        branch.run(sql("WITH paid AS (UPDATE customer_balance SET balance = balance - $3"
+                       " WHERE customer = $2 AND balance >= $3 RETURNING customer) "
+                       "INSERT INTO customer_order (id, customer, amount)"
+                       " SELECT $1, customer, $3 FROM paid RETURNING number",
+                       order.id, order.customer, order.amount)));
+    if (!number) {
+        return concordat::vote_no("out of money", "out_of_money");
+    }
+    for (int line = 0; const auto& [sku, quantity] : order.cart.lines) {
+        ++line;
+        branch.add(
+            sql("INSERT INTO order_line VALUES ($1, $2, $3, $4)", order.id, line, sku, quantity));
 
         // The relay sees the event only after the commit. A customer's events stay in order,
         // because this transaction holds the lock on the customer's balance.
+        const Json placed{{"order", order.id},
+                          {"number", *number},
+                          {"customer", order.customer},
+                          {"line", line},
+                          {"sku", sku},
+                          {"quantity", quantity},
+                          {"amount", line == 1 ? order.amount : 0}};
         const auto event = concordat::outbox::statement({.topic = "order",
                                                          .key = order.customer,
-                                                         .payload = describe(entry).dump(),
+                                                         .payload = placed.dump(),
                                                          .type = "order.placed"});
         if (!event) {
             return concordat::vote_no(event.error().detail);
         }
         branch.add(*event);
     }
-    return concordat::vote_yes();
+    return concordat::vote_yes(Receipt{*number});
 }
 
 // ------------------------------------------------------------------------------------ as a client
 
-std::optional<Order> find_order(Service& service, const std::string& id) {
-    if (service.query(sql("SELECT FROM customer_order WHERE id = $1", id)).rows.empty()) {
-        return std::nullopt; // nearly every key is new, and this is the cheapest way to see it
+using Done = concordat::ClientResult<concordat::TransactionStatus>;
+
+struct Placed {
+    Order order;
+    std::int64_t number = 0;
+};
+
+std::optional<Placed> find_order(Service& service, const std::string& id) {
+    using std::int64_t, std::string;
+    const auto rows = concordat::rows_as<int64_t, string, int64_t, string, int64_t>(
+        service.query(sql("SELECT number, customer, amount, sku, quantity FROM customer_order"
+                          " JOIN order_line ON order_id = id WHERE id = $1 ORDER BY line",
+                          id)));
+    std::optional<Placed> placed;
+    for (const auto& [number, customer, amount, sku, quantity] : rows) {
+        if (!placed) {
+            placed = {{id, customer, {}, amount}, number};
+        }
+        placed->order.cart.lines.push_back({sku, quantity});
     }
-    const auto entries =
-        concordat::rows_as<std::string, std::string, std::int64_t, std::int64_t>(service.query(
-            sql("WITH RECURSIVE entry AS (SELECT 1 AS line, customer, sku, quantity, amount "
-                "FROM customer_order WHERE id = $1 UNION ALL SELECT line + 1, o.* FROM entry, "
-                "LATERAL (SELECT customer, sku, quantity, amount FROM customer_order "
-                "WHERE id = $1 || ':' || entry.line + 1 AND customer = entry.customer "
-                "AND amount = 0 LIMIT 1) o) "
-                "SELECT customer, sku, quantity, amount FROM entry ORDER BY line",
-                id)));
-    Order order{.id = id, .customer = {}, .cart = {}};
-    for (const auto& [customer, sku, quantity, amount] : entries) {
-        order.customer = customer;
-        order.cart.lines.push_back({sku, quantity});
-        order.amount += amount;
-    }
-    return entries.empty() ? std::nullopt : std::optional(order);
+    return placed;
 }
 
 // The same key gives the same xid, which the coordinator runs only once. The prefix keeps callers
@@ -138,21 +159,37 @@ std::optional<std::chrono::milliseconds> time_allowed_by(const HttpRequest& requ
     return std::chrono::seconds(std::min(seconds, 30U));
 }
 
-HttpResponse committed(const std::string& id) {
-    return answer(201, {{"order", id}, {"outcome", "committed"}});
+HttpResponse committed(const std::string& id, std::int64_t number) {
+    return answer(201, {{"order", id}, {"number", number}, {"outcome", "committed"}});
+}
+
+HttpResponse aborted(const std::string& id, const concordat::TransactionStatus& status) {
+    Json body{{"order", id}, {"outcome", "aborted"}, {"reason", status.detail}};
+    if (!status.code.empty()) {
+        body["code"] = status.code;
+    }
+    if (!status.details.empty()) {
+        body["details"] = Json::parse(status.details);
+    }
+    return answer(409, body);
 }
 
 HttpResponse key_reused() {
     return answer(422, {{"error", "this Idempotency-Key belongs to another order"}});
 }
 
-HttpResponse answer_to(const concordat::ClientResult<concordat::TransactionStatus>& done,
-                       const std::string& id, bool has_key) {
+HttpResponse answer_to(Service& service, const Done& done, const std::string& id, bool has_key) {
     if (done && done->outcome == concordat::Outcome::committed) {
-        return committed(id);
+        if (const auto receipt = concordat::result_of<Receipt>(*done, 0)) {
+            return committed(id, receipt->number);
+        }
+        // The coordinator may lack the result, as after a restore. The row may not be there yet.
+        const auto placed = find_order(service, id);
+        return placed ? committed(id, placed->number)
+                      : answer(202, {{"order", id}, {"outcome", "committed"}});
     }
     if (done) {
-        return answer(409, {{"order", id}, {"outcome", "aborted"}, {"reason", done->detail}});
+        return aborted(id, *done);
     }
     if (done.error().code == "xid-reused") {
         return key_reused();
@@ -167,6 +204,19 @@ HttpResponse answer_to(const concordat::ClientResult<concordat::TransactionStatu
 }
 
 // It returns when the order is on its way, so a waiting order holds no thread.
+void submit(Service& service, concordat::Submission checkout, const std::string& id, bool has_key,
+            const Respond& respond) {
+    service.client().submit_async(checkout, [=, &service](const Done& done) mutable {
+        // The shop of 0.9.0 may have sent this order. It asked for no result: that is another body.
+        if (!done && done.error().code == "xid-reused" && checkout.branches[0].result) {
+            checkout.branches[0].result = false;
+            submit(service, checkout, id, has_key, respond);
+        } else {
+            respond(answer_to(service, done, id, has_key));
+        }
+    });
+}
+
 void post_order(Service& service, const Names& names, const HttpRequest& request,
                 const Respond& respond) {
     auto order = concordat::parse_as<Order>(request.body);
@@ -181,33 +231,34 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
     const auto timeout = key ? std::nullopt : time_allowed_by(request);
     // The table remembers an order for ever, and the coordinator only for a while.
     if (const auto earlier = key ? find_order(service, order.id) : std::nullopt) {
-        respond(*earlier == order ? committed(order.id) : key_reused());
+        respond(earlier->order == order ? committed(order.id, earlier->number) : key_reused());
         return;
     }
 
-    const bool has_key = key.has_value();
-    service.client().submit_async(
-        {
-            .xid = concordat::Xid::of(order.id),
-            .protocol = protocol,
-            // Each branch has a service's name, and a struct as its payload.
-            .branches = {concordat::branch(names.orders, order),
-                         concordat::branch(names.inventory, order.cart)},
-            .timeout = timeout,
-            // Another order may hold the same rows. But each attempt would get the whole timeout.
-            .conflict_retries = timeout ? 0U : 3U,
-        },
-        [=](const concordat::ClientResult<concordat::TransactionStatus>& done) {
-            respond(answer_to(done, order.id, has_key));
-        });
+    concordat::Submission checkout{
+        .xid = concordat::Xid::of(order.id),
+        .protocol = protocol,
+        // Each branch has a service's name, and a struct as its payload.
+        .branches = {concordat::branch(names.orders, order, {.result = true}),
+                     concordat::branch(names.inventory, order.cart)},
+        .timeout = timeout,
+        // Another order may hold the same rows. But each attempt would get the whole timeout.
+        .conflict_retries = timeout ? 0U : 3U,
+    };
+    submit(service, std::move(checkout), order.id, key.has_value(), respond);
 }
 
 // ----------------------------------------------------------------------------------- other routes
 
 HttpResponse get_order(Service& service, const std::string& path) {
     const auto find = [&service](const std::string& id) { return find_order(service, id); };
-    const auto order = find(example::name_in(path, find));
-    return order ? answer(200, describe(*order)) : answer(404, {{"error", "no such order"}});
+    const auto placed = find(example::name_in(path, find));
+    if (!placed) {
+        return answer(404, {{"error", "no such order"}});
+    }
+    Json body = describe(placed->order);
+    body["number"] = placed->number;
+    return answer(200, body);
 }
 
 std::optional<std::int64_t> balance_of(Service& service, const std::string& customer) {
@@ -261,7 +312,7 @@ int main(int argc, char** argv) {
     std::string inventory = "inventory";
     Service service({
         .name = "order",
-        .tables = schema,
+        .tables = std::string(schema) + example::upgrade_tables,
         .postgres = {.after_commit = concordat::outbox::wake},
         .server = {.max_queue_time = std::chrono::seconds(20),
                    .async_service =

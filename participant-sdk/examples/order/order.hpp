@@ -17,7 +17,7 @@ struct Order {
     bool operator==(const Order&) const = default;
 };
 
-/// Answers and events call the id "order".
+/// Answers call the id "order".
 [[nodiscard]] inline nlohmann::json describe(const Order& order, const char* id = "order") {
     nlohmann::json json = order.cart;
     json[id] = order.id;
@@ -39,19 +39,10 @@ inline void from_json(const nlohmann::json& json, Order& order) {
     }
 }
 
-/// The table and the events have one article in each entry. So the further lines of a cart are
-/// entries of their own, with the ids ID:2, ID:3 and so on. The first has the whole amount.
-[[nodiscard]] inline std::vector<Order> entries_of(const Order& order) {
-    std::vector<Order> entries;
-    for (const Goods& goods : order.cart.lines) {
-        const bool is_first = entries.empty();
-        entries.push_back(
-            {is_first ? order.id : order.id + ':' + std::to_string(entries.size() + 1),
-             order.customer,
-             {{goods}},
-             is_first ? order.amount : 0});
-    }
-    return entries;
-}
+/// The result of that branch.
+struct Receipt {
+    std::int64_t number = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Receipt, number)
 
 } // namespace example

@@ -64,11 +64,14 @@ public:
         const std::string gid = " '" + id + "-orders'";
 
         auto vote = ask("/prepare", {{"id", id}, {"sku", sku}, {"quantity", quantity}});
-        database.command("BEGIN").add({pay, {customer, amount}});
-        database.add({place, {id, customer, sku, quantity, amount}});
-        database.add({announce, {customer, Json{{"order", id}}.dump()}});
-        const bool is_paid = !database.command("PREPARE TRANSACTION" + gid).send().missed_a_row;
-        const bool commits = vote.get() && is_paid;
+        const std::string number =
+            database.command("BEGIN").add({place, {id, customer, amount}}).send().value;
+        if (!number.empty()) {
+            database.add({add_line, {id, sku, quantity}});
+            database.add({announce, {customer, Json{{"order", id}, {"number", number}}.dump()}});
+        }
+        database.command("PREPARE TRANSACTION" + gid).send();
+        const bool commits = vote.get() && !number.empty();
 
         auto ended = ask("/end", {{"id", id}, {"commits", commits}});
         database.command((commits ? "COMMIT PREPARED" : "ROLLBACK PREPARED") + gid).send();

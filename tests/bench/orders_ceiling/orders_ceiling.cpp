@@ -79,7 +79,7 @@ public:
             if (status == PGRES_PIPELINE_SYNC) {
                 return;
             }
-            check(status == PGRES_COMMAND_OK);
+            check(status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK);
         }
     }
 
@@ -95,8 +95,8 @@ private:
 class Shop {
 public:
     explicit Shop(const Options& options) : orders_(options.orders), inventory_(options.inventory) {
-        orders_.prepare("pay", pay);
         orders_.prepare("place", place);
+        orders_.prepare("add_line", add_line);
         orders_.prepare("announce", announce);
         inventory_.prepare("take", take);
         orders_.start_pipeline();
@@ -107,8 +107,8 @@ public:
         const std::string customer = fmt::format("customer-{}", row);
         const std::string sku = fmt::format("sku-{}", row);
         orders_.add("BEGIN");
-        orders_.add("pay", {customer, "1"});
-        orders_.add("place", {id, customer, sku, "1", "1"});
+        orders_.add("place", {id, customer, "1"});
+        orders_.add("add_line", {id, sku, "1"});
         orders_.add("announce", {customer, fmt::format(R"({{"order":"{}"}})", id)});
         orders_.add(fmt::format("PREPARE TRANSACTION '{}-orders'", id));
         inventory_.add("BEGIN");

@@ -5,11 +5,12 @@
 namespace concordat::bench {
 
 // As the examples have them (participant-sdk/examples), and what outbox::publish() writes.
-inline constexpr const char* pay = "UPDATE customer_balance SET balance = balance - $2::bigint "
-                                   "WHERE customer = $1 AND balance >= $2::bigint";
 inline constexpr const char* place =
-    "INSERT INTO customer_order (id, customer, sku, quantity, amount) "
-    "VALUES ($1, $2, $3, $4::bigint, $5::bigint)";
+    "WITH paid AS (UPDATE customer_balance SET balance = balance - $3::bigint "
+    "WHERE customer = $2 AND balance >= $3::bigint RETURNING customer) "
+    "INSERT INTO customer_order (id, customer, amount) "
+    "SELECT $1, customer, $3::bigint FROM paid RETURNING number";
+inline constexpr const char* add_line = "INSERT INTO order_line VALUES ($1, 1, $2, $3::bigint)";
 inline constexpr const char* announce =
     "INSERT INTO concordat_outbox (topic, key, type, payload) VALUES "
     "('order', convert_to($1, 'UTF8'), 'order.placed', "

@@ -8,7 +8,7 @@ import pytest
      "UPDATE stock SET quantity = quantity + 1 WHERE sku = 'lamp'"),
     ("orders", "UPDATE customer_balance SET balance = balance + 1 WHERE customer = 'ada'",
      "UPDATE customer_balance SET balance = balance - 1 WHERE customer = 'ada'"),
-    ("orders", "INSERT INTO customer_order VALUES ('forged', 'ada', 'lamp', 1, 10)",
+    ("orders", "INSERT INTO customer_order VALUES ('forged', 'ada', 10)",
      "DELETE FROM customer_order WHERE id = 'forged'"),
 ])
 def test_the_audit_sees_a_discrepancy(shop, database, damage, repair):
@@ -31,3 +31,14 @@ def test_the_audit_sees_what_a_client_was_told_wrongly(shop, new_order):
     assert shop.imbalances(placed) == []
     assert len(shop.imbalances(placed | {"never-placed"})) == 1
     assert len(shop.imbalances(placed - {order.order_id})) == 1
+
+
+def test_the_audit_sees_a_number_that_differs_from_its_row(shop, new_order, monkeypatch):
+    monkeypatch.setattr(shop, "numbers_told", set())
+    order = new_order()
+    assert (shop.submit(order), shop.place(order).status) == ("committed", 201)
+    shop.wait_until_settled()
+    assert shop.imbalances() == []
+    shop.postgres.execute(shop.ORDERS, "UPDATE customer_order SET number = DEFAULT WHERE id = ANY (%s)", (list(dict(shop.numbers_told)),))
+    assert len(shop.imbalances()) == 2
+    shop.numbers_told.clear()

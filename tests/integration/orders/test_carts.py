@@ -18,27 +18,30 @@ def post(shop, key, body):
 
 def test_a_cart_is_ordered_once_and_read_back(shop):
     before, body = shop.stock(), cart(lamp=2, chair=1)
-    assert post(shop, "cart", body).status == 201
+    number = post(shop, "cart", body).json["number"]
     shop.wait_until_settled()
     assert [post(shop, "cart", one).status for one in (body, cart(lamp=2, chair=2))] == [201, 422]
-    assert call("GET", f"{shop.orders_url}/orders/order-cart").json == body | {"order": "order-cart"}
-    assert shop.orders_placed()["order-cart:2"] == ("ada", "chair", 1, 0)
+    assert call("GET", f"{shop.orders_url}/orders/order-cart").json == body | {"order": "order-cart", "number": number}
+    lines = "SELECT line, sku, quantity FROM order_line WHERE order_id = 'order-cart' ORDER BY line"
+    assert shop.postgres.execute(shop.ORDERS, lines) == [(1, "lamp", 2), (2, "chair", 1)]
     assert shop.stock() == before | {"lamp": before["lamp"] - 2, "chair": before["chair"] - 1}
 
 
 def test_a_repeated_order_is_found_after_its_table_has_gained_a_column(shop):
     assert post(shop, "column", cart(lamp=1, chair=1)).status == 201
     shop.wait_until_settled()
-    shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order ADD line integer")
+    shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order ADD note text")
     try:
         assert post(shop, "column", cart(lamp=1, chair=1)).status == 201
     finally:
-        shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order DROP line")
+        shop.postgres.execute(shop.ORDERS, "ALTER TABLE customer_order DROP note")
 
 
 def test_one_missing_article_aborts_the_whole_cart(shop):
     before = shop.stock(), shop.orders_placed()
-    assert post(shop, "too-many", cart(chair=1, desk=99)).member("reason") == "inventory: out of stock"
+    refusal = {"reason": "inventory: out of stock", "code": "out_of_stock", "details": {"sku": "desk"}}
+    answers = [post(shop, "too-many", cart(chair=1, desk=99)).json for _ in range(2)]
+    assert answers == [{"order": "order-too-many", "outcome": "aborted"} | refusal] * 2
     shop.wait_until_settled()
     assert (shop.stock(), shop.orders_placed()) == before
 

@@ -95,6 +95,7 @@ def test_an_order_that_commits_is_an_event_and_a_shipment(shop, events, new_orde
     [record] = events_of(events, order.order_id)
     assert record["key"] == "ada"
     assert set(record["value"].strip("{}").split(",")) == {
+        f'"number":{dict(shop.numbers_told)[order.order_id]}', '"line":1',
         f'"order":"{order.order_id}"', '"customer":"ada"', '"sku":"lamp"', '"quantity":3', f'"amount":{order.amount}'}
     assert re.fullmatch(r"[0-9a-f-]{36}", dict(record["headers"])["id"])
     assert shop.postgres.execute(

@@ -1,17 +1,23 @@
 """A caller of the order service retries with an Idempotency-Key, and orders once."""
 
+import subprocess
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from stack import call
+from stack import call, program
 
 ORDER = {"customer": "ada", "sku": "lamp", "quantity": 1, "amount": 10}
 
 
 def post(shop, key, **changes):
     return call("POST", f"{shop.orders_url}/orders", ORDER | changes, 120, {"idempotency-KEY": key})
+
+
+def row_of(shop, order_id):
+    [(number,)] = shop.postgres.execute(shop.ORDERS, "SELECT number FROM customer_order WHERE id = %s", (order_id,))
+    return {"order": order_id, "number": number}
 
 
 @pytest.mark.parametrize("protocol", ["2pc", "3pc"])
@@ -21,9 +27,21 @@ def test_retries_order_once(shop, protocol):
         answers = list(callers.map(lambda _: post(shop, key, protocol=protocol), range(4)))
     shop.wait_until_settled()
     answers.append(post(shop, f'"{key}"', protocol=protocol))
-    assert {(answer.status, answer.member("order")) for answer in answers} == {(201, f"order-{key}")}
+    told = row_of(shop, f"order-{key}") | {"outcome": "committed"}
+    assert [(answer.status, answer.json) for answer in answers] == [(201, told)] * 5
     assert post(shop, key, protocol=protocol, quantity=2).status == 422
     assert shop.orders_placed().keys() - before == {f"order-{key}"}
+
+
+def test_support_finds_an_order_by_its_number(shop):
+    number = post(shop, "asked-about").json["number"]
+    command = [program("concordat"), "--server", shop.cluster.wait_for_leader().url, "txn", "list", str(number)]
+    assert "order-asked-about" in subprocess.check_output(command, text=True, timeout=90)
+
+
+def test_a_lack_of_money_has_its_code(shop):
+    answer = post(shop, "poor", customer="cleo", amount=10**6)
+    assert (answer.status, answer.member("code"), "details" in answer.json) == (409, "out_of_money", False)
 
 
 def test_a_refusal_is_repeated_and_keeps_its_key(shop):
@@ -36,7 +54,7 @@ def test_an_order_that_the_coordinator_does_not_know_by_its_key_is_not_placed_ag
     transaction["branches"][0]["payload"]["order_id"] = "order-long-ago"
     assert call("POST", f"{shop.cluster.urls[0]}/v1/transactions", transaction).member("outcome") == "committed"
     shop.wait_until_settled()
-    assert post(shop, "long-ago").json == {"order": "order-long-ago", "outcome": "committed"}
+    assert post(shop, "long-ago").json == row_of(shop, "order-long-ago") | {"outcome": "committed"}
 
 
 def test_an_order_keeps_its_id_after_a_conflict(shop):
@@ -49,9 +67,9 @@ def test_an_order_keeps_its_id_after_a_conflict(shop):
     answer = post(shop, "contested")
     shop.postgres.execute(shop.INVENTORY, "DROP FUNCTION conflict_once CASCADE; DROP SEQUENCE attempt")
     shop.wait_until_settled()
-    assert answer.json == {"order": "order-contested", "outcome": "committed"}
+    assert answer.json == row_of(shop, "order-contested") | {"outcome": "committed"}
     assert call("GET", f"{shop.cluster.urls[0]}/v1/transactions/order-contested.2").member("outcome") == "committed"
-    assert call("GET", f"{shop.orders_url}/orders/order-contested").json == ORDER | {"order": "order-contested"}
+    assert call("GET", f"{shop.orders_url}/orders/order-contested").json == ORDER | row_of(shop, "order-contested")
 
 
 def test_an_order_gets_no_more_time_than_its_caller_waits(shop):

@@ -12,13 +12,17 @@ from shop import Order, Shop
 from stack import Cluster, call, wait_until
 
 USE = "{0}-{0}.{0}.{0}".format("4f2a" * 4)
-ENTER = ["BEGIN", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT AND CHAIN", "INSERT INTO concordat_outcome"]
-LEAVE = ["SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT set_config('lock_timeout'",
+ENTER = ["BEGIN", "SET default_transaction_read_only", "COMMIT AND CHAIN", "INSERT INTO concordat_branch", "INSERT INTO concordat_use",
+         "COMMIT AND CHAIN", "INSERT INTO concordat_outcome", "DECLARE concordat_guard"]
+LEAVE = ["CLOSE concordat_guard", "SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT set_config('lock_timeout'",
          "SELECT set_config(", "PREPARE TRANSACTION"]
-BRANCHES = {
-    "order": [[*ENTER, "WITH changed AS (UPDATE customer_balance", "INSERT INTO customer_order", "INSERT INTO concordat_outbox", *LEAVE],
-              ["COMMIT PREPARED"]],
-    "inventory": [[*ENTER, "WITH changed AS (UPDATE stock", *LEAVE], ["COMMIT PREPARED"]],
+PLACE = [*ENTER, "WITH paid AS (UPDATE customer_balance"]
+LINE = ["INSERT INTO order_line", "INSERT INTO concordat_outbox"]
+# Each handler waits for one statement, whose outcome chooses the code of a refusal.
+INVENTORY = [[*ENTER, "UPDATE stock"], LEAVE, ["COMMIT PREPARED"]]
+ORDER = {
+    "with its number": [PLACE, [*LINE, "SELECT pg_catalog.pg_current_xact_id()"], ["SELECT concordat_keep_result"], LEAVE, ["COMMIT PREPARED"]],
+    "without a result": [PLACE, [*LINE, *LEAVE], ["COMMIT PREPARED"]],
 }
 
 
@@ -37,7 +41,7 @@ def shop(heard: RoundTrips, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         shop.inventory.command += ["--secret-file", file_for("inventory")]
         try:
             shop.start()
-            shop.fill({"lamp": 100}, {"ada": 100})
+            shop.fill({"lamp": 100}, {"ada": 1000})
             yield shop
         finally:
             shop.close()
@@ -54,15 +58,18 @@ def place(heard: RoundTrips, shop: Shop, name: str) -> tuple[list[list[str]], li
             [text for text in heard.prepared if not text.startswith(others)])
 
 
-def test_statements_and_round_trips_of_an_order(heard: RoundTrips, shop: Shop) -> None:
+@pytest.mark.parametrize("kind", ORDER)
+def test_statements_and_round_trips_of_an_order(heard: RoundTrips, shop: Shop, kind: str) -> None:
     """Everybody pays for each statement and round trip more. Only what names an order is read, checked and planned for it: the
     rest once for each connection, of which the services have some."""
+    shop.ASKS_FOR_NUMBERS = kind == "with its number"
     for number in range(50):
-        trips, prepared = place(heard, shop, f"order-{number}")
-        if all(f":order-{number}:" in text for text in prepared):
+        name = f"{kind.split()[0]}-{number}"
+        trips, prepared = place(heard, shop, name)
+        if all(f":{name}:" in text for text in prepared):
             break
     assert len(prepared) == 4, prepared
-    expected = [trip for branch in BRANCHES.values() for trip in branch]
+    expected = [*ORDER[kind], *INVENTORY]
     assert len(trips) == len(expected), trips
     for trip in trips:
         same = [other for other in expected if len(other) == len(trip) and all(map(str.startswith, trip, other))]

@@ -2,11 +2,11 @@
 
 import pytest
 import released
+from earlier import EarlierShop
 from events import Events
 from kafka import KafkaBroker
 from postgres import UNSYNCED, PostgresCluster
 from run_seed import generator
-from shop import Shop
 from stack import Cluster
 
 
@@ -30,7 +30,7 @@ def earlier_shop(bootstrap, tmp_path):
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))
             cluster = Cluster(3, tmp_path)
-            shop = Shop(cluster, postgres, tmp_path)
+            shop = EarlierShop(cluster, postgres, tmp_path)
             events = Events(shop, bootstrap, tmp_path)
             events.new_shipper()
         try:

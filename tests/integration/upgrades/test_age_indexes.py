@@ -8,6 +8,7 @@ import psycopg
 import pytest
 import released
 from aged_postgres import add_expiring, expired_rows, install_release
+from earlier import EarlierShop
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
 from stack import Cluster, program, wait_until
@@ -23,7 +24,7 @@ def shop(tmp_path):
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))
             cluster = Cluster(1, tmp_path)
-            shop = Shop(cluster, postgres, tmp_path, in_a_hurry=False)
+            shop = EarlierShop(cluster, postgres, tmp_path, in_a_hurry=False)
         with cluster, closing(shop):
             shop.inventory.command += ["--recovery-interval-ms", "20"]
             cluster.start()
@@ -68,7 +69,9 @@ def test_the_build_survives_interruptions_and_fails_no_order(shop):
         assert customers.wait_for_outcomes(10, 60)
         sql("ROLLBACK PREPARED 'x'")
         assert last.wait(60) == 0
-        assert sorted(sql(INDEXES)) == [(f"concordat_{name}_by_age", True) for name in ("branch", "outcome", "use")]
+        assert sorted(sql(INDEXES)) == [
+            (f"concordat_{name}_by_age", True) for name in ("branch", "outcome", "result", "use")
+        ]
 
         add_expiring(sql, 3000, -20_000, 25 * 86_400)
         wait_until(lambda: expired_rows(sql) == [0, 0, 0], "the released service cleans up")

@@ -7,8 +7,9 @@ import node_routes
 import pytest
 import released
 from certificates import Certificates
+from earlier import EarlierShop, successor_of
 from postgres import UNSYNCED, PostgresCluster
-from shop import Customers, Order, Shop
+from shop import Customers, Order
 from stack import Cluster, call, program, trust
 
 WORKERS = 3
@@ -24,7 +25,7 @@ def shop(tmp_path):
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))
             cluster = Cluster(3, tmp_path, made.settings(), scheme="https", interface="0.0.0.0")
-            one = Shop(cluster, postgres, tmp_path, certificates=made)
+            one = EarlierShop(cluster, postgres, tmp_path, certificates=made)
         trust(made.trust())
         try:
             cluster.start()
@@ -38,7 +39,7 @@ def shop(tmp_path):
 
 def restart(one, *options, upgraded=True):
     assert one.terminate() == 0, one.log_tail()
-    one.command = [str(program(one.command[0].rpartition("/")[2])) if upgraded else one.command[0], *one.command[1:]]
+    one.command = [successor_of(one) if upgraded else one.command[0], *one.command[1:]]
     one.command += map(str, options)
     one.start()
 

@@ -5,10 +5,11 @@ import subprocess
 
 import released
 import secret_files
+from earlier import EarlierShop, successor_of
 from fake_participant import FakeParticipant
 from plain_service import PlainService
 from postgres import UNSYNCED, PostgresCluster
-from shop import Customers, Order, Shop
+from shop import Customers, Order
 from stack import Cluster, call, program, register_participant, wait_until
 
 BUYERS = (("ada", "lamp"), ("ben", "chair"))  # they share no row, so each order must commit
@@ -40,7 +41,7 @@ def test_the_shop_is_upgraded_and_the_nodes_go_back_without_a_failed_order(tmp_p
             cluster = stack.enter_context(
                 Cluster(3, tmp_path, {"log.snapshot_after": "64KiB"} | secret_files.node_settings())
             )
-            shop = stack.enter_context(contextlib.closing(Shop(cluster, postgres, tmp_path)))
+            shop = stack.enter_context(contextlib.closing(EarlierShop(cluster, postgres, tmp_path)))
         shop.orders.command += ["--secret-file", secret_files.file_for(shop.ORDER_PARTICIPANT)]
         shop.inventory.command += ["--secret-file", secret_files.file_for(shop.INVENTORY_PARTICIPANT)]
         customers = Customers(shop, 2, lambda worker, number: Order(f"order-{worker}-{number}", *BUYERS[worker], 1))
@@ -61,7 +62,7 @@ def test_the_shop_is_upgraded_and_the_nodes_go_back_without_a_failed_order(tmp_p
             subprocess.run(apply, check=True, timeout=90)
             take_orders()  # the released service works on the new schema
             assert service.terminate() == 0, service.log_tail()
-            service.command[0] = str(program(service.name))
+            service.command[0] = successor_of(service)
             shop.restart_the_dead()
         for node in cluster.nodes:
             take_orders()

@@ -9,8 +9,9 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from earlier import successor_of
 from shop import Customers, Order
-from stack import call, program, wait_until
+from stack import call, wait_until
 
 ROUNDS = int(os.environ.get("CONCORDAT_UPGRADES", "1"))
 WORKERS = 4
@@ -22,7 +23,7 @@ NEWEST = max(int(path.name[:6]) for path in MIGRATIONS.glob("*.up.sql"))
 
 
 def start_this_version(one):
-    one.command[0] = str(program(Path(one.command[0]).name))
+    one.command[0] = successor_of(one)
     one.start()
 
 
