@@ -29,12 +29,10 @@ CREATE TABLE IF NOT EXISTS stock (
 // does.
 concordat::VoteCast take_goods(concordat::PostgresBranch& branch, const Cart& cart) {
     for (const auto& [sku, quantity] : cart.sorted()) {
-        const auto taken = branch.run(
+        branch.require(
             sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2", sku,
-                quantity));
-        if (taken.affected_rows == 0) {
-            return concordat::vote_no("out of stock", "out_of_stock", Json{{"sku", sku}});
-        }
+                quantity),
+            concordat::vote_no("out of stock", "out_of_stock", Json{{"sku", sku}}));
     }
     return concordat::vote_yes();
 }

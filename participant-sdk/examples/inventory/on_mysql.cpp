@@ -40,12 +40,10 @@ std::vector<Goods> goods_of(const concordat::MysqlBranch& branch) {
 
 concordat::VoteCast take_from_shelf(const concordat::MysqlBranch& branch) {
     for (const auto& [sku, quantity] : goods_of(branch)) {
-        const auto taken =
-            branch.run({"UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?",
-                        {quantity, sku, quantity}});
-        if (taken.affected_rows == 0) {
-            return concordat::vote_no("out of stock", "out_of_stock", nlohmann::json{{"sku", sku}});
-        }
+        branch.require(
+            {"UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?",
+             {quantity, sku, quantity}},
+            concordat::vote_no("out of stock", "out_of_stock", nlohmann::json{{"sku", sku}}));
     }
     return concordat::vote_yes();
 }

@@ -208,9 +208,9 @@ public:
     void add(const MysqlStatement& statement) const { session_->add(statement); }
     /// add() for an INSERT, UPDATE or DELETE that must match a row. Otherwise the vote is no with
     /// this reason.
-    void require(const MysqlStatement& statement, std::string reason) const {
-        session_->require(statement, std::move(reason));
-    }
+    void require(const MysqlStatement& statement, std::string reason) const;
+    /// The same, with the reason, code and details of a vote_no().
+    void require(const MysqlStatement& statement, const VoteCast& no) const;
 
     /// Runs `hook` once the branch has committed, in this process, on a thread of the SDK that runs
     /// all hooks in turn. A crash loses it. What it throws is logged. The branch object is gone by

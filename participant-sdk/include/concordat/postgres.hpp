@@ -153,6 +153,8 @@ public:
     /// add() for a write that must change a row. If run() would report no affected row, the vote is
     /// no with this reason, even if the work catches the exception of its next run().
     void require(Statement statement, std::string reason) const;
+    /// The same, with the reason, code and details of a vote_no().
+    void require(Statement statement, const VoteCast& no) const;
     /// Runs `work` in a savepoint. If it throws, its writes and hooks are taken back and the
     /// exception passes on, so the handler can catch that and continue. Inside it, add() and
     /// require() send their statements at once. The refusal of a require() stays final, and so does

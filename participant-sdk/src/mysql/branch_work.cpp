@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/base/wire/refusal_text.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
 #include "participant-sdk/src/store/answers.hpp"
 #include "participant-sdk/src/store/call_headers.hpp"
@@ -321,7 +322,10 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
     }
     if (failure) {
         store::tell(errors, order.key, failure->message);
-        vote = vote.vote == Vote::no ? vote : vote_no(reason_of(*failure));
+        if (vote.vote != Vote::no) {
+            vote = failure->code == 0 ? store::vote_after(store::Refusal(failure->message))
+                                      : vote_no(reason_of(*failure));
+        }
     }
     vote.reason = wire::plain_text(escaped_reason(vote.reason), wire::max_reason_characters);
     vote.reason = stored_reason(vote);
@@ -336,3 +340,15 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
 }
 
 } // namespace concordat::mysql
+
+namespace concordat {
+
+void MysqlBranch::require(const MysqlStatement& statement, std::string reason) const {
+    require(statement, vote_no(std::move(reason)));
+}
+
+void MysqlBranch::require(const MysqlStatement& statement, const VoteCast& no) const {
+    session_->require(statement, wire::join_refusal({no.reason, no.code, no.details}));
+}
+
+} // namespace concordat

@@ -5,6 +5,7 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/base/wire/refusal_text.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -24,7 +25,8 @@ bool is_result(std::string_view text) {
 
 } // namespace
 
-void tell(const ErrorSink& errors, const BranchKey& key, const std::string& error) {
+void tell(const ErrorSink& errors, const BranchKey& key, const std::string& text) {
+    const std::string error(vocabulary::without_details(text)); // they may be personal data
     if (!errors) {
         // Most are refusals, which the client is told.
         wire::log({LogLevel::info, "branch_refused", error, key.xid.value()});
@@ -82,6 +84,14 @@ std::string text_of(const std::exception& error) {
     return looks_like_conflict && dynamic_cast<const Refusal*>(&error) == nullptr
                ? "refused: " + text
                : text;
+}
+
+VoteCast vote_after(const std::exception& error) {
+    wire::RefusalText refusal;
+    if (dynamic_cast<const Refusal*>(&error) != nullptr) {
+        refusal = wire::split_refusal(error.what());
+    }
+    return vote_no(text_of(error), std::move(refusal.code), std::move(refusal.details));
 }
 
 NotDone answer_to(const TryLater& wish) {

@@ -21,7 +21,7 @@ namespace concordat::store {
 using ErrorSink = std::function<void(const BranchKey& key, const std::string& error)>;
 
 /// Whatever `errors` throws is dropped.
-void tell(const ErrorSink& errors, const BranchKey& key, const std::string& error);
+void tell(const ErrorSink& errors, const BranchKey& key, const std::string& text);
 
 /// What the function is to do.
 struct WorkOrder {
@@ -74,7 +74,8 @@ template <class Work>
 [[nodiscard]] VoteCast checked(const ErrorSink& errors, const BranchKey& key, VoteCast vote,
                                bool needs_result = true);
 
-/// Thrown through the work if a statement of require() changes no row.
+/// Thrown through the work if a statement of require() changes no row. Its text is that of
+/// wire::join_refusal().
 struct Refusal : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
@@ -82,6 +83,8 @@ struct Refusal : std::runtime_error {
 /// What others may read of an exception: one line. Only a Conflict has the mark of a conflict, and
 /// a Refusal if the service has written it.
 [[nodiscard]] std::string text_of(const std::exception& error);
+/// A no with that text, and with the code and details of a Refusal.
+[[nodiscard]] VoteCast vote_after(const std::exception& error);
 [[nodiscard]] NotDone answer_to(const TryLater& wish);
 inline constexpr const char* threw_something_else =
     "the work threw something that is not a std::exception";

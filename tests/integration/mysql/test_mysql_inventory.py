@@ -47,6 +47,8 @@ def test_orders_in_postgresql_and_stock_in_another_database(surroundings, databa
         assert call("PUT", f"http://127.0.0.1:{places['order']}/balances/ada", {"balance": 30}).status == 200
         outcomes = [order("a", "lamp", 2, 20), order("b", "lamp", 4, 1), order("c", "lamp", 1, 11), order("d", "Lamp", 1, 1)]
         assert outcomes == ["committed", "aborted", "aborted", "aborted"]
+        refused = call("GET", f"{node}/v1/transactions/{name}-b").json
+        assert (refused["refusal_code"], refused["details"]) == ("out_of_stock", {"sku": "lamp"})
         events = database.execute("SELECT topic, event_key, type, payload FROM concordat_outbox ORDER BY id")
         assert [(*row[:3], json.loads(row[3])["quantity"]) for row in events] == [
             (b"stock", b"lamp", b"stock.counted", 5), (b"stock", b"lamp", b"stock.taken", 2)]

@@ -18,8 +18,8 @@ LEAVE = ["CLOSE concordat_guard", "SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", 
          "SELECT set_config(", "PREPARE TRANSACTION"]
 PLACE = [*ENTER, "WITH paid AS (UPDATE customer_balance"]
 LINE = ["INSERT INTO order_line", "INSERT INTO concordat_outbox"]
-# Each handler waits for one statement, whose outcome chooses the code of a refusal.
-INVENTORY = [[*ENTER, "UPDATE stock"], LEAVE, ["COMMIT PREPARED"]]
+INVENTORY = [[*ENTER[:1], *ENTER[3:-1], "WITH changed AS (UPDATE stock", *LEAVE[1:]], ["COMMIT PREPARED"]]
+# The order's handler waits for its number.
 ORDER = {
     "with its number": [PLACE, [*LINE, "SELECT pg_catalog.pg_current_xact_id()"], ["SELECT concordat_keep_result"], LEAVE, ["COMMIT PREPARED"]],
     "without a result": [PLACE, [*LINE, *LEAVE], ["COMMIT PREPARED"]],

@@ -4,6 +4,7 @@
 #include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/base/wire/refusal_text.hpp"
 #include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/libpq/pqxx_errors.hpp"
@@ -303,7 +304,7 @@ Worked result_of(const ErrorSink& errors, const BranchKey& key, const Act& act) 
         return worked_after(error.sqlstate, error.what());
     } catch (const std::exception& error) {
         tell(errors, key, error.what());
-        return vote_no(store::text_of(error));
+        return store::vote_after(error);
     } catch (...) {
         tell(errors, key, store::threw_something_else);
         return vote_no(store::threw_something_else);
@@ -504,10 +505,15 @@ void PostgresBranch::run_apart(const Statement& statement) const {
 }
 
 void PostgresBranch::require(Statement statement, std::string reason) const {
+    require(std::move(statement), vote_no(std::move(reason)));
+}
+
+void PostgresBranch::require(Statement statement, const VoteCast& no) const {
+    std::string refusal = wire::join_refusal({no.reason, no.code, no.details});
     if (session_ != nullptr) {
-        session_->require(std::move(statement), std::move(reason));
+        session_->require(std::move(statement), std::move(refusal));
     } else if (run(statement).affected_rows == 0) {
-        throw store::Refusal(reason);
+        throw store::Refusal(refusal);
     }
 }
 

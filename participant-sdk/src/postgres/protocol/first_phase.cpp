@@ -295,6 +295,9 @@ FirstPhase::Voted FirstPhase::vote_after_error(const Call& call, const SqlError&
     if (sqlstate::is_unavailable(error.sqlstate)) {
         return std::unexpected(nothing_done(error));
     }
+    if (error.source == SqlError::Source::refusal) {
+        return refuse(call, store::vote_after(store::Refusal(error.message)));
+    }
     std::string reason = reason_of(error);
     const bool is_of_prepare =
         error.source == SqlError::Source::ending && call.phases == Phases::two;

@@ -414,10 +414,8 @@ Json test_tenants(const std::string& url) {
         CREATE POLICY own ON stock USING (tenant = current_setting('app.tenant')))",
         "the shop");
     const concordat::PostgresWork sell = [](Branch& branch) {
-        if (branch.run({"UPDATE stock SET quantity = quantity - 1 WHERE quantity > 0"})
-                .affected_rows == 0) {
-            return concordat::vote_no("sold out", "no_stock", Json{{"left", 0}});
-        }
+        branch.require({"UPDATE stock SET quantity = quantity - 1 WHERE quantity > 0"},
+                       concordat::vote_no("sold out", "no_stock", Json{{"left", 0}}));
         branch.add(sql("INSERT INTO sale (tenant) VALUES ($1)", branch.metadata("tenant")));
         branch.add(concordat::outbox::statement({.topic = "sales", .payload = "{}"}).value());
         return concordat::vote_yes(Json(concordat::call_header("x-tenant").value_or("-")));
