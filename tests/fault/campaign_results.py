@@ -1,6 +1,6 @@
 """CONCORDAT_CHECKOUTS checkouts with results, under hand-overs and kills, give no result that differs from its row.
 
-Three nodes call two replicas of each service through HAProxy. The order service and the inventory are those of the shop,
+Three nodes call two replicas of each service through HAProxy. The order service and the inventory are the shop's,
 and programs/parcel_service.cpp is a reservation.
 """
 

@@ -21,7 +21,8 @@ store = PsycopgStore(lambda: psycopg.connect(database))
 service = Participants(store, coordinators=[node], url=f"http://127.0.0.1:{port}", secret_file=secret_file, **options)
 service.on("wallets")(pay)
 service.start()
-make_server("127.0.0.1", int(port), service.wsgi, type("Server", (socketserver.ThreadingMixIn, WSGIServer), {})).serve_forever()
+threaded = type("Server", (socketserver.ThreadingMixIn, WSGIServer), {})
+make_server("127.0.0.1", int(port), service.wsgi, threaded).serve_forever()
 """
 
 
@@ -50,4 +51,7 @@ def test_only_the_tenants_row_changes(postgres, new_database, tmp_path):
         check += """ --yes '{"name": "ada", "amount": 1}' --no '{"name": "nobody", "amount": 1}'"""
         assert "--metadata KEY=VALUE" in run(check).stderr
         findings = json.loads(run(f"{check} --metadata tenant=globex").stdout)
-        assert [(one["check"], one["verdict"]) for one in findings] == [("result", "right"), ("killed_result", "skipped")]
+        assert [(one["check"], one["verdict"]) for one in findings] == [
+            ("result", "right"),
+            ("killed_result", "skipped"),
+        ]

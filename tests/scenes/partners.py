@@ -95,7 +95,7 @@ class ProxiedNode(Stub):
 
 
 class Peer(Stub):
-    """The participant `peer`, with endpoints that the scenes write. Work returns its payload, and a step refuses "no"."""
+    """The participant `peer`, with endpoints that scenes write. Work returns its payload, and a step refuses "no"."""
 
     def __init__(self, node):
         super().__init__(self._respond)

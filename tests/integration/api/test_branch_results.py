@@ -41,7 +41,9 @@ def test_a_commit_has_the_results_that_were_asked_for(api, make_participant, xid
     assert results(api("PUT", f"/v1/transactions/{xid}", body)) == [ORDER, None, "absent"]
     assert results(ended(api, xid)) == [ORDER, None, "absent"]
     assert [one.of(xid, "prepare")[0].body.get("wants_result") for one in (orders, mail)] == [True, None]
-    api.problem("PUT", f"/v1/transactions/{xid}", 422, "xid-reused", transaction(orders, stock, mail, protocol=protocol))
+    api.problem(
+        "PUT", f"/v1/transactions/{xid}", 422, "xid-reused", transaction(orders, stock, mail, protocol=protocol)
+    )
 
 
 def test_a_single_branch_has_its_result(api, make_participant, xid):
@@ -85,11 +87,15 @@ def test_a_retry_of_a_lost_commit_is_committed_without_its_result(api, xid, shap
         if "use" not in body or path.endswith("/commit"):
             return 200, {"status": 200, "outcome": "committed"}
         earlier = {"use": f"{'1' * 16}-{'2' * 16}.{'3' * 10}{body['use'][44:]}", "state": "committed"}
-        return 200, {"status": 200} | earlier | ({"vote": "yes"} if path.endswith("/prepare") else {"outcome": "committed"})
+        return 200, {"status": 200} | earlier | (
+            {"vote": "yes"} if path.endswith("/prepare") else {"outcome": "committed"}
+        )
 
     with Stub(respond) as service:
         service.name = f"lost-{shape}"
-        registered = api("PUT", f"/v1/participants/{service.name}", {"base_url": service.url}, {"Concordat-Database": "4" * 16})
+        registered = api(
+            "PUT", f"/v1/participants/{service.name}", {"base_url": service.url}, {"Concordat-Database": "4" * 16}
+        )
         assert registered.status == 200
         bodies = {
             "2pc": asking(service, service),
@@ -163,7 +169,11 @@ def test_the_code_and_details_of_a_refusal_reach_the_client(api, cluster, make_p
     stock.script("commit-one-phase", answer(200, outcome="aborted", **refusal))
     body = saga(step(orders, "order"), step(stock, "stock")) if is_saga else transaction(orders, stock)
     for got in (api("PUT", f"/v1/transactions/{xid}", body), ended(api, xid)):
-        assert [got.json[name] for name in ("detail", "refusal_code", "details")] == [f"{stock.name}: sold out", "no_stock", details]
+        assert [got.json[name] for name in ("detail", "refusal_code", "details")] == [
+            f"{stock.name}: sold out",
+            "no_stock",
+            details,
+        ]
         assert [got.json["branches"][1][name] for name in ("last_error", "refusal_code")] == ["sold out", "no_stock"]
     assert "secret-lamp" not in json.dumps(got.json["timeline"]) + cluster.nodes[0].log_text()
     assert "no_stock" in command(api.url, "txn", "get", xid).stdout

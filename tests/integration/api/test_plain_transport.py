@@ -97,7 +97,14 @@ def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
 def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, make, xid):
     template = {"$": {"text": "Order {/xid}"}}
     mail = make(
-        {"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"], "result": {}}}
+        {
+            "do": {
+                "path": "/do",
+                "content_type": "application/vnd.api+json",
+                "body": [template, "{/not-a-root}"],
+                "result": {},
+            }
+        }
     )
     assert "warnings" not in api("GET", f"/v1/participants/{mail.name}").json
     begin(api, xid, step(mail, pivot=True))

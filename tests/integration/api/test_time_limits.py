@@ -45,7 +45,9 @@ def test_a_sweep_removes_payloads_also_at_a_node_that_was_down(tmp_path, make_pa
         absent.start()
 
         def has_both(node):
-            states = (call("GET", f"{node.url}/v1/transactions/{xid}?consistency=stale") for xid in ("committed", "aborted"))
+            states = (
+                call("GET", f"{node.url}/v1/transactions/{xid}?consistency=stale") for xid in ("committed", "aborted")
+            )
             return [one.member("state") for one in states] == ["committed", "aborted"]
 
         wait_until(lambda: has_both(absent), "it has caught up")
@@ -72,8 +74,13 @@ def test_only_the_outcome_outlasts_the_age(tmp_path, make_participant):
             return call("GET", f"{cluster.urls[0]}/v1/transactions/newest").member("details_expired")
 
         wait_until(is_expired, "the newest record has expired")
-        wait_until(lambda: not holders(cluster, *texts), "no file has a text", 20, lambda: str(holders(cluster, *texts)))
-        for answer_now in (call("GET", f"{cluster.urls[0]}/v1/transactions/newest"), submit(cluster, "newest", orders, stock)):
+        wait_until(
+            lambda: not holders(cluster, *texts), "no file has a text", 20, lambda: str(holders(cluster, *texts))
+        )
+        for answer_now in (
+            call("GET", f"{cluster.urls[0]}/v1/transactions/newest"),
+            submit(cluster, "newest", orders, stock),
+        ):
             assert not any(text in answer_now.text for text in ("in-reason", "in-details")), answer_now.text
         for node in cluster.nodes:
             node.kill()

@@ -90,7 +90,8 @@ def test_the_orders_and_keys_of_the_last_release_stay_whole(earlier_shop, tmp_pa
         stack.callback(second.kill)
         shop.orders.start()
         second.start()
-        waits = "SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ 'order_line|tables of a service'"
+        waits = """SELECT pid FROM pg_stat_activity
+            WHERE wait_event_type = 'Lock' AND query ~ 'order_line|tables of a service'"""
         wait_until(lambda: len(shop.postgres.execute("postgres", waits)) == 2, "both wait", explain=shop.log_tails)
         decision = {"steps": ["inventory", "order"], "wait_for": "decision"}
         assert ask(shop, "POST", "order-prepared/commit", decision).member("outcome") == "committed"
