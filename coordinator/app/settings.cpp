@@ -277,8 +277,8 @@ constexpr Setting transaction_settings[] = {
      size<1024, &Configuration::transactions, &CoordinatorOptions::retention,
           &RetentionLimits::finished_bytes>},
     {"transactions.finished_age", "0s",
-     "Age at which a finished transaction loses its metadata, results and reason, and keeps only "
-     "its outcome; 0s: no limit.",
+     "Age at which a finished transaction loses its metadata, results and refusal texts, and "
+     "keeps only its outcome; 0s: no limit.",
      duration<&Configuration::transactions, &CoordinatorOptions::finished_age>, OnReload::taken},
     {"transactions.remembered", "4000000",
      "Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be "

@@ -125,7 +125,7 @@ transactions:
   finished_retained: "50000"
   # Memory for the texts and steps of finished transactions; must be equal on all nodes of a cluster.
   finished_size: "64MiB"
-  # Age at which a finished transaction loses its metadata, results and reason, and keeps only its outcome; 0s: no limit. (a reload takes it)
+  # Age at which a finished transaction loses its metadata, results and refusal texts, and keeps only its outcome; 0s: no limit. (a reload takes it)
   finished_age: "0s"
   # Number of older outcomes that a retry still finds by xid or key, at 22 bytes each; must be equal on all nodes.
   remembered: "4000000"

@@ -30,7 +30,8 @@ def test_only_the_tenants_row_changes(postgres, new_database, tmp_path):
     language, database, (port,) = Language("python"), new_database(), free_ports(1)
     language.install()
     postgres.execute(database, snippets("tenants", "sql")[0])
-    postgres.execute(database, "CREATE ROLE wallets LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO wallets")
+    granted = run(f"concordat schema apply --database {postgres.url(database)} --grant service=wallets")
+    assert granted.returncode == 0, granted
     (tmp_path / "wallets.py").write_text(snippets("tenants", "python")[0] + SERVER)
     secret, login = secret_files.file_for("wallets"), f"postgresql://wallets@{postgres.url(database).partition('@')[2]}"
     with Cluster(1, tmp_path, secret_files.node_settings()) as cluster, contextlib.ExitStack() as running:
