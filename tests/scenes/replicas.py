@@ -1,8 +1,10 @@
-"""Scene services with one store each, for campaigns and benchmarks that need whole processes."""
+"""Further scene services, for scenes, campaigns and benchmarks that need their own processes."""
 
+import contextlib
 import subprocess
 
 import stage
+from language import LANGUAGES
 from stack import free_ports, program
 
 USUAL_STORES = {"cpp": "statements", "go": "pgx", "java": "jpa", "python": "django", "typescript": "typeorm"}
@@ -36,3 +38,29 @@ def replicas(language, name, role, count, server, coordinators, folder, **option
         store.service = stage.scene_service(language, declared, [store], coordinators, log, **options)
         start(store)
     return stores
+
+
+@contextlib.contextmanager
+def library_stores(kinds, server_of, group, coordinator, folder, suffix, create):
+    """Starts a store of each library but C++ on each of these kinds of server, and does not wait for readiness.
+
+    `create(store)` creates the database, and returns the URL for the service.
+    """
+    everything = []
+    with contextlib.ExitStack() as running:
+        for language, declared in stage.declarations().items():
+            by_kind = {stage.kind_of(store): (name, store) for name, store in reversed(declared["stores"].items())}
+            chosen = dict(one for kind, one in by_kind.items() if kind in kinds)
+            if language not in LANGUAGES or not chosen:
+                continue
+            stores = [
+                stage.Store(language, name, store, port, server_of(stage.kind_of(store)), group, suffix)
+                for (name, store), port in zip(chosen.items(), free_ports(len(chosen)), strict=True)
+            ]
+            urls = {store: create(store) for store in stores}
+            arguments = declared | {"stores": chosen}, stores, [coordinator], folder / f"{language}.log"
+            service = stage.scene_service(language, *arguments, database=urls.get)
+            service.start()
+            running.callback(service.kill)
+            everything += stores
+        yield everything

@@ -1,6 +1,5 @@
 """With tables or privileges older than version 0.9.0, a library does no work until `concordat schema apply` has run."""
 
-import contextlib
 import re
 import subprocess
 import time
@@ -9,9 +8,9 @@ from functools import partial
 import pytest
 import released
 import stage
-from language import LANGUAGES
 from mysql_server import PASSWORD
-from stack import SOURCE, call, free_ports, program
+from replicas import library_stores
+from stack import SOURCE, call, program
 from stage import new_id, repeat
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -54,24 +53,10 @@ def create(store, installed, granted):
 @pytest.fixture(params=CASES)
 def outdated(request, server_of, group, node, tmp_path):
     """A store of each library on each kind of server."""
-    everything = []
-    with contextlib.ExitStack() as running:
-        for language, declared in stage.declarations().items():
-            if language not in LANGUAGES:
-                continue
-            by_kind = {stage.kind_of(store): (name, store) for name, store in reversed(declared["stores"].items())}
-            chosen, suffix = dict(by_kind.values()), f"-old-{request.param[:3]}"
-            stores = [
-                stage.Store(language, name, store, port, server_of(stage.kind_of(store)), group, suffix)
-                for (name, store), port in zip(chosen.items(), free_ports(len(chosen)), strict=True)
-            ]
-            urls = {store: create(store, *CASES[request.param]) for store in stores}
-            arguments = declared | {"stores": chosen}, stores, [node.url], tmp_path / f"{language}.log"
-            service = stage.scene_service(language, *arguments, database=urls.get)
-            service.start()
-            running.callback(service.kill)
-            everything += stores
-        yield everything
+    installed, granted = CASES[request.param]
+    database, suffix = partial(create, installed=installed, granted=granted), f"-old-{request.param[:3]}"
+    with library_stores(stage.DIALECTS, server_of, group, node.url, tmp_path, suffix, database) as stores:
+        yield stores
 
 
 def test_a_service_and_a_consumer_wait_for_the_command(outdated):
