@@ -158,15 +158,49 @@ def test_a_service_needs_no_more_rights_than_are_documented(database: Database) 
         assert said(calls.finish("abort", "x", 0))[:2] == (409, "committed")
         assert calls.call("forget") == 0
         assert said(calls.prepare("y", 0, order()))[1] == "yes"
-        database.execute("GRANT SELECT, INSERT, UPDATE, DELETE ON concordat_outcome, concordat_branch, concordat_alarm TO relay")
-        other = Calls(database.url.replace("concordat@", "relay@"))
-        assert "GRANT shop TO relay; ALTER ROLE relay SET role = shop" in other.home["problem"]
-        other.connection.close()
         assert said(calls.finish("abort", "y", 0))[1] == "aborted"
         calls.connection.close()
     finally:
         for role in ("shop", "relay"):
             database.execute(f"DROP OWNED BY {role}; DROP ROLE {role}")
+
+
+@pytest.mark.parametrize(("membership", "advice"), [
+    ("", "GRANT theirs TO ours; ALTER ROLE ours SET role = theirs"),
+    ("GRANT theirs TO ours", "GRANT theirs TO ours; ALTER ROLE ours SET role = theirs"),
+    ("GRANT ours TO theirs", "ALTER ROLE theirs SET role = ours"),
+], ids=["unrelated", "new-login", "old-login"])
+def test_only_old_branches_of_another_login_count_against_readiness(database: Database, membership: str, advice: str) -> None:
+    """A view makes the branches older. After the advised SQL, one login finishes what the other prepares."""
+
+    def log_in(role: str) -> Calls:
+        return Calls(database.url.replace("concordat@", f"{role}@"))
+
+    def problem_after(seconds: int) -> str | None:
+        database.execute(f"""CREATE OR REPLACE VIEW public.pg_prepared_xacts AS
+            SELECT gid, prepared - interval '{seconds} s' AS prepared, owner, database FROM pg_catalog.pg_prepared_xacts;
+            GRANT ALL ON ALL TABLES IN SCHEMA public TO ours, theirs;
+            ALTER FUNCTION concordat_ready SET search_path = public, pg_catalog""")
+        with (ours := log_in("ours")).connection:
+            return ours.home["problem"]
+
+    database.execute(f"CREATE ROLE ours LOGIN; CREATE ROLE theirs LOGIN; {membership}")
+    try:
+        assert problem_after(0) is None
+        with (theirs := log_in("theirs")).connection:
+            assert said(theirs.prepare("x", 0, order()))[1] == "yes"
+            assert problem_after(0) is None
+            assert problem_after(30).endswith(f": {advice}")
+            assert said(theirs.finish("commit", "x", 0))[1] == "committed"
+        database.execute(advice)
+        with (theirs := log_in("theirs")).connection, (ours := log_in("ours")).connection:
+            assert said(theirs.prepare("y", 0, order()))[1] == "yes"
+            assert problem_after(30) is None
+            assert said(ours.finish("commit", "y", 0))[1] == "committed"
+    finally:
+        for gid in database.prepared():
+            database.execute(f"ROLLBACK PREPARED '{gid}'")
+        database.execute("DROP OWNED BY ours, theirs; DROP ROLE ours, theirs")
 
 
 def test_the_work_may_take_another_role_and_schema(database: Database) -> None:

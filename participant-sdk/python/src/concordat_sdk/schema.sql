@@ -5412,15 +5412,17 @@ CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS t
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     missing text;
-    owners  text;
+    other   name;
     problem text;
 BEGIN
     SELECT string_agg(DISTINCT wanted, ', ') || ' ON ' || string_agg(DISTINCT name, ', ') INTO missing
       FROM unnest(ARRAY['concordat_outcome', 'concordat_branch', 'concordat_alarm']) name, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) wanted
      WHERE NOT has_table_privilege(name, wanted);
-    SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(a dropped role)'), ', ') INTO owners FROM pg_prepared_xacts
+    -- During a change of login, the replicas of the other login finish their own branches.
+    SELECT owner INTO other FROM pg_prepared_xacts
      WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':') AND owner IS DISTINCT FROM current_user
-       AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user);
+       AND prepared < clock_timestamp() - interval '30 s' AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)
+     ORDER BY prepared LIMIT 1;
     problem := CASE
         WHEN current_setting('transaction_read_only') = 'on' THEN
             'the database takes no writes: it is a standby, or read-only. A URL with several servers needs '
@@ -5432,9 +5434,11 @@ BEGIN
         WHEN current_setting('max_prepared_transactions')::integer < prepares THEN
             format('max_prepared_transactions is %s and must be at least %s for every replica of the service: ALTER SYSTEM SET '
                    'max_prepared_transactions = 300, and restart the server', current_setting('max_prepared_transactions'), prepares)
-        WHEN owners IS NOT NULL THEN
-            format('prepared branches belong to %s, and no other role can finish them: GRANT %1$s TO %2$I; ALTER ROLE %2$I SET role = %1$s',
-                   owners, session_user)
+        WHEN FOUND AND other IS NULL THEN 'prepared branches belong to a dropped role, and only a superuser can finish them'
+        WHEN FOUND THEN
+            format('prepared branches belong to %I, and only that role or a superuser can finish them. Let all logins act as one role: '
+                   || CASE WHEN pg_has_role(other, current_user, 'MEMBER') THEN 'ALTER ROLE %1$I SET role = %3$I' -- a GRANT would be circular
+                           ELSE 'GRANT %1$I TO %2$I; ALTER ROLE %2$I SET role = %1$I' END, other, session_user, current_user)
         END;
     RETURN jsonb_build_object('version', 2, 'schema', quote_ident(current_schema()), 'prefix', concordat_gid_prefix(),
                               'confirm', current_setting('synchronous_standby_names') <> '', 'problem', problem,
