@@ -34,8 +34,8 @@ const (
 var errNotInstalled = errors.New("the database lacks Concordat's functions, or search_path does not lead to them: " +
 	participant.InstallAdvice)
 
-// The prepared transaction does not exist, belongs to another database, or another replica is ending it.
-var notPreparedStates = []string{"42704", "0A000", "55000"}
+// The prepared transaction does not exist, belongs to another database or role, or another replica is ending it.
+var notPreparedStates = []string{"42704", "0A000", "42501", "55000"}
 
 // Database is the database on PostgreSQL. docs/reference/contract.md describes the functions that it calls.
 type Database struct {

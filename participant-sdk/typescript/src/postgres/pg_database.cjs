@@ -40,8 +40,8 @@ const {
  * @typedef {{ schema: string, prefix: string, confirm: boolean, problem: string | null }} SchemaInfo
  */
 
-// No such prepared transaction, it is another database's, or another replica is ending it.
-const NOT_HERE = ["42704", "0A000", "55000"];
+// No such prepared transaction, it is another database's or role's, or another replica is ending it.
+const NOT_HERE = ["42704", "0A000", "42501", "55000"];
 const SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation";
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
 const SHARED_POOL = "a result needs connections for decisions: pass a second store as `decisions`";

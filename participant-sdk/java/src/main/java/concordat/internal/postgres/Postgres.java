@@ -46,10 +46,10 @@ public final class Postgres implements Dialect {
             "a result needs a connection for decisions: enlarge the pool, or set decisions() to a second one";
 
     /**
-     * There is no such prepared transaction, it is another database's, or another replica is ending
-     * it.
+     * There is no such prepared transaction, it is another database's or role's, or another replica
+     * is ending it.
      */
-    private static final Set<String> NOT_HERE = Set.of("42704", "0A000", "55000");
+    private static final Set<String> NOT_HERE = Set.of("42704", "0A000", "42501", "55000");
 
     /**
      * Version 0.9.0 has 35 migrations. Where PUBLIC may not call functions, a role may lack the
