@@ -15,7 +15,7 @@ SQL SECURITY INVOKER BEGIN
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     START TRANSACTION;
     SELECT GROUP_CONCAT(id ORDER BY id) INTO ids FROM concordat_identity;
-    IF ids IS NULL AND CONCAT(@@read_only) IN ('0', 'OFF') THEN
+    IF ids IS NULL AND CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only THEN
         -- Replicas that start together wait for each other at this row.
         INSERT INTO concordat_part SET digest = turn, joined_at = UTC_TIMESTAMP(6) ON DUPLICATE KEY UPDATE digest = turn;
         SELECT GROUP_CONCAT(id ORDER BY id) INTO ids FROM concordat_identity;

@@ -13,7 +13,7 @@
 -- The server lets administrators write in spite of read_only.
 CREATE PROCEDURE concordat_begin_claim()
 SQL SECURITY INVOKER BEGIN
-    IF CONCAT(@@read_only) NOT IN ('0', 'OFF') THEN
+    IF CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only THEN
         SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1290, MESSAGE_TEXT = 'the server is read-only: connect to the primary';
     END IF;
     SAVEPOINT concordat;

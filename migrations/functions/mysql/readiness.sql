@@ -33,7 +33,7 @@ CREATE PROCEDURE concordat_check_server(
 SQL SECURITY INVOKER BEGIN
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
     SET problem = (CASE
-        WHEN CONCAT(@@read_only) NOT IN ('0', 'OFF') THEN 'the server is read-only: connect to the primary'
+        WHEN CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only THEN 'the server is read-only: connect to the primary'
         WHEN @@innodb_flush_log_at_trx_commit NOT IN (1, 3) -- MariaDB has 3, which flushes more often than 1
             THEN 'a crash can lose votes and commits: set innodb_flush_log_at_trx_commit to 1'
         WHEN @@log_bin AND @@sync_binlog <> 1 THEN 'a crash can lose votes and commits: set sync_binlog to 1'

@@ -16,7 +16,7 @@ SQL SECURITY INVOKER BEGIN
     DECLARE failure int DEFAULT JSON_VALUE(heard, '$.error');
     DECLARE message varchar(128) CHARSET utf8mb4 DEFAULT CONCAT('an XA statement has failed with error ', failure,
         IF(failure IN (1227, 1401), ': GRANT XA_RECOVER_ADMIN ON *.* TO the service''s user', ''));
-    IF CONCAT(@@read_only) NOT IN ('0', 'OFF') THEN
+    IF CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only THEN
         SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1290, MESSAGE_TEXT = 'the server is read-only: connect to the primary';
     ELSEIF failure <> 1397 THEN -- that is an unknown id: another call has ended the branch
         SIGNAL SQLSTATE 'HY000' SET MESSAGE_TEXT = message;
