@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdio>
 #include <optional>
+#include <ratio>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -52,6 +53,21 @@ concept Interval =
     std::same_as<Value, std::chrono::duration<typename Value::rep, typename Value::period>>;
 template <class Value>
 concept Chrono = Time<Value> || Date<Value> || Interval<Value>;
+/// Months and years of the calendar, whose lengths vary.
+template <class Value>
+concept Months = Interval<Value> && std::integral<typename Value::rep> &&
+                 std::ratio_divide<typename Value::period, std::chrono::months::period>::den == 1;
+
+/// The value that stands for `infinity`, or for `-infinity`.
+template <Chrono Value>
+[[nodiscard]] constexpr Value infinite(bool is_future) {
+    using namespace std::chrono;
+    if constexpr (Date<Value>) {
+        return is_future ? year::max() / December / 31 : year::min() / January / 1;
+    } else {
+        return is_future ? Value::max() : Value::min();
+    }
+}
 
 // ----------------------------------------------------------------------------------------- writing
 
@@ -131,10 +147,35 @@ template <class Value>
     return text.data();
 }
 
-/// Throws for a value such as sys_days::max(), which would otherwise wrap around to another time.
+/// Throws for a value that might otherwise wrap around to another time.
 inline void check_range(std::chrono::duration<double> span) {
     if (std::isnan(span.count()) || std::chrono::abs(span) > std::chrono::years(10'000)) {
         throw std::invalid_argument("a time or duration of a statement exceeds 10,000 years");
+    }
+}
+
+template <Chrono Value>
+[[nodiscard]] std::string text_of_time(Value value) {
+    using namespace std::chrono;
+    if (value == infinite<Value>(true)) {
+        return "infinity";
+    }
+    if (value == infinite<Value>(false) && value != Value()) { // an unsigned type begins at zero
+        return "-infinity";
+    }
+    if constexpr (Date<Value>) {
+        return text_of_date(value);
+    } else if constexpr (Time<Value>) {
+        check_range(value.time_since_epoch());
+        const auto time = floor<microseconds>(value);
+        const sys_days day = floor<days>(time);
+        return text_of_date(day) + ' ' + text_of_span(time - day) + "+00";
+    } else if constexpr (Months<Value>) {
+        check_range(value);
+        return std::to_string(duration_cast<months>(value).count()) + " mons";
+    } else {
+        check_range(value);
+        return text_of_span(round<microseconds>(value));
     }
 }
 
@@ -164,7 +205,6 @@ template <List Values>
 
 template <class Value>
 [[nodiscard]] Cell text_of(const Value& value) {
-    using namespace std::chrono;
     if constexpr (std::same_as<Value, std::nullopt_t> || std::same_as<Value, std::nullptr_t>) {
         return std::nullopt;
     } else if constexpr (Optional<Value>) {
@@ -183,16 +223,8 @@ template <class Value>
         return text_of_bytes(std::as_bytes(std::span(value)));
     } else if constexpr (List<Value>) {
         return text_of_array(value);
-    } else if constexpr (Date<Value>) {
-        return text_of_date(value);
-    } else if constexpr (Time<Value>) {
-        check_range(value.time_since_epoch());
-        const auto time = floor<microseconds>(value);
-        const sys_days day = floor<days>(time);
-        return text_of_date(day) + ' ' + text_of_span(time - day) + "+00";
     } else {
-        check_range(value);
-        return text_of_span(round<microseconds>(value));
+        return text_of_time(value);
     }
 }
 
@@ -258,6 +290,21 @@ public:
         return whole(rest_.empty() ? all : all + span());
     }
 
+    /// An interval of years and months alone, as in "1 year 2 mons".
+    std::chrono::months months() {
+        long long all = 0;
+        while (!take("00:00:00") && !rest_.empty()) {
+            const int sign = take("-") ? -1 : 1;
+            const long long count = sign * number();
+            const bool is_years = take(" year");
+            expect((is_years || take(" mon")) && count < 100'000 && count > -100'000);
+            all += is_years ? 12 * count : count;
+            take("s");
+            take(" ");
+        }
+        return whole(std::chrono::months(all));
+    }
+
 private:
     void expect(bool holds) const {
         if (!holds) {
@@ -313,7 +360,9 @@ template <Interval Target>
     using Wide = std::chrono::duration<long double, typename Target::period>;
     if (Wide(span) > Wide(Target::max()) || Wide(span) < Wide(Target::min()) ||
         (std::integral<typename Target::rep> && duration_cast<Target>(span) != span)) {
-        throw std::invalid_argument("it is not a time that its type can hold");
+        throw std::invalid_argument(
+            "it is not a time that its type can hold: use a wider one, such as "
+            "sys_time<microseconds>, microseconds or months");
     }
     return duration_cast<Target>(span);
 }

@@ -53,16 +53,29 @@ TEST(TypedValues, times_are_read_with_their_zones_and_days) {
     EXPECT_EQ(sent(-1500ms), "-00:00:01.500000");
 }
 
+// Purpose: a month is one of the calendar, and an open end stays open.
+TEST(TypedValues, months_and_infinite_times_keep_their_values) {
+    EXPECT_EQ(sent(months(1)), "1 mons");
+    EXPECT_EQ(sent(years(-2)), "-24 mons");
+    EXPECT_EQ(received<months>("-1 years -2 mons"), months(-14));
+    EXPECT_EQ(received<years>("00:00:00"), years(0));
+    EXPECT_EQ(sent(system_clock::time_point::max()), "infinity");
+    EXPECT_EQ(received<sys_seconds>("-infinity"), sys_seconds::min());
+    EXPECT_EQ(sent(received<year_month_day>("infinity")), "infinity");
+    EXPECT_EQ(sent(duration<unsigned>(0)), "00:00:00.000000");
+}
+
 // Purpose: no value is rounded, wrapped or guessed.
 TEST(TypedValues, what_does_not_fit_is_an_error) {
-    for (const char* text : {"2026-01-05 12:00:00.5", "infinity", "05.01.2026", "01-05-2026",
-                             "0044-03-15 BC", "0044-03-15 12:00:00+00 BC", "2026-02-30", ""}) {
+    for (const char* text : {"2026-01-05 12:00:00.5", "05.01.2026", "01-05-2026", "0044-03-15 BC",
+                             "0044-03-15 12:00:00+00 BC", "2026-02-30", ""}) {
         EXPECT_EQ(received<sys_seconds>(text), std::nullopt) << text;
     }
-    EXPECT_THROW(sent(sys_days::max()), std::invalid_argument);
-    EXPECT_THROW(sent(sys_seconds::min()), std::invalid_argument);
-    EXPECT_THROW(sent(hours::max()), std::invalid_argument);
-    EXPECT_EQ(sent(system_clock::time_point::max()), "2262-04-11 23:47:16.854775+00");
+    EXPECT_THROW(sent(sys_days::max() - days(1)), std::invalid_argument);
+    EXPECT_THROW(sent(sys_seconds::min() + 1s), std::invalid_argument);
+    EXPECT_THROW(sent(hours::max() - 1h), std::invalid_argument);
+    EXPECT_EQ(received<years>("1 year 1 mon"), std::nullopt);
+    EXPECT_EQ(received<months>("1 mon 2 days"), std::nullopt);
     EXPECT_EQ(received<sys_time<nanoseconds>>("9999-01-01"), std::nullopt);
     EXPECT_EQ(received<year_month_day>("2026-01-05 12:00:00"), std::nullopt);
     for (const char* text : {"1 mon", "1 mon 2 days", "P1D", "5", "1 2:00:00", "@ 1 day"}) {
