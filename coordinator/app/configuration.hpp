@@ -52,7 +52,7 @@ struct Configuration {
 
     HostPort api_listen;
     std::size_t io_threads = 1;
-    transport::ServerOptions server;
+    transport::ServerOptions server{.header_limit_name = "api.header_limit"};
     http::ApiOptions api; ///< with its callers
     std::string access_file;
     std::size_t max_queued_requests = 0;

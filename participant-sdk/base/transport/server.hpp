@@ -44,6 +44,7 @@ struct ServerOptions {
     int backlog = 4096;                // the system may allow fewer
 
     std::size_t header_limit_bytes = 8 * 1024;
+    std::string_view header_limit_name = "a fixed limit"; // for the refusal
     std::size_t body_limit_bytes = 256 * 1024;
     FramingLimits framing;
 

@@ -14,6 +14,12 @@ using boost::system::error_code;
 constexpr ProtocolError too_many_bytes{ProtocolError::Kind::too_many_bytes, 503,
                                        "too many large requests and answers are on their way"};
 constexpr std::size_t empty_line_bytes = 2;
+
+std::string head_is_too_large(const ServerOptions& options) {
+    return "the URL and headers of the request have more than " +
+           std::to_string(options.header_limit_bytes) + " bytes (" +
+           std::string(options.header_limit_name) + ")";
+}
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 // Leaves the path in the target; the URL's host counts instead of the Host field (RFC 9112 §3.2.2).
@@ -193,7 +199,7 @@ bool ServerConnection::step_head() {
     switch (scanner_.scan(bytes)) {
     case HeadScanner::Result::incomplete:
         if (bytes.size() >= shared_->options.header_limit_bytes) {
-            refuse(Kind::header_too_large, 431, "the request head is too large");
+            refuse(Kind::header_too_large, 431, head_is_too_large(shared_->options));
         } else if (!std::exchange(head_begun_, true)) {
             loop_.deadlines().set(*this, Clock::now() + shared_->limits.header_timeout.load());
         }
@@ -210,7 +216,7 @@ bool ServerConnection::step_head() {
         return true;
     }
     if (scanner_.head_size() > shared_->options.header_limit_bytes) {
-        refuse(Kind::header_too_large, 431, "the request head is too large");
+        refuse(Kind::header_too_large, 431, head_is_too_large(shared_->options));
         return false;
     }
     return accept_head(bytes.substr(0, scanner_.head_size()));
@@ -218,6 +224,12 @@ bool ServerConnection::step_head() {
 
 bool ServerConnection::accept_head(std::string_view head) {
     const auto framing = check_framing(head, shared_->options.framing);
+    if (!framing && framing.error() == FramingError::too_many_fields) {
+        refuse(Kind::bad_framing, 400,
+               "the request has more than " + std::to_string(shared_->options.framing.max_fields) +
+                   " header fields");
+        return false;
+    }
     if (!framing) {
         refuse(Kind::bad_framing, 400, describe(framing.error()));
         return false;

@@ -228,6 +228,8 @@ struct ParticipantServerOptions {
     /// Takes the place of `service` for routes that answer later, and hold no thread meanwhile.
     /// At the end of its grace, stop() answers those that still wait with 503.
     AsyncHttpHandler async_service{};
+    /// The URL and headers of a request, which may carry the cookies of a single sign-on.
+    std::size_t max_header_bytes = 32UL << 10;
 };
 
 /// Serves a Participant (and the service's own routes) over HTTP/1.1. Starts its recovery.

@@ -125,6 +125,9 @@ transport::ServerOptions server_options(const ParticipantServerOptions& options,
     server.tls = tls.value_or(nullptr);
     server.address = options.address;
     server.port = options.port;
+    server.header_limit_bytes = options.max_header_bytes;
+    server.header_limit_name = "server.max_header_bytes";
+    server.framing = {.max_fields = 256, .max_target_bytes = options.max_header_bytes};
     server.body_limit_bytes = options.max_body_bytes;
     server.buffered_bytes = options.max_buffered_bytes;
     server.max_connections = options.max_connections;

@@ -57,6 +57,15 @@ def test_a_service_names_the_setting_that_is_wrong(arguments, status, wanted):
     assert "secret" not in done.stderr
 
 
+def test_a_route_takes_the_cookies_of_a_single_sign_on(shop):
+    url = f"{shop.orders_url}/orders/none?state={'s' * 5000}"
+    proxies = {f"X-Proxy-{number}": "a" for number in range(100)}
+    assert call("GET", url, headers=proxies | {"Cookie": "a=" + "x" * 20_000}).json == {"error": "no such order"}
+    for refuser, limit in ((url, "32768 bytes (server.max_header_bytes)"), (shop.cluster.urls[0], "api.header_limit")):
+        refused = call("GET", refuser, headers={"Cookie": "a=" + "x" * 33_000})
+        assert (refused.status, limit in refused.text) == (431, True)
+
+
 def test_an_address_that_is_taken_is_named(shop, postgres):
     address = shop.inventory_url.removeprefix("http://")
     done = subprocess.run([program(INVENTORY), "--database", postgres.url(shop.INVENTORY), "--listen", address, "--coordinator", shop.cluster.urls[0]],
