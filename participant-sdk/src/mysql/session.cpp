@@ -304,13 +304,14 @@ std::expected<void, SqlError> Session::set_up() {
     queries.push_back({"SHOW GLOBAL VARIABLES LIKE 'wsrep_on'"});
     queries.push_back({"SHOW GLOBAL STATUS LIKE 'wsrep_ready'"});
     queries.push_back({"SELECT @@max_allowed_packet, @@read_only, DATABASE(), "
-                       "LEFT(SHA2(DATABASE(), 256), 32) LIMIT 1"});
+                       "LEFT(SHA2(DATABASE(), 256), 32), @@innodb_read_only LIMIT 1"});
     const auto answers = send(queries);
     if (!answers) {
         return std::unexpected(answers.error());
     }
     const auto& row = answers->back().rows.at(0);
-    if (row[1] != "0" && row[1] != "OFF") {
+    // Aurora's readers have only the second, which changes with a restart alone.
+    if ((row[1] != "0" && row[1] != "OFF") || (row[4] != "0" && row[4] != "OFF")) {
         return std::unexpected(SqlError{code::read_only, takes_no_writes});
     }
     const auto shows = [&](std::size_t from_end, std::string_view value) {
@@ -328,7 +329,9 @@ std::expected<void, SqlError> Session::set_up() {
 }
 
 SqlError Session::last_error() const {
-    return {mysql_errno(handle_), mysql_error(handle_)};
+    constexpr unsigned innodb_read_only = 1836;
+    const unsigned number = mysql_errno(handle_);
+    return {number == innodb_read_only ? code::read_only : number, mysql_error(handle_)};
 }
 
 std::expected<MysqlResult, SqlError> Session::read_result(bool keeps_rows) {

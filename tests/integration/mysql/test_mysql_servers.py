@@ -57,6 +57,19 @@ def test_a_read_only_server_gives_no_answers(database):
     assert (service.ask("prepare", "a", work("a")).vote, service.problem()) == ("yes", "")
 
 
+@pytest.mark.parametrize("style", ["reservations_on_mariadb"])
+def test_a_reader_whose_engine_is_read_only_is_left(database):
+    """Aurora's readers have read_only = 0. A pool that kept their connections would fail long after the failover."""
+    with MysqlServer("mariadb") as reader:
+        reader.create_database(database.name)
+        reader.apply_schema(database.name)
+        reader.terminate()
+        reader.command.append("--innodb-read-only")
+        reader.start()
+        said = database.service(start=False, url=reader.url(database.name)).run_to_its_end()
+    assert said.startswith("later: the server is read-only")
+
+
 @pytest.mark.parametrize("style", ["xa_on_mysql"])
 @pytest.mark.parametrize(("decision", "variable"), [("commit", "super_read_only"), ("abort", "read_only")])
 def test_a_read_only_server_ends_no_prepared_branch(database, decision, variable):
