@@ -7704,7 +7704,7 @@ components:
         unreachable-node, unreachable-peer,
         unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
         slow-service, flow-aborts, late-events, shared-address, keeps-whole-answers,
-        semi-sync-expires, no-connection-limit or no-free-connections. Later versions may add values.
+        semi-sync-expires, no-connection-limit, no-free-connections or tracks-prepares. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7787,6 +7787,7 @@ components:
       - semi-sync-expires
       - no-connection-limit
       - no-free-connections
+      - tracks-prepares
     NodeFacts:
       type: object
       required:
@@ -10579,7 +10580,8 @@ components:
         settings:
           type: object
           description: 'The server''s texts, or null for a setting that it lacks. PostgreSQL: fsync, full_page_writes,
-            synchronous_standby_names, archive_mode and max_prepared_transactions. MySQL and MariaDB:
+            synchronous_standby_names, archive_mode, max_prepared_transactions and, before version 17,
+            pg_stat_statements.track_utility. MySQL and MariaDB:
             innodb_flush_log_at_trx_commit, sync_binlog, log_bin, innodb_doublewrite, wsrep_on, the global sql_mode, and semi_sync for
             the status of semi-synchronous replication. From their migration 000025 on, they also have wsrep_cluster_size,
             group_replication_group_name, the session''s max_user_connections, semi_sync_timeout in milliseconds, and

@@ -5211,6 +5211,45 @@ LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
                WHERE NOT EXISTS (SELECT FROM pg_proc WHERE proname = name::name AND pg_function_is_visible(oid))))
 $$;
 
+CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
+DECLARE
+    ids     jsonb;
+    alarms  jsonb;
+    problem jsonb;
+    inbox   jsonb;
+BEGIN
+    BEGIN
+        inbox := concordat_inbox_health(NULL);
+    EXCEPTION WHEN insufficient_privilege OR undefined_table THEN NULL;
+    END;
+    BEGIN
+        problem := concordat_ready(0)::jsonb -> 'problem';
+    EXCEPTION WHEN undefined_table THEN
+        problem := to_jsonb(SQLERRM);
+    END;
+    IF has_table_privilege(to_regclass('concordat_identity'), 'SELECT') THEN
+        ids := to_jsonb(ARRAY(SELECT id FROM concordat_identity ORDER BY id LIMIT 1000));
+    END IF;
+    IF has_table_privilege(to_regclass('concordat_alarm'), 'SELECT') THEN
+        SELECT jsonb_build_object('count', count(*), 'kinds', coalesce(jsonb_agg(DISTINCT kind), '[]')) INTO alarms
+          FROM (SELECT kind FROM concordat_alarm LIMIT 1000) listed;
+    END IF;
+    RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
+        'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
+        'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
+        'alarms', alarms, 'outbox', concordat_outbox_facts(), 'inbox', inbox, 'has_age_indexes', concordat_has_age_indexes(),
+        'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
+        'free_connections', concordat_free_connections(),
+        'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
+            'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions',
+            'pg_stat_statements.track_utility']) AS name -- from version 17 on, all prepares share one entry
+             WHERE name !~ 'track_utility' OR current_setting('server_version_num')::integer < 170000),
+        'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
+                                WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 10),
+        'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_answer_call(operation text, the_xid text, the_branch integer, why text, sqlstate_of_why text, call text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN

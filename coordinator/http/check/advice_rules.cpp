@@ -83,6 +83,13 @@ void advise_on_connections(const Service& service, Report& report) {
                       "SHOW PROCESSLIST. Stop it, or raise the limit on connections");
     }
     const auto& database = service.facts->database;
+    if (database && database->setting("pg_stat_statements.track_utility") == "on") {
+        report.advise(Condition::tracks_prepares, service.names(),
+                      "pg_stat_statements makes an entry for each prepare and commit, and so drops "
+                      "the statistics of all other queries",
+                      "As a superuser, run ALTER SYSTEM SET pg_stat_statements.track_utility = "
+                      "off; SELECT pg_reload_conf()");
+    }
     if (database && database->keeps_silent_client > std::chrono::minutes(1)) {
         report.advise(Condition::keeps_silent_clients, service.names(),
                       "if a replica's machine vanishes, PostgreSQL keeps its row locks for up to " +

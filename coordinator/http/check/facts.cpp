@@ -56,9 +56,10 @@ void read_server_settings(const Json& settings, DatabaseFacts& facts) {
     for (const char* name : facts.is_postgres ? Names(of_postgres) : Names(of_mysql)) {
         facts.settings[name] = fact_text(settings.at(name));
     }
-    // MySQL's procedures before 0.9.0 lack these.
+    // Earlier functions and procedures lack these.
     for (const char* name : {"semi_sync_timeout", "semi_sync_waits_alone", "wsrep_cluster_size",
-                             "group_replication_group_name", "max_user_connections"}) {
+                             "group_replication_group_name", "max_user_connections",
+                             "pg_stat_statements.track_utility"}) {
         facts.settings[name] = fact_text(settings.value(name, Json()));
     }
 }

@@ -124,6 +124,7 @@ enum class Condition : std::uint8_t {
     semi_sync_expires,
     no_connection_limit,
     no_free_connections,
+    tracks_prepares,
 };
 
 /// From best to worst.
@@ -139,7 +140,7 @@ inline constexpr Spellings<9> spellings<http::check::Guarantee>{
     "nothing-in-doubt", "can-be-restored",    "losses-are-found",
     "events-arrive",    "only-known-callers", "transactions-commit"};
 template <>
-inline constexpr Spellings<81> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<82> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-group-facts",
                                                                  "no-outbox-facts",
@@ -219,7 +220,8 @@ inline constexpr Spellings<81> spellings<http::check::Condition>{"no-facts",
                                                                  "shared-address",
                                                                  "semi-sync-expires",
                                                                  "no-connection-limit",
-                                                                 "no-free-connections"};
+                                                                 "no-free-connections",
+                                                                 "tracks-prepares"};
 template <>
 inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
                                                               "fails"};

@@ -209,7 +209,9 @@ BEGIN
         'synchronous_subscribers', concordat_synchronous_subscribers(), 'silent_client_seconds', concordat_silent_client_seconds(),
         'free_connections', concordat_free_connections(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
-            'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
+            'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions',
+            'pg_stat_statements.track_utility']) AS name -- from version 17 on, all prepares share one entry
+             WHERE name !~ 'track_utility' OR current_setting('server_version_num')::integer < 170000),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
                                 WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 10),
         'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));

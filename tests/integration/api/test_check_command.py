@@ -243,6 +243,13 @@ def test_a_service_without_a_connection_to_a_full_database_names_no_host_or_user
     assert "db-1" not in check.text
 
 
+def test_statistics_that_prepares_displace_get_advice(start, service):
+    service.facts["database"]["settings"]["pg_stat_statements.track_utility"] = "on"
+    urls = start().urls
+    advice = wait_until(lambda: Check(urls).advice.get("tracks-prepares"), "the advice")
+    assert "SET pg_stat_statements.track_utility = off" in advice["remedy"]
+
+
 def test_a_clean_up_that_is_slow_or_fails_gets_advice(start, service):
     urls = start().urls
     service.facts["database"]["has_age_indexes"] = False
