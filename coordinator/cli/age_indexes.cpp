@@ -1,5 +1,7 @@
 #include "coordinator/cli/age_indexes.hpp"
 
+#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
+
 #include <fmt/format.h>
 
 #include <array>
@@ -124,6 +126,9 @@ std::expected<void, PostgresError> build_age_indexes(const postgres::SchemaPlace
     const auto worker = postgres::connect_for_schema(place, {}, std::chrono::milliseconds::zero());
     if (!worker) {
         return std::unexpected(worker.error());
+    }
+    if ((*worker)->may_be_shared()) { // CREATE INDEX CONCURRENTLY needs settings of the session
+        return std::unexpected(PostgresError{{}, postgres::sessions_are_shared});
     }
     const auto watcher = postgres::connect_for_schema(place);
     if (!watcher) {

@@ -128,7 +128,12 @@ _PARTS = (
         "differential",
         _tests("integration/postgres/test_differential.py", HANDLERS=50_000),
         targets=("bin/differential",),
-        needs=("pytest", "postgres"),
+        needs=("pytest", "postgres", "pgbouncer"),
+    ),
+    _part(
+        "pooler",
+        Pytest(("integration/postgres",), workers=2, options=("-k", "pooled"), counts={"POOLED": 1}),
+        _tests("fault/test_pooled_shop.py", CYCLES=90),
     ),
     _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
     _part(

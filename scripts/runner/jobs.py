@@ -157,7 +157,7 @@ JOBS = (
     Job(
         "faults",
         Pytest(("fault",), without=("fault/crash_points", "fault/linearizability", "fault/silence"), workers=2),
-        ("pytest", "postgres", "networks", "http", "proxies", "python"),
+        ("pytest", "postgres", "pgbouncer", "networks", "http", "proxies", "python"),
         programs(BUILD_PROGRAMS, *_SHOP, "branch_service", "sleeping_clock.so"),
         wants=(needs.namespaces,),
         seeded=True,

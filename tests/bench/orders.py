@@ -1,7 +1,7 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --production] [--peer-url http://127.0.0.1:9000/orders]
+        [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --pooled | --production] [--peer-url http://127.0.0.1:9000/orders]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
 `POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its two branches straight to the leader
@@ -30,6 +30,7 @@ from pathlib import Path
 from statistics import median
 
 from load_generator_runs import SOURCE, compared, machine, programs_of  # also finds the harness
+from pgbouncer import PgBouncer
 from postgres import PostgresCluster
 from shop import Shop
 from stack import Cluster, Program, free_ports, program, wait_until
@@ -162,11 +163,13 @@ Send = Callable[[Bench, int, str], dict]  # Bench.posts or Bench.orders
 
 
 @contextmanager
-def started(seconds: float, build: Path | None = None) -> Iterator[Bench]:
-    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres:
+def started(seconds: float, build: Path | None = None, is_pooled: bool = False) -> Iterator[Bench]:
+    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres, ExitStack() as stack:
         with programs_of(build):
             cluster = Cluster(1, Path(folder))
             shop = Shop(cluster, postgres, Path(folder), in_a_hurry=False)
+        if is_pooled:
+            shop.go_through(stack.enter_context(PgBouncer(postgres, "transaction", size=20)))
         with cluster, closing(shop):
             cluster.start()
             shop.start()
@@ -200,6 +203,7 @@ def main() -> None:
     set_up.add_argument("--waits", action="store_true", help="compare the default wait with that for the decision")
     set_up.add_argument("--production", action="store_true", help="three nodes, TLS and tokens")
     set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
+    set_up.add_argument("--pooled", action="store_true", help="compare with services behind a transaction pool")
     chosen = parser.parse_args()
     loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]
     print(f"machine: {machine()}", flush=True)
@@ -218,11 +222,11 @@ def main() -> None:
                 pairs = [(one["per_second"], other["per_second"]) for one, other in bench.beside_services_by_hand(clients, chosen.rounds)]
                 print(f"{clients} clients: {compared(pairs, 'by hand')}", flush=True)
             return
-        if chosen.before:
-            with started(chosen.seconds, chosen.before) as before:
+        if chosen.before or chosen.pooled:
+            with started(chosen.seconds, chosen.before, chosen.pooled) as before:
                 for load in loads:
                     pairs = [(send(bench, *load)["per_second"], send(before, *load)["per_second"]) for _ in range(chosen.rounds)]
-                    print(f"{load[0]} clients, {load[1]}: {compared(pairs)}", flush=True)
+                    print(f"{load[0]} clients, {load[1]}: {compared(pairs, 'pooled') if chosen.pooled else compared(pairs)}", flush=True)
             return
         print("                  orders a second       p50 in ms       p99  processor time of an order in ms\n"
               f"clients protocol  placed  alone share  placed  alone   in ms {' '.join(PROCESSES)}  alone times", flush=True)

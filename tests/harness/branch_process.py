@@ -159,6 +159,10 @@ class BranchService:
         )
         return answer.body.get("state") if answer.status == 200 else answer.status
 
+    def why_not_ready(self):
+        answer = exchange(self.port, "GET", "/readyz")
+        return "" if answer.status == 200 else answer.text
+
     def until_done(self, call):
         """Repeats a delivery as the coordinator does: as long as the answer is "later" or unknown."""
         return wait_until(lambda: (lambda a: a if a.status not in (500, 503) else None)(call()), "an answer")
@@ -171,6 +175,7 @@ class Database:
         self.cluster = cluster
         self.name = f"branches_{next(NUMBERS)}"
         self.services = []
+        self.pooler = None  # a PgBouncer, through which the work of services goes unless they name a URL
         cluster.create_database(self.name, template)
         self.execute("CREATE TABLE item (name text, value bigint)")
 
@@ -179,6 +184,8 @@ class Database:
         return self.cluster.url(self.name)
 
     def service(self, **options):
+        if self.pooler and "url" not in options:
+            options |= {"url": self.pooler.url(self.name), "decision_database": self.url}
         service = BranchService(options.pop("url", self.url), **options)
         self.services.append(service)
         return service

@@ -14,15 +14,19 @@ from ports import free_ports
 from process_watch import Watch
 from stack import wait_until
 
+# What a client can leave in a session for the next one.
+STATE_OF_SESSION = """SELECT name || '=' || setting FROM pg_settings WHERE setting <> reset_val
+    UNION ALL SELECT 'statement ' || name FROM pg_prepared_statements UNION ALL SELECT 'role ' || current_user
+    UNION ALL SELECT 'lock ' || objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid() ORDER BY 1"""
+
 
 class PgBouncer:
-    def __init__(self, cluster, pool_mode, port=None):
+    def __init__(self, cluster, pool_mode, port=None, size=50):
         self.cluster = cluster
         self.port = port or free_ports(1)[0]
         self.directory = Path(tempfile.mkdtemp(prefix="concordat-pgbouncer-"))
         (self.directory / "users").write_text(f'"{cluster.user}" ""\n', encoding="utf-8")
-        configuration = self.directory / "pgbouncer.ini"
-        configuration.write_text(f"""
+        (self.directory / "pgbouncer.ini").write_text(f"""
 [databases]
 * = host=127.0.0.1 port={cluster.port}
 [pgbouncer]
@@ -32,9 +36,14 @@ unix_socket_dir =
 auth_type = trust
 auth_file = {self.directory / "users"}
 pool_mode = {pool_mode}
-default_pool_size = 50
+default_pool_size = {size}
+max_client_conn = 500
 """, encoding="utf-8")
         self.directory.chmod(0o755)
+        self.start()
+
+    def start(self):
+        configuration = self.directory / "pgbouncer.ini"
         account = ["-u", "postgres"] if os.geteuid() == 0 else []  # it refuses to run as root
         watch = Watch("PgBouncer", (self.directory / "log").read_text)
         with open(self.directory / "log", "wb") as log:
@@ -48,12 +57,15 @@ default_pool_size = 50
             return False
         return True
 
+    def kill(self):
+        self.process.kill()  # told to end, it waits until its last client has gone
+        self.process.wait()
+
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        self.process.kill()  # told to end, it waits until its last client has gone
-        self.process.wait()
+        self.kill()
         shutil.rmtree(self.directory)
 
     def url(self, database):

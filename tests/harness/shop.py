@@ -26,6 +26,7 @@ from pathlib import Path
 
 from certificates import Certificates
 from language import Language
+from pgbouncer import PgBouncer
 from postgres import PostgresCluster
 from process_watch import block, check
 from stack import (
@@ -105,6 +106,12 @@ class Shop:
         for database in (self.ORDERS, self.INVENTORY):
             self.postgres.create_database(database)
         self.start_services()
+
+    def go_through(self, pooler: PgBouncer) -> None:
+        """From their next start on, the C++ services send their work through the pooler, and decisions directly."""
+        for service, database in ((self.orders, self.ORDERS), (self.inventory, self.INVENTORY)):
+            service.command += ["--decision-database", self.postgres.url(database)]
+            service.command[service.command.index("--database") + 1] = pooler.url(database)
 
     def start_services(self) -> None:
         if self._language is not None:

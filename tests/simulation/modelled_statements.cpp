@@ -120,15 +120,18 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "'{SELECT,INSERT,SELECT,INSERT,UPDATE,DELETE}'::text[]) w (name, wanted))), current_user"},
     {Shape::clean_up, "SELECT concordat_clean_up(?, ?)"},
     {Shape::read_problem,
-     "SELECT current_setting('max_prepared_transactions'), "
-     "(SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(dropped)'), ', ') "
-     "FROM pg_prepared_xacts WHERE database = current_database() AND starts_with(gid, ?) "
-     "AND current_setting('is_superuser') = 'off' AND pg_has_role(session_user, owner, "
-     "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
-     "ELSE 'SET' END) IS NOT TRUE), "
+     "SELECT current_setting('max_prepared_transactions'), owner_name, "
      "to_regclass('concordat_branch') IS NOT NULL, quote_ident(session_user), "
      "current_setting('transaction_read_only'), (SELECT split_part(prosrc, chr(39), 2) "
-     "FROM pg_proc WHERE oid = to_regprocedure('concordat_gid_prefix()'))"},
+     "FROM pg_proc WHERE oid = to_regprocedure('concordat_gid_prefix()')), is_member "
+     "FROM (SELECT) one LEFT JOIN (SELECT coalesce(quote_ident(owner), '(dropped)'), "
+     "pg_has_role(owner, session_user, 'MEMBER') FROM pg_prepared_xacts "
+     "WHERE database = current_database() AND starts_with(gid, ?) "
+     "AND prepared < clock_timestamp() - interval '30 s' "
+     "AND current_setting('is_superuser') = 'off' AND owner IS DISTINCT FROM current_user "
+     "AND (false OR pg_has_role(session_user, owner, "
+     "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
+     "ELSE 'SET' END) IS NOT TRUE) ORDER BY prepared LIMIT 1) old (owner_name, is_member) ON true"},
     {Shape::record_alarm,
      "INSERT INTO concordat_alarm AS a (xid, branch, kind, detail) VALUES (?, ?, ?, ?) "
      "ON CONFLICT (xid, branch, kind) DO UPDATE SET seen = a.seen + 1, last_seen = now()"},

@@ -82,6 +82,10 @@ struct PostgresOptions {
     /// runs: {{"app.tenant", "tenant"}}. The keys count as declared. Work without a value is
     /// refused.
     std::map<std::string, std::string> settings{};
+    /// Another route to the same database, as the same role, if `url` leads to a pooler in
+    /// transaction mode. Work that waits for a prepared row could otherwise take the session that
+    /// the row's commit needs.
+    std::string decision_url{};
 };
 
 struct PostgresError {

@@ -98,6 +98,7 @@ public:
 
     /// Reads the settings. A value is the exit status of a program that must end: after --help, or
     /// after an error, which is printed. run() does it, too; call this to use options() before.
+    /// It leaves signals alone.
     [[nodiscard]] std::optional<int> configure(int argc = 0, const char* const* argv = nullptr);
     [[nodiscard]] const ServiceOptions& options() const noexcept;
 

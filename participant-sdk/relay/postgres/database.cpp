@@ -43,8 +43,9 @@ public:
     std::string why_unusable() const override {
         const auto conninfo = postgres::connection_string(server_, options_.database.timeout,
                                                           {{"connect_timeout", "2"}});
-        return conninfo && postgres::shares_sessions(*conninfo) ? postgres::sessions_are_shared
-                                                                : "";
+        return conninfo && postgres::shares_sessions(*conninfo) == true
+                   ? postgres::sessions_are_shared
+                   : "";
     }
 
     std::unique_ptr<OutboxSource> make_source(RowTable& rows, Telemetry& telemetry,

@@ -157,6 +157,11 @@ public:
         std::chrono::milliseconds lock_timeout{0};
     };
     [[nodiscard]] virtual Backend backend() const { return {}; }
+    /// Whether a pooler may pass the session to others whenever no transaction is open. Doubt
+    /// counts as sharing, because what suits a shared session is right in every other.
+    [[nodiscard]] virtual bool may_be_shared() const { return false; }
+    /// Whether a probe has proved that. It repeats an unanswered probe, so it can take seconds.
+    [[nodiscard]] virtual bool is_shared() const { return false; }
     /// Runs a text of several statements. It returns one result for each, or the first error.
     [[nodiscard]] virtual SqlResult run(const std::string& statements) = 0;
     /// Runs the commands up to the first error. Their texts must not vary with their values.

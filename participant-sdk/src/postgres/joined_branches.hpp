@@ -25,8 +25,10 @@ public:
                                                             std::size_t connections) final;
 
 protected:
-    JoinableBranches(const PostgresOptions& options, SessionFactory sessions)
-        : StoredBranches(options, std::move(sessions), Style::prepared_transaction),
+    JoinableBranches(const PostgresOptions& options, SessionFactory sessions,
+                     SessionFactory decisions)
+        : StoredBranches(options, std::move(sessions), Style::prepared_transaction,
+                         std::move(decisions)),
           options_(options) {}
 
 private:

@@ -12,6 +12,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstdio>
 #include <mutex>
@@ -58,12 +59,24 @@ std::string_view setting_at_fault(const TlsFiles& tls) {
     return "SERVICE_LISTEN or --listen";
 }
 
-sigset_t signals_of_the_end() {
+/// Blocks the signals that the calling thread will wait for. Threads that it starts inherit that,
+/// and those that the program has started earlier pass the signals on.
+sigset_t take_signals() {
+    static std::atomic<pthread_t> waiter;
+    waiter = pthread_self();
+    struct sigaction pass_on{};
+    pass_on.sa_handler = [](int signal) { pthread_kill(waiter, signal); };
+    pass_on.sa_flags = SA_RESTART;
+    constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP}; // SIGHUP ends nothing
     sigset_t signals;
     sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGHUP); // files are followed without it, and it ends nothing
+    for (const int number : numbers) {
+        sigaddset(&signals, number);
+    }
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    for (const int number : numbers) {
+        sigaction(number, &pass_on, nullptr);
+    }
     return signals;
 }
 
@@ -91,7 +104,10 @@ std::expected<void, PostgresError> Service::Impl::make_tables() {
         return {};
     }
     if (options.make_tables) {
-        if (auto made = apply_participant_schema(database.url, database.password_file); !made) {
+        // Of two routes, only that for decisions can be a direct one.
+        const std::string& url =
+            database.decision_url.empty() ? database.url : database.decision_url;
+        if (auto made = apply_participant_schema(url, database.password_file); !made) {
             if (made.error().sqlstate == postgres::sqlstate::insufficient_privilege) {
                 made.error().detail +=
                     "; let the tables' owner run `concordat schema apply --database URL`";
@@ -167,7 +183,7 @@ void Service::Impl::run_task(const std::function<void(std::stop_token)>& task,
     }
     ++returned_tasks;
     if (runner && has_ended()) {
-        pthread_kill(*runner, SIGHUP); // it stays blocked, so it can only wake run()
+        pthread_kill(*runner, SIGHUP); // it can only wake run()
     }
 }
 
@@ -508,9 +524,6 @@ Service& Service::setting(std::string flag, std::string& value, std::string help
 
 std::optional<int> Service::configure(int argc, const char* const* argv) {
     constexpr int usage = 2;
-    // Threads that are started from now on leave signals to run().
-    const sigset_t signals = signals_of_the_end();
-    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     impl_->declare_later_settings();
     std::string wrong = impl_->settings.read(argc, argv);
     if (impl_->settings.wants_help()) {
@@ -533,7 +546,7 @@ int Service::run(int argc, const char* const* argv) {
     if (const auto status = configure(argc, argv)) {
         return *status;
     }
-    const sigset_t signals = signals_of_the_end();
+    const sigset_t signals = take_signals();
     int signal = 0;
     impl_->pause = [&](milliseconds time) {
         const timespec limit{time.count() / 1000, (time.count() % 1000) * 1'000'000};
@@ -557,9 +570,11 @@ int Service::run(int argc, const char* const* argv) {
         }
     }
     // Another one ends the process at once: what is durable stays so.
-    sigset_t last = signals;
-    sigdelset(&last, SIGHUP);
-    pthread_sigmask(SIG_UNBLOCK, &last, nullptr);
+    for (const int last : {SIGTERM, SIGINT}) {
+        static_cast<void>(std::signal(last, SIG_DFL));
+    }
+    static_cast<void>(std::signal(SIGHUP, SIG_IGN));
+    pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
     if (signal == SIGTERM) {
         impl_->give_notice();
     }

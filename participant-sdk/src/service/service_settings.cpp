@@ -118,6 +118,10 @@ void Service::Impl::declare_later_settings() {
     if (!settings.has("strict")) {
         settings.add("strict", take, "only true, which reserves the xids of conflict retries");
     }
+    if (!settings.has("decision-database")) {
+        settings.add("decision-database", options.postgres.decision_url,
+                     "another URL of the database, if the first leads to a transaction pool");
+    }
     if (!settings.has("outcome-retention-days")) {
         constexpr long a_century = 36'500;
         const auto keep = [this](long days) {
@@ -190,6 +194,10 @@ std::string Service::Impl::check() const {
     if (const std::string why = postgres::why_unreadable(options.postgres.url);
         !why.empty() && other_database() == nullptr) {
         return "SERVICE_DATABASE or --database " + why;
+    }
+    if (const std::string why = postgres::why_unreadable(options.postgres.decision_url);
+        !why.empty()) {
+        return "SERVICE_DECISION_DATABASE or --decision-database " + why;
     }
     if (!options.postgres.settings.empty() && other_database() != nullptr) {
         return "postgres.settings need PostgreSQL: declare the keys in `metadata`, and read them "

@@ -1,5 +1,6 @@
 """Fixtures of the branch tests: one PostgreSQL for all, a database per test, and processes that end with it."""
 
+import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -8,9 +9,31 @@ import pytest
 
 from bank import Bank
 from branch_process import Database, FakeCoordinator
+from pgbouncer import PgBouncer
 from postgres import UNSYNCED, PostgresCluster
 from sql_service import Calls
 from stack import program
+
+
+def pytest_generate_tests(metafunc):
+    """The mark `both_routes` adds a run through a transaction pool. With CONCORDAT_POOLED, every test runs so."""
+    if "route" not in metafunc.fixturenames or metafunc.definition.get_closest_marker("direct"):
+        return
+    if os.environ.get("CONCORDAT_POOLED"):
+        metafunc.parametrize("route", ["pooled"])
+    elif metafunc.definition.get_closest_marker("both_routes"):
+        metafunc.parametrize("route", ["direct", "pooled"])
+
+
+@pytest.fixture
+def route():
+    return "direct"
+
+
+@pytest.fixture
+def pooler(cluster, route):
+    with ExitStack() as stack:
+        yield stack.enter_context(PgBouncer(cluster, "transaction")) if route == "pooled" else None
 
 
 @pytest.fixture(scope="session")
@@ -30,8 +53,9 @@ def with_tables(cluster):
 
 
 @pytest.fixture
-def database(cluster, with_tables):
+def database(cluster, with_tables, pooler):
     database = Database(cluster, with_tables)
+    database.pooler = pooler
     yield database
     database.close()
 
@@ -52,9 +76,11 @@ def empty_database(cluster):
 
 
 @pytest.fixture
-def databases(cluster, with_tables):
+def databases(cluster, with_tables, pooler):
     """Three of them, for three participants."""
     three = [Database(cluster, with_tables) for _ in range(3)]
+    for database in three:
+        database.pooler = pooler
     yield three
     for database in three:
         database.close()

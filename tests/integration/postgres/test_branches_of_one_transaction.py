@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from branch_process import Database
 
+pytestmark = pytest.mark.both_routes
+
 PREPARATION = "CREATE TABLE seat (id int PRIMARY KEY, who text); INSERT INTO seat VALUES (1), (2)"
 TAKE = "UPDATE seat SET who = 'a' WHERE id = 1"
 

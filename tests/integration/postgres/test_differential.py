@@ -1,6 +1,6 @@
 """Generated handlers commit the same rows through the C++ SDK as on a bare connection: see programs/differential.cpp.
 
-CONCORDAT_HANDLERS sets their number.
+CONCORDAT_HANDLERS sets their number. Half of them run through a transaction pool.
 """
 
 import json
@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import run_seed
+from pgbouncer import PgBouncer
 from postgres import UNSYNCED, PostgresCluster
 from stack import program
 
@@ -26,8 +27,10 @@ def test_handlers_commit_what_plain_execution_commits():
     def play(number):
         # Half of the handlers fail on purpose, and their errors would fill the log.
         settings = {"log_min_messages": "fatal", "timezone": ("UTC", "America/St_Johns")[number % 2]}
-        with PostgresCluster(settings=UNSYNCED | settings) as server:
+        settings["extra_float_digits"] = "0"
+        with PostgresCluster(settings=UNSYNCED | settings) as server, PgBouncer(server, "transaction") as pooler:
             command = [program("differential"), server.url(), str(first + number * rounds), str(rounds)]
+            command += [pooler.url("postgres")] * (number % 2)
             done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return Counter(json.loads(done.stdout))

@@ -5,6 +5,8 @@ from branch_process import Database
 from stack import wait_until
 from test_sessions import ENDINGS, INSERT, STYLES, run
 
+pytestmark = pytest.mark.both_routes
+
 ENDED = "it must neither commit nor roll back"
 ESCAPES = [
     ["COMMIT"],

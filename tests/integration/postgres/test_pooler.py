@@ -5,12 +5,15 @@ from __future__ import annotations
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+import psycopg
 import pytest
 from branch_process import Database
-from pgbouncer import PgBouncer
-from stack import program
+from pgbouncer import STATE_OF_SESSION, PgBouncer
+from stack import program, wait_until
 
 STYLES = ("prepared", "reservation")
+INSERT = "INSERT INTO item VALUES ('a', 1)"
+pytestmark = pytest.mark.direct("each test has its own pooler")
 
 
 @pytest.mark.parametrize("style", STYLES)
@@ -33,26 +36,93 @@ def test_sessions_that_are_pooled_whole_are_as_good_as_direct_ones(
         service.stop()
 
 
-@pytest.mark.parametrize("style", STYLES)
-@pytest.mark.parametrize("pool_mode", ["transaction", "statement"])
-def test_shared_sessions_are_refused_at_start(database: Database, pool_mode: str, style: str) -> None:
-    """Some branches would have no time-outs, and some commits might not be durable when they are acknowledged."""
-    database.service().stop()
-    with PgBouncer(database.cluster, pool_mode) as pooler:
-        ended = subprocess.run([program("branch_service"), "--database", pooler.url(database.name), "--schema", "there", "--style", style],
-                               capture_output=True, text=True, timeout=60, check=False)
+def refusal_at_the_start(url: str, *options: str) -> str:
+    command = [program("branch_service"), "--database", url, *options]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert ended.returncode == 1
-    assert "it must pool whole sessions (PgBouncer: pool_mode = session)" in ended.stderr
+    return ended.stderr
 
 
-def test_tables_are_not_made_in_shared_sessions(database: Database) -> None:
-    """The lock of whoever makes them would stay there, and nobody could make them for as long as the pooler runs."""
+def test_a_pool_of_statements_is_refused(database: Database) -> None:
+    with PgBouncer(database.cluster, "statement") as pooler:
+        assert "pool_mode must be transaction or session" in refusal_at_the_start(pooler.url(database.name))
+
+
+def test_a_role_without_durable_commits_is_refused(database: Database) -> None:
+    """A commit would be acknowledged before a synchronous standby has it."""
+    database.execute(f"ALTER DATABASE {database.name} SET synchronous_commit = local")
     with PgBouncer(database.cluster, "transaction") as pooler:
-        for url, answer in ((pooler.url(database.name), "it must pool whole sessions"), (database.url, "")):
-            done = subprocess.run([program("concordat"), "schema", "apply", "--database", url], capture_output=True, text=True,
-                                  timeout=60, check=False)
-            assert (done.returncode != 0, answer in done.stderr) == (bool(answer), True)
-    assert database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
+        assert "SET synchronous_commit = on" in refusal_at_the_start(pooler.url(database.name))
+
+
+def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> None:
+    """The lock of whoever makes them would stay there, and nobody could make them for as long as the pooler runs."""
+    with PgBouncer(empty_database.cluster, "transaction") as pooler:
+        pooled = pooler.url(empty_database.name)
+        assert "Run `concordat schema apply` on such a connection" in refusal_at_the_start(pooled)
+        assert empty_database.service(url=pooled, decision_database=empty_database.url).why_not_ready() == ""
+        assert empty_database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
+
+
+def test_prepared_branches_need_a_route_for_decisions(database: Database) -> None:
+    with PgBouncer(database.cluster, "transaction") as pooler:
+        url = pooler.url(database.name)
+        assert "--decision-database" in database.service(url=url).why_not_ready()
+        assert "--decision-database" in database.service(url=url, decision_database=url).why_not_ready()
+        assert database.service(url=url, style="reservation").why_not_ready() == ""
+        with PgBouncer(database.cluster, "transaction") as second:
+            service = database.service(url=url, decision_database=second.url(database.name))
+            assert (service.why_not_ready(), service.prepare("x", INSERT).vote) == ("", "yes")
+            assert (service.commit("x").status, database.count()) == (200, 1)
+
+
+def test_an_unanswered_probe_refuses_nothing(database: Database) -> None:
+    """A pool of two whole sessions has no room for the probe."""
+    with PgBouncer(database.cluster, "session", size=2) as pooler:
+        service = database.service(url=pooler.url(database.name), connections=1)
+        assert (service.why_not_ready(), service.prepare("x", INSERT).vote) == ("", "yes")
+
+
+def test_a_route_to_another_database_gets_no_call(databases: list[Database]) -> None:
+    """There an abort would be acknowledged, although the branch stays prepared."""
+    own, copy, _ = databases
+    assert own.service().prepare("x", INSERT).vote == "yes"
+    service = own.service(decision_database=copy.url)
+    assert (service.abort("x").status, service.prepare("y", INSERT).status) == (503, 503)
+    assert "must lead to the same server, database, schema and role" in service.why_not_ready()
+    assert copy.execute("SELECT count(*) FROM concordat_outcome") == [(0,)]
+
+
+def test_a_commit_passes_the_work_that_waits_for_its_row(database: Database, pool: ThreadPoolExecutor) -> None:
+    database.execute(INSERT)
+    update, waits = {"add": "UPDATE item SET value = value + 1"}, "SELECT 1 FROM pg_locks WHERE NOT granted"
+    with PgBouncer(database.cluster, "transaction", size=1) as pooler:
+        service = database.service(url=pooler.url(database.name), decision_database=database.url, lock_timeout_ms=60_000)
+        assert service.prepare("first", update).vote == "yes"
+        second = pool.submit(service.prepare, "second", update)
+        wait_until(lambda: database.execute(waits), "the second branch has the only session, and waits")
+        assert (service.commit("first").status, second.result().vote) == (200, "yes")
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_another_client_finds_a_clean_session(database: Database, style: str) -> None:
+    """However a branch ends, and although the service's own transactions have its time-outs."""
+    database.execute("CREATE TABLE late (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
+    limits = {"run": "SELECT current_setting('lock_timeout') = '5s' AND current_setting('statement_timeout') = '30s'"}
+    mess = [limits, {"add": "SET work_mem = '77MB'"}, {"add": "SELECT pg_advisory_lock(7)"}]
+    # The first is refused only by PREPARE TRANSACTION, which gives the session up at once.
+    endings = [["CREATE TEMPORARY TABLE mine ()"], [], [{"add": "INSERT INTO late VALUES (1), (1)"}], [{"throw": "no"}]]
+    with PgBouncer(database.cluster, "transaction", size=1) as pooler:
+        url = pooler.url(database.name)
+        with psycopg.connect(url, autocommit=True, prepare_threshold=None) as other:
+            before = other.execute(STATE_OF_SESSION).fetchall()
+            service = database.service(url=url, decision_database=database.url, style=style)
+            for number, ending in enumerate([*endings, [{"add": "ROLLBACK"}, {"add": INSERT}]]):
+                vote = service.prepare(f"x{number}", *mess, *ending).vote
+                assert vote == ("yes" if number == 1 or (number, style) == (0, "reservation") else "no")
+                assert other.execute(STATE_OF_SESSION).fetchall() == before, ending
+                service.abort(f"x{number}")
+    assert database.count() == 0
 
 
 def test_a_name_means_the_same_statement_in_every_session(database: Database) -> None:

@@ -7,6 +7,8 @@ from branch_process import NUMBERS, Database, at_gate, closed_gate, exchange
 from postgres import UNSYNCED, PostgresCluster
 from stack import wait_until
 
+pytestmark = pytest.mark.both_routes
+
 INSERT = "INSERT INTO item VALUES ('a', 1)"
 # exchange() gives up after half of it: an operation that waits for such a lock is not answered in time.
 LONGER_THAN_ANY_CALL_MS = 60_000

@@ -105,19 +105,19 @@ def test_what_does_not_pass_by_itself_is_refused_at_once(database: Database, rol
 
 def test_login_that_was_replaced(database: Database, role: CreateRole) -> None:
     """Until the new login may act as the old one, service and log must say whose the branches are and what helps."""
-    old, new = role("old"), role("new")
+    common = role("common")
+    old, new = role("old", common), role("new")
     before = service_of(database, old)
     for xid in ("c", "a"):
         assert before.prepare(xid, INSERT).vote == "yes"
     before.stop()
     after = service_of(database, new, interval_ms=50)
     refused = after.commit("c")
-    assert refused.status == 500
-    assert "42501" in refused.reason
-    remedy = f"GRANT {old} TO {new}"
-    ready = exchange(after.port, "GET", "/readyz")
-    assert ready.status == 503
-    assert remedy in ready.text
+    assert (refused.status, "42501" in refused.reason) == (503, True)
+    assert after.why_not_ready() == "", "a replica with the old login may still be finishing them"
+    remedy = f"GRANT {old} TO {new}; ALTER ROLE {new} SET role = {old}"
+    assert remedy in wait_until(lambda: after.why_not_ready(), "the branches are overdue", seconds=90)
+    assert f"ALTER ROLE {old} SET role = {common}" in service_of(database, common).why_not_ready()
     wait_until(lambda: any(line.startswith("alarm store_problem") and remedy in line for line in after.lines), "the alarm")
     database.execute(remedy)
     assert exchange(after.port, "GET", "/readyz").status == 200
@@ -127,6 +127,16 @@ def test_login_that_was_replaced(database: Database, role: CreateRole) -> None:
     assert after.prepare("n", "INSERT INTO item SELECT current_user, 2").vote == "yes"
     assert after.commit("n").status == 200
     assert database.count(new) == 1
+
+
+def test_logins_with_a_common_role_finish_the_branches_of_each_other(database: Database, role: CreateRole) -> None:
+    common = role("common")
+    logins = [role(name, common) for name in ("one", "other")]
+    for login in logins:
+        database.execute(f"ALTER ROLE {login} SET role = {common}")
+    one, other = (service_of(database, login) for login in logins)
+    assert (one.prepare("x", INSERT).vote, other.prepare("y", INSERT).vote) == ("yes", "yes")
+    assert (other.commit("x").status, one.commit("y").status, database.count()) == (200, 200, 2)
 
 
 def test_password_is_replaced_while_the_service_runs(database: Database, role: CreateRole, tmp_path: Path) -> None:

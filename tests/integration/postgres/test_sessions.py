@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from branch_process import Answer, BranchService, Database
 
+pytestmark = pytest.mark.both_routes
+
 STYLES = ("prepared", "reservation")
 ENDINGS = ("yes", "no", "read_only", "one phase")
 INSERT = "INSERT INTO item VALUES ('a', 1)"

@@ -192,7 +192,7 @@ TEST(StrictSetting, reserves_xids_unless_the_program_has_such_a_setting) {
             service.setting("strict", *own, "");
         }
         const std::array arguments{"orders", flag};
-        std::jthread([&] { EXPECT_FALSE(service.configure(2, arguments.data())); }).join();
+        EXPECT_FALSE(service.configure(2, arguments.data()));
         return wire::all_clients_reserve_xids.exchange(false);
     };
     EXPECT_TRUE(becomes_strict("--strict=True"));
@@ -208,9 +208,7 @@ TEST(ServiceAddress, an_unspecified_address_needs_coordinators_on_this_machine) 
         options.name = "orders";
         options.postgres.url = "postgresql:///orders";
         options.client.coordinators = {"http://localhost:1", coordinator};
-        bool has_ended = false;
-        std::jthread([&] { has_ended = Service(options).configure().has_value(); }).join();
-        return has_ended;
+        return Service(options).configure().has_value();
     };
     const std::string far = "http://203.0.113.7:1";
     EXPECT_TRUE(is_refused({.server = {.address = "0.0.0.0"}}, far));

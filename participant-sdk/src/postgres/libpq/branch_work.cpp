@@ -343,8 +343,7 @@ StatementResult run_alone(Connection& connection, const Statement& statement) {
     const bool may_write = !client::works_for_a_branch();
     const SqlDone done = connection.with_retry([&] {
         if (may_write && !is_about_rows(statement.sql)) { // VACUUM cannot run inside a transaction
-            libpq(connection).queue(command);
-            return libpq(connection).send_queue();
+            return libpq(connection).send_alone(command);
         }
         return libpq(connection).commit_alone(command, may_write);
     });
@@ -378,7 +377,9 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
     runs_work = was_inside;
     // Both count whatever the work has made of them.
     if (!connection.is_usable()) {
-        return worked_later(store::later("the connection to the database broke in the work"));
+        return worked_later(store::later(libpq(connection).is_overdue()
+                                             ? no_answer
+                                             : "the connection to the database broke in the work"));
     }
     if (libpq(connection).has_lost_transaction() && !worked.later) {
         worked.vote = vote_no(work_has_ended_transaction);

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdint>
 #include <iterator>
 #include <set>
 #include <span>
@@ -43,6 +42,30 @@ constexpr const char* sql_wait_for_no_lock = "SELECT set_config('lock_timeout', 
 constexpr const char* sql_statements_of_work =
     "SELECT string_agg(format('DEALLOCATE %I', name), '; ') FROM pg_prepared_statements "
     "WHERE NOT (starts_with(name, 'concordat_') AND length(name) = 26)";
+
+// It lasts for one transaction, and unlike SET TRANSACTION needs no BEGIN.
+constexpr const char* sql_read_committed = "SET transaction_isolation = 'read committed'";
+
+// Takes the session's advisory locks again, as locks that last exactly as long as the transaction.
+constexpr const char* sql_keep_session_locks =
+    "SELECT CASE WHEN objsubid = 1 AND mode = 'ShareLock' THEN pg_advisory_xact_lock_shared(key) "
+    "WHEN objsubid = 1 THEN pg_advisory_xact_lock(key) "
+    "WHEN mode = 'ShareLock' THEN pg_advisory_xact_lock_shared(classid::integer, objid::integer) "
+    "ELSE pg_advisory_xact_lock(classid::integer, objid::integer) END "
+    "FROM pg_locks, LATERAL (SELECT classid::bigint << 32 | objid::bigint AS key) AS whole "
+    "WHERE locktype = 'advisory' AND granted AND pid = pg_backend_pid()";
+
+// Only DISCARD SEQUENCES makes currval() and lastval() forget, and it wastes the cached numbers. It
+// can wait for a statement that names them, unless a function or a default may do that unseen.
+constexpr const char* sql_may_keep_sequences =
+    "SELECT EXISTS (SELECT FROM pg_sequence WHERE seqcache > 1) AND NOT EXISTS (SELECT FROM "
+    "(SELECT p::text FROM pg_proc p WHERE oid >= 16384 UNION ALL SELECT adbin::text FROM "
+    "pg_attrdef) AS code (text) WHERE text ~* format('currval|lastval|:funcid (%s|%s) ', "
+    "'pg_catalog.currval'::regproc::oid, 'pg_catalog.lastval'::regproc::oid))";
+
+bool ends_prepared(std::string_view sql) {
+    return sql.starts_with("COMMIT PREPARED") || sql.starts_with("ROLLBACK PREPARED");
+}
 
 void add(Requests& requests, Commands commands) {
     for (Command& command : commands) {
@@ -82,11 +105,7 @@ LibpqConnection::LibpqConnection(Pipeline::Handle handle, const ConnectionSettin
 
 std::expected<std::unique_ptr<LibpqConnection>, SqlError>
 LibpqConnection::open(const ConnectionSettings& settings) {
-    const auto seconds = std::max<std::int64_t>(
-        2, std::chrono::ceil<std::chrono::seconds>(settings.connect_timeout).count());
-    const auto conninfo =
-        connection_string({.conninfo = settings.url, .password_file = settings.password_file},
-                          silence_limit, {{"connect_timeout", std::to_string(seconds)}});
+    const auto conninfo = conninfo_for(settings);
     if (!conninfo) {
         return std::unexpected(SqlError{{}, conninfo.error(), true});
     }
@@ -101,13 +120,22 @@ LibpqConnection::open(const ConnectionSettings& settings) {
     return connection;
 }
 
+std::expected<std::unique_ptr<LibpqConnection>, SqlError> LibpqConnection::open_another() const {
+    ConnectionSettings other = opened_with_;
+    other.url = other.decision_url.empty() ? other.url : other.decision_url;
+    return open(other);
+}
+
 SqlDone LibpqConnection::set_up() {
     auto settings = settings_for(*this, opened_with_);
     if (!settings) {
         return std::unexpected(std::move(settings.error()));
     }
     settings_ = std::move(*settings);
-    pipeline_.expect_answers_within(settings_.statement_timeout);
+    if (may_be_shared() && !(execute({{"BEGIN"}}) && execute({{"ROLLBACK"}}))) {
+        return std::unexpected(pipeline_.give_up(
+            "the pooler has ended a transaction: its pool_mode must be transaction or session"));
+    }
     Rows is_read_only;
     SqlDone renewed = send_and_renew({{into(is_read_only, {sql_takes_no_writes})}});
     if (renewed && is_read_only.text(0, 0) == "on") {
@@ -117,9 +145,17 @@ SqlDone LibpqConnection::set_up() {
 }
 
 SqlResult LibpqConnection::run(const std::string& statements) {
-    Answers answers = pipeline_.exchange(statements);
+    const bool needs_settings = may_be_shared() && !ends_prepared(statements) &&
+                                PQtransactionStatus(handle()) == PQTRANS_IDLE;
+    Answers answers =
+        pipeline_.exchange(needs_settings ? fmt::format("{}; {}; {}", sql_read_committed,
+                                                        settings_.of_transaction, statements)
+                                          : statements);
     if (answers.error) {
         return std::unexpected(explain(std::move(*answers.error), {}));
+    }
+    if (needs_settings) {
+        answers.results.erase(answers.results.begin(), answers.results.begin() + 2);
     }
     return std::move(answers.results);
 }
@@ -145,6 +181,9 @@ void LibpqConnection::run_attempts(const std::function<bool()>& attempt) {
 void LibpqConnection::begin(Commands opening) {
     work_.opening = std::move(opening);
     given_up_.reset();
+    if (discards_first_ || !may_retry_) {
+        discard_sequences();
+    }
 }
 
 SqlDone LibpqConnection::begin_and_read(Commands opening) {
@@ -164,17 +203,41 @@ void LibpqConnection::guard() {
     const auto last_begin = std::find_if(opening.rbegin(), opening.rend(), [](const Command& one) {
         return one.sql.starts_with("BEGIN");
     });
-    opening.insert(last_begin.base(), {Command{sql_guard_setting}, Command{"COMMIT AND CHAIN"}});
+    if (!may_be_shared()) { // a rollback would pass the setting to another client: see queue()
+        opening.insert(last_begin.base(), {{sql_guard_setting}, {"COMMIT AND CHAIN"}});
+    }
     opening.push_back({sql_guard_cursor});
+}
+
+// Precedes a statement that may ask for currval(). If the work may have drawn a number already, it
+// is too late for that. Then the work runs again, as after a failed check of types.
+void LibpqConnection::discard_sequences() {
+    if (!keeps_sequences_.value_or(may_be_shared()) ||
+        std::exchange(work_.has_new_sequences, true)) {
+        return;
+    }
+    discards_first_ |= work_.has_begun;
+    work_.queue.insert(work_.queue.begin(),
+                       work_.has_begun
+                           ? Request{{"SELECT current_setting('concordat: currval() needs a new "
+                                      "attempt')"},
+                                     Request::Kind::type_check}
+                           : Request{{"DISCARD SEQUENCES"}});
 }
 
 // A wrapped statement of require() fails in the server, so the end of the transaction can follow it
 // in the same round trip. send() checks the others.
 void LibpqConnection::queue(Command statement, std::optional<std::string> refusal) {
-    if (may_end_transaction(statement.sql)) {
+    const bool may_end = may_end_transaction(statement.sql);
+    if (may_end) {
         guard();
     }
+    if (keeps_sequences_ != false && names_last_number(statement.sql)) {
+        discard_sequences();
+    }
     work_.has_used_session = true;
+    work_.names_session_lock |= names_session_lock(statement.sql);
+    work_.names_time_limit |= names_time_limit(statement.sql);
     work_.has_savepoint |= is_savepoint(statement.sql);
     if (may_change_meaning(statement.sql)) {
         lend();
@@ -192,6 +255,9 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
         }
     }
     work_.queue.push_back(std::move(request));
+    if (may_end && may_be_shared() && work_.is_guarded) { // the server skips what follows an error
+        work_.queue.push_back({{"MOVE 0 IN concordat_guard"}});
+    }
 }
 
 // queue() cannot see the names, and would keep all later statements of the work from the cache.
@@ -213,6 +279,11 @@ void LibpqConnection::queue_settings(const std::map<std::string, std::string>& v
 
 SqlDone LibpqConnection::send_queue() {
     guard(); // later it would cost a round trip
+    if (may_be_shared() && has_lost_transaction()) {
+        drop_queue();
+        return std::unexpected(
+            SqlError{std::string(sqlstate::ended_by_work), work_has_ended_transaction});
+    }
     const bool is_empty = work_.opening.empty() && work_.queue.empty();
     return is_empty && !work_.failed_opening ? SqlDone() : send({});
 }
@@ -220,7 +291,8 @@ SqlDone LibpqConnection::send_queue() {
 // A failed transaction takes no SET, but the queue may repair it. A rollback to an earlier
 // savepoint takes the SET back, so work that has one repeats it.
 SqlDone LibpqConnection::allow_streams() {
-    work_.has_unseen_savepoints = true;
+    discard_sequences();
+    work_.uses_libpqxx = true;
     if (SqlDone repaired = is_in_transaction() ? SqlDone() : send_queue(); !repaired) {
         return repaired;
     }
@@ -242,6 +314,9 @@ void LibpqConnection::lend() {
 SqlDone LibpqConnection::pass_on(Commands commands) {
     Commands all{{"CLOSE ALL"},     {"DEALLOCATE ALL"},  {"DISCARD SEQUENCES"}, {"RESET ALL"},
                  settings_.restore, {sql_guard_setting}, {sql_guard_cursor}};
+    std::erase_if(all, [this](const Command& one) {
+        return may_be_shared() && (one.sql == "DEALLOCATE ALL" || one.sql == sql_guard_setting);
+    });
     append(all, std::move(commands));
     work_.allows_streams = false;
     pipeline_.cache().clear();
@@ -270,6 +345,10 @@ SqlDone LibpqConnection::end(Ending ending) {
     // temporary table or cursor, so the whole renewal fits before it. A commit keeps the work's
     // session locks, and a stricter synchronous_commit, until it is done.
     const bool prepares = ending.prepares();
+    // After a failed commit, a shared session is gone at once.
+    if ((prepares || may_be_shared()) && (work_.names_session_lock || work_.uses_libpqxx)) {
+        add(requests, {{sql_keep_session_locks}, {"SELECT pg_advisory_unlock_all()"}});
+    }
     if (prepares) {
         std::ranges::move(reset_settings(), std::back_inserter(requests));
     } else {
@@ -330,6 +409,13 @@ SqlDone LibpqConnection::commit_alone(const Command& statement, bool may_write) 
         cache.add_reading(statement.sql, reading);
     }
     return committed;
+}
+
+// In a shared session no statement_timeout reaches it, and the renewal cannot wait for reset().
+SqlDone LibpqConnection::send_alone(const Command& statement) {
+    queue(statement);
+    work_.names_time_limit |= may_be_shared();
+    return may_be_shared() ? send_and_renew({}) : send_queue();
 }
 
 SqlDone LibpqConnection::roll_back() {
@@ -400,8 +486,11 @@ void LibpqConnection::add_type_check(Requests& requests) {
 }
 
 Requests LibpqConnection::reset_settings() const {
-    Requests requests{{{"RESET ALL"}}, {{"DISCARD SEQUENCES"}}, {settings_.restore}};
+    Requests requests{{{"RESET ALL"}}, {settings_.restore}};
     requests.back().command.sql += ", pg_advisory_unlock_all()";
+    if (keeps_sequences_ != true) {
+        requests.insert(requests.begin() + 1, Request{{"DISCARD SEQUENCES"}});
+    }
     return requests;
 }
 
@@ -412,8 +501,15 @@ SqlDone LibpqConnection::send_and_renew(Requests requests, bool is_renewed) {
         std::ranges::move(reset_settings(), std::back_inserter(requests));
         add(requests, {{"CLOSE ALL"}, {"UNLISTEN *"}, {"DISCARD TEMP"}});
     }
+    Rows may_keep;
+    if (!keeps_sequences_ && work_.has_used_session) {
+        keeps_sequences_ = false; // also if the question fails
+        requests.push_back({into(may_keep, {sql_may_keep_sequences})});
+    }
+    // In a shared session the statements are those of other clients, and the cache stays empty.
+    work_.is_opaque &= !may_be_shared();
     Rows deallocation;
-    const bool deallocates_all = pipeline_.cache().needs_deallocation();
+    const bool deallocates_all = pipeline_.cache().needs_deallocation() && !may_be_shared();
     if (deallocates_all) {
         add(requests, {{"DEALLOCATE ALL"}});
     } else if (work_.is_opaque) {
@@ -428,25 +524,62 @@ SqlDone LibpqConnection::send_and_renew(Requests requests, bool is_renewed) {
                !run(std::string(deallocation.text(0, 0)))) {
         pipeline_.cache().clear();
     }
+    if (may_keep.size() == 1) {
+        keeps_sequences_ = may_keep.is_true(0, 0);
+    }
     work_ = {};
+    pipeline_.expect_answers_within(settings_.statement_timeout);
     return {};
 }
 
 // ------------------------------------------------------------------------------------ a round trip
+
+// In a shared session, each transaction of the SDK gets the settings anew, also one without BEGIN.
+void LibpqConnection::add_own(Requests& requests, Request request) const {
+    std::string& sql = request.command.sql;
+    if (!may_be_shared()) {
+        requests.push_back(std::move(request));
+    } else if (sql.starts_with("BEGIN") || sql.ends_with("AND CHAIN")) {
+        if (sql.starts_with("BEGIN") && !sql.contains("ISOLATION")) {
+            sql += " ISOLATION LEVEL READ COMMITTED";
+        }
+        add(requests, {std::move(request.command), {settings_.of_transaction}});
+    } else {
+        if (requests.empty() && !ends_prepared(sql) &&
+            PQtransactionStatus(handle()) == PQTRANS_IDLE) {
+            add(requests, {{sql_read_committed}, {settings_.of_transaction}});
+        }
+        requests.push_back(std::move(request));
+    }
+}
 
 SqlDone LibpqConnection::send(Requests own) {
     if (work_.failed_opening) { // the work would run outside its transaction
         drop_queue();
         return std::unexpected(*work_.failed_opening);
     }
-    const std::size_t opening = work_.opening.size();
+    const bool has_work = std::ranges::any_of(work_.queue, &Request::is_of_service);
+    work_.has_begun |= has_work;
+    // The server itself ends a statement at a limit that the work has raised.
+    const bool may_take_long = work_.names_time_limit || (work_.uses_libpqxx && has_work);
+    pipeline_.expect_answers_within(may_take_long ? std::chrono::milliseconds(0)
+                                                  : settings_.statement_timeout);
     Requests requests;
-    requests.reserve(opening + work_.queue.size() + own.size());
-    add(requests, std::exchange(work_.opening, {}));
+    requests.reserve(work_.opening.size() + work_.queue.size() + own.size());
+    for (Command& command : std::exchange(work_.opening, {})) {
+        add_own(requests, {std::move(command)});
+    }
+    const std::size_t opening = requests.size();
     std::ranges::move(std::exchange(work_.queue, {}), std::back_inserter(requests));
-    std::ranges::move(own, std::back_inserter(requests));
+    for (Request& request : own) {
+        add_own(requests, std::move(request));
+    }
 
     Answers answers = pipeline_.exchange(requests);
+    // Never a commit, which would succeed without its synchronous standby.
+    if (is_overdue() && has_work && work_.is_guarded && own.empty()) {
+        pipeline_.cancel();
+    }
     const std::size_t done = answers.results.size();
     track_savepoints(std::span(requests).first(done), /*were_skipped=*/false);
     if (answers.error && done < requests.size()) {
@@ -517,7 +650,7 @@ bool LibpqConnection::misleads_if_skipped(std::span<const Request> skipped) cons
             return true;
         }
     }
-    return has_release && work_.has_unseen_savepoints;
+    return has_release && work_.uses_libpqxx;
 }
 
 // Replaces errors whose message from the server would not name the cause.
@@ -557,7 +690,8 @@ SessionFactory libpq_sessions(const PostgresOptions& options) {
                                           .password_file = options.password_file,
                                           .connect_timeout = options.connect_timeout,
                                           .lock_timeout = options.lock_timeout,
-                                          .statement_timeout = options.statement_timeout}]()
+                                          .statement_timeout = options.statement_timeout,
+                                          .decision_url = options.decision_url}]()
                -> std::expected<std::unique_ptr<Connection>, SqlError> {
         return LibpqConnection::open(settings);
     };

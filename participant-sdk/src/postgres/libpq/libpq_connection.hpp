@@ -8,6 +8,10 @@
 // The work may leave anything in the session: settings, locks, prepared statements, temporary
 // tables. end() and reset() take it back, so that every branch finds a session as new.
 //
+// A pooler may give a shared session to another client after each round trip that leaves no
+// transaction open. So there the SDK commits nothing that the same round trip does not take back,
+// and names no statement: nobody knows for which types another client has prepared the same text.
+//
 // Threading and errors: as Connection.
 
 #include "participant-sdk/src/postgres/connection.hpp"
@@ -31,13 +35,15 @@ class LibpqConnection final : public Connection {
 public:
     [[nodiscard]] static std::expected<std::unique_ptr<LibpqConnection>, SqlError>
     open(const ConnectionSettings& settings);
-    /// With the same settings.
-    [[nodiscard]] std::expected<std::unique_ptr<LibpqConnection>, SqlError> open_another() const {
-        return open(opened_with_);
-    }
+    /// With the same settings, on the route for decisions if there is one.
+    [[nodiscard]] std::expected<std::unique_ptr<LibpqConnection>, SqlError> open_another() const;
 
     [[nodiscard]] Backend backend() const override {
         return {.process = PQbackendPID(handle()), .lock_timeout = settings_.lock_timeout};
+    }
+    [[nodiscard]] bool may_be_shared() const override { return !settings_.of_transaction.empty(); }
+    [[nodiscard]] bool is_shared() const override {
+        return may_be_shared() && probe_sharing(opened_with_) == true;
     }
     [[nodiscard]] SqlResult run(const std::string& statements) override;
     /// The queue is sent first, in the same round trip.
@@ -50,9 +56,12 @@ public:
     [[nodiscard]] bool is_usable() const override { return pipeline_.is_usable(); }
     [[nodiscard]] bool is_in_transaction() const override;
     [[nodiscard]] bool is_alive() { return pipeline_.is_alive(); }
+    [[nodiscard]] bool is_overdue() const { return pipeline_.is_overdue(); }
 
     /// Runs a statement about rows in a transaction of its own, and leaves the session as new.
     [[nodiscard]] SqlDone commit_alone(const Command& statement, bool may_write);
+    /// Runs any other statement outside a transaction, as VACUUM needs it.
+    [[nodiscard]] SqlDone send_alone(const Command& statement);
     /// Whether commit_alone() has found that this text only reads.
     [[nodiscard]] bool only_reads(const std::string& sql) {
         return pipeline_.cache().check_of_read(sql) != nullptr;
@@ -86,7 +95,11 @@ private:
         bool is_guarded = false;
         bool has_used_session = false;
         bool has_savepoint = false;
-        bool has_unseen_savepoints = false; ///< it may set some through libpqxx
+        bool uses_libpqxx = false; ///< whose statements nobody sees
+        bool has_begun = false;    ///< one of its statements is sent
+        bool has_new_sequences = false;
+        bool names_session_lock = false;
+        bool names_time_limit = false;
         bool allows_streams = false;
         bool uses_cache = false; ///< with values, so their types must be checked at the end
         bool is_opaque = false;  ///< it may have changed what a text means, or prepared statements
@@ -96,6 +109,8 @@ private:
     [[nodiscard]] SqlDone set_up();
     void run_attempts(const std::function<bool()>& attempt) override;
     void guard();
+    void discard_sequences();
+    void add_own(Requests& requests, Request request) const;
     void add_type_check(Requests& requests);
     [[nodiscard]] Requests reset_settings() const;
     [[nodiscard]] SqlDone send_and_renew(Requests requests, bool is_renewed = false);
@@ -111,7 +126,10 @@ private:
     /// True in the first attempt of with_retry(). Only then are the work's statements cached and
     /// wrapped, because either can turn out to be a mistake.
     bool may_retry_ = false;
-    std::optional<SqlError> given_up_;            ///< why the last transaction needs that retry
+    /// Whether the renewal leaves sequences their cached numbers. The first work finds that out.
+    std::optional<bool> keeps_sequences_;
+    bool discards_first_ = false;      ///< each work may ask for currval() after other statements
+    std::optional<SqlError> given_up_; ///< why the last transaction needs that retry
     std::unordered_set<std::string> unwrappable_; ///< wrapped texts that the server has refused
 };
 

@@ -7,8 +7,11 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <future>
 #include <string_view>
+#include <thread>
 
 namespace concordat::postgres {
 
@@ -274,7 +277,8 @@ void Pipeline::drain() {
 std::expected<PGresult*, SqlError> Pipeline::next_result(Deadline deadline) {
     while (PQisBusy(handle()) != 0) {
         if (!wait_readable(deadline)) {
-            return std::unexpected(give_up("the server does not answer"));
+            is_overdue_ = true;
+            return std::unexpected(give_up(no_answer));
         }
         if (PQconsumeInput(handle()) == 0) {
             return std::unexpected(give_up());
@@ -309,6 +313,18 @@ bool Pipeline::is_alive() {
     const bool is_fresh =
         std::chrono::steady_clock::now() - answered_at_ < a_moment && ::poll(&socket, 1, 0) == 0;
     return is_fresh || !exchange(Requests()).error;
+}
+
+// PQcancel() waits for a server that hangs. A pooler passes it on only while this connection lasts.
+void Pipeline::cancel() {
+    std::packaged_task<void()> request(
+        [key = std::shared_ptr<PGcancel>(PQgetCancel(handle()), &PQfreeCancel)] {
+            std::array<char, 256> error{};
+            PQcancel(key.get(), error.data(), error.size());
+        });
+    const std::future<void> sent = request.get_future();
+    std::thread(std::move(request)).detach();
+    static_cast<void>(sent.wait_for(std::chrono::seconds(1)));
 }
 
 SqlError Pipeline::give_up(std::string message) {

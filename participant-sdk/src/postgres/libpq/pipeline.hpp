@@ -21,6 +21,9 @@
 
 namespace concordat::postgres {
 
+inline constexpr const char* no_answer =
+    "the server does not answer, although the session's statement_timeout has passed";
+
 struct Request {
     enum class Kind : std::uint8_t {
         sdk,
@@ -33,6 +36,10 @@ struct Request {
     Kind kind = Kind::sdk;
     std::optional<std::string> refusal{}; ///< the reason that require() was given
     bool is_wrapped = false;              ///< by failing_without_row()
+
+    [[nodiscard]] bool is_of_service() const {
+        return kind == Kind::work || kind == Kind::uncached_work;
+    }
 };
 using Requests = std::vector<Request>;
 
@@ -68,6 +75,10 @@ public:
     [[nodiscard]] bool is_alive();
     /// Makes the connection unusable. The default message is libpq's.
     SqlError give_up(std::string message = {});
+    /// Whether it was given up because an answer has not come in time.
+    [[nodiscard]] bool is_overdue() const noexcept { return is_overdue_; }
+    /// Asks the server to end the running statement, and waits at most a second.
+    void cancel();
     /// Whether an error since the last call says that another server may have replaced this one.
     [[nodiscard]] bool take_doubt() noexcept { return std::exchange(server_is_doubtful_, false); }
 
@@ -91,6 +102,7 @@ private:
     PQnoticeReceiver pass_on_; ///< libpq's own, which calls the notice processor
     std::chrono::steady_clock::time_point answered_at_;
     bool is_lost_ = false;
+    bool is_overdue_ = false;
     bool server_is_doubtful_ = false;
     bool standby_may_lack_it_ = false; ///< what the present round trip has committed
 };

@@ -22,7 +22,13 @@ struct ConnectionSettings {
     std::optional<std::chrono::milliseconds> statement_timeout{30000};
     /// Who waits for an answer when it is asked to stop gives the session up.
     std::stop_token stop{};
+    std::string decision_url{}; ///< for a second session, which must not wait for the first
 };
+
+/// The text for PQconnectdb(), or why there is none.
+[[nodiscard]] std::expected<std::string, std::string> conninfo_for(const ConnectionSettings& given);
+/// shares_sessions(), whose first answer for a URL counts until the process ends.
+[[nodiscard]] std::optional<bool> probe_sharing(const ConnectionSettings& given);
 
 /// Returns to the role of the login. Further columns may follow.
 inline constexpr const char* sql_reset_role =
@@ -34,6 +40,9 @@ struct SessionSettings {
     std::chrono::milliseconds lock_timeout{0};      ///< zero: none
     std::chrono::milliseconds statement_timeout{0}; ///< zero: none
     bool supplies_tcp_limit = false; ///< tcp_user_timeout is the SDK's choice, not the operator's
+    /// Not empty if the session may be shared. Then the SDK commits no setting, but begins each
+    /// transaction with this statement.
+    std::string of_transaction;
 };
 
 /// Compares a new session with what is wanted. It changes nothing.

@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 
@@ -61,29 +62,25 @@ inline constexpr const char* sessions_are_shared =
     return process == 0 || process == PQbackendPID(connection);
 }
 
-/// `conninfo` as for PQconnectdb(). False also when the server is away, and when there is no room
-/// for two connections.
-[[nodiscard]] inline bool shares_sessions(const std::string& conninfo) {
+/// `conninfo` as for PQconnectdb(). Nothing when the server is away, and when there is no room for
+/// two connections.
+[[nodiscard]] inline std::optional<bool> shares_sessions(const std::string& conninfo) {
     using Handle = std::unique_ptr<PGconn, decltype(&PQfinish)>;
     const Handle one(PQconnectdb(conninfo.c_str()), &PQfinish);
-    if (PQstatus(one.get()) != CONNECTION_OK || is_direct(one.get())) {
-        return false;
+    const int first = serving_process(one.get());
+    if (first == 0 || first == PQbackendPID(one.get())) {
+        return first == 0 ? std::nullopt : std::optional(false);
     }
     const Handle other(PQconnectdb(conninfo.c_str()), &PQfinish);
     const std::array handles{one.get(), other.get()};
-    std::array<int, 2> processes{};
-    for (std::size_t which = 0; which < handles.size(); ++which) {
-        if (PQstatus(handles[which]) == CONNECTION_OK) {
-            processes[which] = serving_process(handles[which]);
-        }
-    }
+    std::array processes{first, serving_process(other.get())};
     // While nobody else uses the pooler the two meet at once. Else they are moved about: in turn,
     // if others ask in turn as well, and then the same two would always have the same.
     constexpr int attempts = 40;
     std::random_device random;
     for (int attempt = 0; attempt < attempts; ++attempt) {
         if (processes[0] == 0 || processes[1] == 0) {
-            return false;
+            return std::nullopt;
         }
         const std::size_t which = random() % 2;
         const int process = serving_process(handles[which]);
@@ -95,9 +92,9 @@ inline constexpr const char* sessions_are_shared =
     return false;
 }
 
-/// The same for the server of a connection that is there.
+/// The same for the server of a connection that is there. Doubt counts as no.
 [[nodiscard]] inline bool shares_sessions(PGconn* connection, const std::string& conninfo) {
-    return !is_direct(connection) && shares_sessions(conninfo);
+    return !is_direct(connection) && shares_sessions(conninfo) == true;
 }
 
 } // namespace concordat::postgres

@@ -167,6 +167,18 @@ bool may_change_meaning(std::string_view sql) {
            !is_any(word, {"lock", "savepoint", "release", "rollback", "notify"});
 }
 
+bool names_session_lock(std::string_view sql) {
+    return has_any(sql, {"advisory_lock"});
+}
+
+bool names_time_limit(std::string_view sql) {
+    return has_any(sql, {"statement_timeout", "set_config($"});
+}
+
+bool names_last_number(std::string_view sql) {
+    return has_any(sql, {"currval", "lastval"});
+}
+
 bool may_end_transaction(std::string_view sql) {
     return is_any(first_word(sql), {"commit", "end", "rollback", "abort", "prepare", ""});
 }

@@ -50,4 +50,11 @@ inline constexpr std::string_view no_row_changed = "concordat: no row changed";
 /// nothing if a server with this PQserverVersion() cannot nest the write in WITH.
 [[nodiscard]] std::optional<std::string> failing_without_row(std::string_view sql, int version);
 
+/// Whether it names pg_advisory_lock() or its kin, whose locks outlast a transaction.
+[[nodiscard]] bool names_session_lock(std::string_view sql);
+/// Whether it may set statement_timeout.
+[[nodiscard]] bool names_time_limit(std::string_view sql);
+/// Whether it names currval() or lastval().
+[[nodiscard]] bool names_last_number(std::string_view sql);
+
 } // namespace concordat::postgres

@@ -111,13 +111,19 @@ NotDone not_voted(const SqlError& error) {
     return result;
 }
 
-BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style)
+BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style,
+                         SessionFactory decisions)
     : style_(style),
       prefix_(options.gid_prefix),
       least_prepared_(options.needs_prepared_transactions ? options.max_connections : 0),
       isolation_(options.isolation),
       outcome_retention_(options.outcome_retention),
-      pool_(std::move(sessions), options.max_connections, options.acquire_timeout) {}
+      pool_(std::move(sessions), options.max_connections, options.acquire_timeout) {
+    if (decisions) {
+        constexpr std::size_t connections = 4; // as in the other libraries
+        decisions_.emplace(std::move(decisions), connections, options.acquire_timeout);
+    }
+}
 
 std::string BranchStore::gid(const BranchKey& key) const {
     return fmt::format("{}:{}:{}", prefix_, key.xid.value(), key.branch);
@@ -235,7 +241,7 @@ SqlResult BranchStore::end_prepared(Connection& connection, const BranchKey& key
         ended.error().sqlstate = sqlstate::undefined_object; // names count for the whole server
         return ended;
     }
-    if (!owner || owner->front().size() != 1 ||
+    if (!owner || owner->front().size() != 1 || connection.may_be_shared() ||
         !connection.run(fmt::format("SET ROLE {}", owner->front().text(0, 0)))) {
         return ended;
     }
@@ -314,7 +320,8 @@ std::string BranchStore::sql_in_doubt(std::chrono::milliseconds min_age, std::si
         prefix_.size() + 2, quoted_literal(prefix_ + ':'), min_age.count(), limit);
 }
 
-SqlResult BranchStore::ask(const std::string& query) {
+SqlResult ask_on(const std::function<std::expected<ConnectionPool::Lease, SqlError>()>& connect,
+                 const std::string& query) {
     SqlResult answer;
     for (int attempt = 0; attempt < 2; ++attempt) {
         auto lease = connect();
@@ -428,17 +435,25 @@ void BranchStore::record_alarm(Connection& connection, const BranchKey& key, std
 }
 
 std::string BranchStore::problem() {
-    // Whose prepared branches are out of reach, as in end_prepared(). A dropped role has no name.
+    if (std::string problem = problem_of_routes(); !problem.empty()) {
+        return problem;
+    }
+    // The owner of the oldest branch that is out of reach, as in end_prepared(). While replicas
+    // have different logins, each finishes its own. A dropped role has no name.
     const auto answer = ask(fmt::format(
-        "SELECT current_setting('max_prepared_transactions'), "
-        "(SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(dropped)'), ', ') "
-        "FROM pg_prepared_xacts WHERE database = current_database() AND starts_with(gid, {}) "
-        "AND current_setting('is_superuser') = 'off' AND pg_has_role(session_user, owner, "
-        "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
-        "ELSE 'SET' END) IS NOT TRUE), "
+        "SELECT current_setting('max_prepared_transactions'), owner_name, "
         "to_regclass('concordat_branch') IS NOT NULL, quote_ident(session_user), "
-        "current_setting('transaction_read_only'), {}",
-        quoted_literal(prefix_ + ':'), sql_stored_prefix));
+        "current_setting('transaction_read_only'), {}, is_member FROM (SELECT) one LEFT JOIN "
+        "(SELECT coalesce(quote_ident(owner), '(dropped)'), "
+        "pg_has_role(owner, session_user, 'MEMBER') FROM pg_prepared_xacts "
+        "WHERE database = current_database() AND starts_with(gid, {}) "
+        "AND prepared < clock_timestamp() - interval '30 s' "
+        "AND current_setting('is_superuser') = 'off' AND owner IS DISTINCT FROM current_user "
+        "AND ({} OR pg_has_role(session_user, owner, "
+        "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
+        "ELSE 'SET' END) IS NOT TRUE) ORDER BY prepared LIMIT 1) old (owner_name, is_member) ON "
+        "true",
+        sql_stored_prefix, quoted_literal(prefix_ + ':'), decides_in_shared_sessions_.load()));
     if (!answer) {
         return answer.error().message;
     }
@@ -446,6 +461,9 @@ std::string BranchStore::problem() {
     if (row.text(0, 4) == "on") {
         // It took writes when the session began: the next one may find its successor.
         pool_.close_idle();
+        if (decisions_) {
+            decisions_->close_idle();
+        }
         return takes_no_writes;
     }
     if (!row.is_true(0, 2)) {
@@ -468,12 +486,20 @@ std::string BranchStore::problem() {
             "For steps of sagas alone, set needs_prepared_transactions to false",
             row.number(0, 0), least_prepared_);
     }
-    if (!row.is_null(0, 1)) {
-        return fmt::format("prepared branches belong to {0}, and {1} cannot finish them: "
-                           "GRANT {0} TO {1}, or finish them as {0} or as a superuser",
-                           row.text(0, 1), row.text(0, 3));
+    if (row.is_null(0, 1)) {
+        return {};
     }
-    return {};
+    const std::string cause =
+        fmt::format("prepared branches belong to {}, and {} cannot finish them: ", row.text(0, 1),
+                    row.text(0, 3));
+    // If the owner is a member of this login, the GRANT would be circular.
+    return cause + (row.is_true(0, 6)
+                        ? fmt::format("finish them as {0} or as a superuser. For later ones, run "
+                                      "ALTER ROLE {0} SET role = {1}, and restart its replicas",
+                                      row.text(0, 1), row.text(0, 3))
+                        : fmt::format("GRANT {0} TO {1}; ALTER ROLE {1} SET role = {0}, and "
+                                      "restart this replica",
+                                      row.text(0, 1), row.text(0, 3)));
 }
 
 } // namespace concordat::postgres

@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -81,11 +82,18 @@ enum class Style : std::uint8_t { prepared_transaction, reservation };
 
 [[nodiscard]] Command begin_with(Isolation isolation);
 
+/// One statement that changes nothing. It is sent again when the connection was a stale one.
+[[nodiscard]] SqlResult
+ask_on(const std::function<std::expected<ConnectionPool::Lease, SqlError>()>& connect,
+       const std::string& query);
+
 class BranchStore {
 public:
-    BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style);
+    /// `decisions`, which may be empty, opens the sessions for all but the service's work.
+    BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style,
+                SessionFactory decisions = {});
 
-    /// Both fail while the tables or the role's privileges are outdated.
+    /// Both fail while the tables or the role's privileges are outdated, or the two routes differ.
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> connect() {
         return acquire(ConnectionPool::Use::other);
     }
@@ -119,7 +127,8 @@ public:
 
     /// Ends the prepared transaction with `command`, "COMMIT" or "ROLLBACK". Only its owner and
     /// superusers may: where the session's login is another one and a member of the owner's role,
-    /// it acts as that. To the branches of other databases on the server it is blind.
+    /// it acts as that, unless the session is shared. To the branches of other databases on the
+    /// server it is blind.
     [[nodiscard]] SqlResult end_prepared(Connection& connection, const BranchKey& key,
                                          std::string_view command) const;
     /// The same for several branches that this session's own role has prepared.
@@ -170,8 +179,11 @@ public:
 
 private:
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> acquire(ConnectionPool::Use use);
-    /// One statement that changes nothing. It is sent again when the connection was a stale one.
-    [[nodiscard]] SqlResult ask(const std::string& query);
+    [[nodiscard]] SqlDone compare_routes();
+    [[nodiscard]] std::string problem_of_routes();
+    [[nodiscard]] SqlResult ask(const std::string& query) {
+        return ask_on([this] { return connect(); }, query);
+    }
     [[nodiscard]] std::expected<AcceptorState, SqlError>
     store_acceptor(Connection& connection, const BranchKey& key, const AcceptorState& before,
                    const AcceptorState& after) const;
@@ -183,8 +195,11 @@ private:
     const std::size_t least_prepared_; ///< what max_prepared_transactions must allow
     const Isolation isolation_;
     const std::chrono::hours outcome_retention_;
-    std::atomic<bool> has_current_schema_ = false; ///< database_ids() notices when that ends
+    /// The schema is current, and the routes agree. database_ids() and problem() notice a change.
+    std::atomic<bool> is_checked_ = false;
+    std::atomic<bool> decides_in_shared_sessions_ = false;
     ConnectionPool pool_;
+    std::optional<ConnectionPool> decisions_;
 };
 
 /// What the resources of both styles leave to the store. `Public` is the class that users see.
@@ -215,8 +230,9 @@ public:
     void wait_for_hooks() final { hooks_.wait(); }
 
 protected:
-    StoredBranches(const PostgresOptions& options, SessionFactory sessions, Style style)
-        : store_(options, std::move(sessions), style) {
+    StoredBranches(const PostgresOptions& options, SessionFactory sessions, Style style,
+                   SessionFactory decisions = {})
+        : store_(options, std::move(sessions), style, std::move(decisions)) {
         for (const auto& [name, key] : options.settings) {
             keys_.push_back(key);
         }

@@ -1,5 +1,5 @@
-// BranchStore: the database's ids and facts, and the first uses of its branches. The rows are those
-// of migrations/functions/postgresql/identity.sql.
+// BranchStore: which database its routes lead to, that database's facts, and the first uses of its
+// branches. The rows are those of migrations/functions/postgresql/identity.sql.
 
 #include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/store/outdated_schema.hpp"
@@ -25,11 +25,65 @@ constexpr const char* sql_check_schema =
     "FROM unnest('{identity,identity,use,use,use,use}'::text[], "
     "'{SELECT,INSERT,SELECT,INSERT,UPDATE,DELETE}'::text[]) w (name, wanted))), current_user";
 
+// A copy of the database has the same ids, but not the same server.
+constexpr const char* sql_place =
+    "SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(), "
+    "to_regclass('concordat_branch')::oid, current_user)";
+
 } // namespace
 
+SqlDone BranchStore::compare_routes() {
+    if (!decisions_) {
+        return {};
+    }
+    std::vector<std::string> places;
+    for (ConnectionPool* const pool : {&pool_, &*decisions_}) {
+        SqlResult answer = ask_on([pool] { return pool->acquire(); }, sql_place);
+        if (!answer) {
+            answer.error().message.insert(0, pool == &pool_ ? "" : "the route for decisions: ");
+            return std::unexpected(std::move(answer.error()));
+        }
+        places.emplace_back(answer->front().text(0, 0));
+    }
+    if (places.front() == places.back()) {
+        return {};
+    }
+    is_checked_ = false;
+    pool_.close_idle(); // after a failover, new sessions may agree
+    decisions_->close_idle();
+    return std::unexpected(SqlError{{},
+                                    "the route for decisions must lead to the same server, "
+                                    "database, schema and role as the other URL: correct "
+                                    "--decision-database or postgres.decision_url"});
+}
+
+std::string BranchStore::problem_of_routes() {
+    if (const SqlDone compared = compare_routes(); !compared) {
+        return compared.error().message;
+    }
+    const auto lease = connect();
+    if (!lease) {
+        return lease.error().message;
+    }
+    decides_in_shared_sessions_ = (*lease)->may_be_shared();
+    const bool prepares = style_ == Style::prepared_transaction && least_prepared_ > 0;
+    if (prepares && !decisions_ && (*lease)->is_shared()) {
+        return "a pooler shares the database's sessions, so work that waits for a prepared row "
+               "could "
+               "keep its commit from running: set SERVICE_DECISION_DATABASE, --decision-database "
+               "or "
+               "postgres.decision_url to a direct connection, or to a second pool";
+    }
+    return {};
+}
+
 std::expected<ConnectionPool::Lease, SqlError> BranchStore::acquire(ConnectionPool::Use use) {
-    auto lease = pool_.acquire(use);
-    if (!lease || has_current_schema_) {
+    if (SqlDone compared = is_checked_ ? SqlDone() : compare_routes(); !compared) {
+        return std::unexpected(std::move(compared.error()));
+    }
+    auto lease =
+        (decisions_ && use != ConnectionPool::Use::work ? *decisions_ : pool_).acquire(use);
+    if (!lease || is_checked_) {
         return lease;
     }
     const SqlResult answer = (*lease)->run(sql_check_schema);
@@ -41,7 +95,7 @@ std::expected<ConnectionPool::Lease, SqlError> BranchStore::acquire(ConnectionPo
         refusal.message = store::outdated_schema(answer->front().text(0, 1));
         return std::unexpected(std::move(refusal));
     }
-    has_current_schema_ = true;
+    is_checked_ = true;
     return lease;
 }
 
@@ -57,7 +111,7 @@ std::expected<DatabaseIds, NotDone> BranchStore::database_ids(const std::string&
     SqlResult answer = ask(query);
     if (answer ? answer->front().is_null(0, 0)
                : not_voted(answer.error()).kind == NotDone::Kind::refused) {
-        has_current_schema_ = false; // a restore can bring an old schema back
+        is_checked_ = false; // a restore can bring an old schema back
         answer = ask(query);
     }
     if (!answer) {

@@ -10,9 +10,10 @@ namespace concordat::postgres {
 
 namespace {
 
-// The prepared transaction that holds what the process waits for. Of several that want one row,
-// all but the first wait for the first, which has a lock on the row's version. Locks of a prepared
-// transaction have no process, and the lock on its own number tells which one it is.
+// The prepared transaction that holds what a branch waits for. The branch's lock shows its process,
+// whose number a pooler hides. Of several that want one row, all but the first wait for the first,
+// which has a lock on the row's version. Locks of a prepared transaction have no process, and the
+// lock on its own number tells which one it is.
 constexpr const char* sql_holder =
     "SELECT p.gid FROM pg_locks w "
     "LEFT JOIN pg_locks f ON w.locktype = 'tuple' AND f.locktype = 'tuple' AND f.granted "
@@ -25,7 +26,9 @@ constexpr const char* sql_holder =
     "JOIN pg_locks x ON x.virtualtransaction = h.virtualtransaction AND x.pid IS NULL "
     "AND x.locktype = 'transactionid' "
     "JOIN pg_prepared_xacts p ON p.transaction = x.transactionid "
-    "WHERE w.pid = {} AND NOT w.granted AND 0 = ANY (pg_blocking_pids(b.pid)) "
+    "WHERE w.pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND granted "
+    "AND (classid::bigint << 32 | objid::bigint) = hashtextextended({}, 0)) "
+    "AND NOT w.granted AND 0 = ANY (pg_blocking_pids(b.pid)) "
     "AND p.database = current_database() AND starts_with(p.gid, {}) LIMIT 1";
 
 } // namespace
@@ -48,8 +51,7 @@ LockWaits::Watch LockWaits::watch(const Connection& connection, const BranchKey&
         return {*this, 0};
     }
     const std::lock_guard lock(mutex_);
-    branches_.emplace_hint(branches_.end(), ++last_,
-                           Branch{.process = backend.process, .key = key, .since = Clock::now()});
+    branches_.emplace_hint(branches_.end(), ++last_, Branch{.key = key, .since = Clock::now()});
     if (!thread_.joinable()) {
         constexpr std::chrono::milliseconds shortest{10};
         pause_ = std::max(backend.lock_timeout / 4, shortest);
@@ -82,7 +84,7 @@ void LockWaits::look(std::unique_lock<std::mutex>& lock) {
     }
     for (const auto& [number, branch] : old) {
         lock.unlock();
-        std::string cause = ask(branch.process, branch.key);
+        std::string cause = ask(branch.key);
         lock.lock();
         if (const auto found = branches_.find(number); found != branches_.end()) {
             found->second.cause = std::move(cause);
@@ -90,14 +92,15 @@ void LockWaits::look(std::unique_lock<std::mutex>& lock) {
     }
 }
 
-std::string LockWaits::ask(int process, const BranchKey& key) {
+std::string LockWaits::ask(const BranchKey& key) {
     const std::string gid = store_.gid(key);
     const std::string kin = gid.substr(0, gid.rfind(':') + 1);
     auto lease = store_.connect();
     if (!lease) {
         return {};
     }
-    const auto holder = (*lease)->run(fmt::format(sql_holder, process, quoted_literal(kin)));
+    const auto holder =
+        (*lease)->run(fmt::format(sql_holder, quoted_literal(gid), quoted_literal(kin)));
     if (!holder || holder->front().size() == 0) {
         return {};
     }

@@ -47,14 +47,13 @@ public:
 private:
     using Clock = std::chrono::steady_clock;
     struct Branch {
-        int process = 0;
         BranchKey key;
         Clock::time_point since;
         std::string cause{};
     };
     void run(const std::stop_token& stop);
     void look(std::unique_lock<std::mutex>& lock);
-    [[nodiscard]] std::string ask(int process, const BranchKey& key);
+    [[nodiscard]] std::string ask(const BranchKey& key);
 
     BranchStore& store_;
     std::mutex mutex_;

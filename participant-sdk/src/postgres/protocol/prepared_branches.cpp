@@ -17,11 +17,18 @@ namespace {
 
 constexpr int lookup_attempts = 5;
 
+// A branch of another login waits for a replica that has that login.
+NotDone not_ended(const SqlError& error) {
+    return not_done(error, error.sqlstate == sqlstate::insufficient_privilege
+                               ? NotDone::Kind::later
+                               : NotDone::Kind::unknown);
+}
+
 class PreparedBranches final : public JoinableBranches {
 public:
     PreparedBranches(const PostgresOptions& options, SessionFactory sessions, BranchWork work,
-                     AfterCommit after_commit)
-        : JoinableBranches(options, std::move(sessions)),
+                     AfterCommit after_commit, SessionFactory decisions)
+        : JoinableBranches(options, std::move(sessions), std::move(decisions)),
           after_commit_(std::move(after_commit)),
           first_phase_(store_, hooks_, options, std::move(work), after_commit_) {}
 
@@ -55,7 +62,7 @@ public:
             const std::string& state = done.error().sqlstate;
             if (state != sqlstate::undefined_object &&
                 state != sqlstate::not_in_prerequisite_state) {
-                return std::unexpected(not_done(done.error(), NotDone::Kind::unknown));
+                return std::unexpected(not_ended(done.error()));
             }
             const auto facts = store_.facts(**lease, key);
             if (!facts) {
@@ -95,7 +102,7 @@ public:
             CONCORDAT_FAILPOINT("branch.rollback_prepared.after");
             if (!done && done.error().sqlstate != sqlstate::undefined_object &&
                 done.error().sqlstate != sqlstate::not_in_prerequisite_state) {
-                return std::unexpected(not_done(done.error(), NotDone::Kind::unknown));
+                return std::unexpected(not_ended(done.error()));
             }
             const auto facts =
                 store_.write_tombstone(**lease, key, "the transaction was aborted", tombstone_wait);
@@ -150,9 +157,10 @@ private:
 
 std::shared_ptr<PostgresResource> prepared_branches(const PostgresOptions& options,
                                                     SessionFactory sessions, BranchWork work,
-                                                    AfterCommit after_commit) {
+                                                    AfterCommit after_commit,
+                                                    SessionFactory decisions) {
     return std::make_shared<PreparedBranches>(options, std::move(sessions), std::move(work),
-                                              std::move(after_commit));
+                                              std::move(after_commit), std::move(decisions));
 }
 
 } // namespace concordat::postgres

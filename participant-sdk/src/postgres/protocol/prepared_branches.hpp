@@ -18,6 +18,6 @@ namespace concordat::postgres {
 /// Of the options: not the URL, nor what concerns a single session (its time-outs).
 [[nodiscard]] std::shared_ptr<PostgresResource> prepared_branches(
     const PostgresOptions& options, SessionFactory sessions, BranchWork work,
-    AfterCommit after_commit = [](Connection&) {});
+    AfterCommit after_commit = [](Connection&) {}, SessionFactory decisions = {});
 
 } // namespace concordat::postgres

@@ -98,6 +98,8 @@ std::expected<void, PostgresError> apply_participant_schema(const std::string& u
             {LogLevel::warning, "schema_outdated",
              "the role may not upgrade Concordat's tables; "
              "let their owner run `concordat schema apply --database URL --grant service=ROLE`"});
+    } else if (!made && made.error().error.sqlstate == postgres::sqlstate::feature_not_supported) {
+        wire::log({LogLevel::warning, "schema_outdated", made.error().error.detail});
     } else if (!made) {
         postgres::upgrade_schema_later(place);
     }

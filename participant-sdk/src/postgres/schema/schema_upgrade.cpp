@@ -172,12 +172,6 @@ void pause(std::chrono::seconds length, const std::stop_token& stop) {
 std::expected<std::unique_ptr<Connection>, PostgresError>
 connect_for_schema(const SchemaPlace& place, const std::stop_token& stop,
                    std::optional<std::chrono::milliseconds> statement_timeout) {
-    const auto conninfo =
-        connection_string({.conninfo = place.url, .password_file = place.password_file},
-                          silence_limit, {{"connect_timeout", "5"}});
-    if (conninfo && shares_sessions(*conninfo)) {
-        return std::unexpected(PostgresError{{}, sessions_are_shared});
-    }
     auto connection = LibpqConnection::open({.url = place.url,
                                              .password_file = place.password_file,
                                              .lock_timeout = table_patience,
@@ -209,6 +203,14 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
         const bool may_wait = can_start && may_pass(error.sqlstate);
         return std::unexpected(UpgradeFailure{std::move(error), may_wait});
     };
+    if (connection.is_shared()) { // the turn is a lock of the session
+        return std::unexpected(UpgradeFailure{
+            {std::string(sqlstate::feature_not_supported),
+             fmt::format("Concordat's tables must be created or upgraded, but {}. Run `concordat "
+                         "schema apply` on such a connection",
+                         sessions_are_shared)},
+            can_start});
+    }
     if (auto turn = take_turn(connection, waits); !turn) {
         return fail(std::move(turn.error()));
     }

@@ -47,7 +47,7 @@ upgrade_schema(const SchemaPlace& place, Urgency urgency, const std::stop_token&
 /// Tries again and again, on a thread of its own, until nothing is missing or the process ends.
 void upgrade_schema_later(const SchemaPlace& place);
 
-/// A session that no pooler shares with others. By default it has the role's statement_timeout.
+/// By default the session has the role's statement_timeout.
 [[nodiscard]] std::expected<std::unique_ptr<Connection>, PostgresError>
 connect_for_schema(const SchemaPlace& place, const std::stop_token& stop = {},
                    std::optional<std::chrono::milliseconds> statement_timeout = {});

@@ -212,6 +212,7 @@ int try_work(const std::string& database, const std::string& payload) {
 struct Arguments {
     std::string payload_to_try;
     std::string database;
+    std::string decision_database;
     std::string password_file;
     std::string secret_file;
     std::string style = "prepared";
@@ -226,6 +227,7 @@ struct Arguments {
     std::int64_t grace_ms = 100'000;
     std::int64_t alarm_age_ms = 100'000;
     std::int64_t lock_timeout_ms = 5000;
+    std::int64_t statement_timeout_ms = concordat::PostgresOptions().statement_timeout.count();
     std::int64_t batch_patience_ms = concordat::ParticipantOptions().batch_patience.count();
     std::size_t connections = 18;
     std::vector<std::string> coordinators;
@@ -238,6 +240,7 @@ Arguments read_arguments(int argc, char** argv) {
     CLI::App app("A participant whose work is written in the payload.");
     app.add_option("--try", arguments.payload_to_try);
     app.add_option("--database", arguments.database)->required();
+    app.add_option("--decision-database", arguments.decision_database);
     app.add_option("--password-file", arguments.password_file);
     app.add_option("--secret-file", arguments.secret_file);
     app.add_option("--style", arguments.style);
@@ -252,6 +255,7 @@ Arguments read_arguments(int argc, char** argv) {
     app.add_option("--grace-ms", arguments.grace_ms);
     app.add_option("--alarm-age-ms", arguments.alarm_age_ms);
     app.add_option("--lock-timeout-ms", arguments.lock_timeout_ms);
+    app.add_option("--statement-timeout-ms", arguments.statement_timeout_ms);
     app.add_option("--batch-patience-ms", arguments.batch_patience_ms);
     app.add_option("--connections", arguments.connections);
     app.add_option("--coordinator", arguments.coordinators);
@@ -266,6 +270,8 @@ Arguments read_arguments(int argc, char** argv) {
 std::expected<std::shared_ptr<concordat::Resource>, concordat::PostgresError>
 open_resource(const Arguments& arguments) {
     concordat::PostgresOptions options{.url = arguments.database};
+    options.decision_url = arguments.decision_database;
+    options.statement_timeout = std::chrono::milliseconds(arguments.statement_timeout_ms);
     options.password_file = arguments.password_file;
     options.max_connections = arguments.connections;
     options.gid_prefix = arguments.prefix;
@@ -318,8 +324,9 @@ int main(int argc, char** argv) {
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
 
     if (arguments.schema == "made") {
-        if (auto applied =
-                concordat::apply_participant_schema(arguments.database, arguments.password_file);
+        const std::string& url =
+            arguments.decision_database.empty() ? arguments.database : arguments.decision_database;
+        if (auto applied = concordat::apply_participant_schema(url, arguments.password_file);
             !applied) {
             fmt::print(stderr, "{}\n", applied.error().detail);
             return 1;

@@ -3,11 +3,11 @@
 // only if a queued statement fails, and the handler meanwhile sets a savepoint or throws. A handler
 // that catches its own exception queues a ROLLBACK TO, which the server then skips.
 //
-//   differential URL SEED ROUNDS
+//   differential URL SEED ROUNDS [POOLER]
 //
 // A round has new tables and sessions, one isolation level, and 200 handlers with schema changes in
 // between. Its seed is SEED plus its number. The program prints the first difference and exits with
-// 1, or prints its counts as JSON.
+// 1, or prints its counts as JSON. With the URL of a pooler, the SDK's work goes through that.
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/local_database.hpp"
@@ -35,7 +35,7 @@ struct OwnError : std::runtime_error {
 class PlainBranch {
 public:
     explicit PlainBranch(const std::string& url) : connection_(PQconnectdb(url.c_str()), PQfinish) {
-        script("SET client_min_messages = error");
+        script("SET client_min_messages = error; SET extra_float_digits = 1");
     }
 
     StatementResult run(const Statement& statement) {
@@ -207,7 +207,7 @@ std::optional<std::string> play_plainly(PlainBranch& branch, const Steps& steps,
         play(branch, steps);
         rows = branch.cell("SET CONSTRAINTS ALL IMMEDIATE; SELECT all_rows()");
     });
-    branch.script("ROLLBACK");
+    branch.script("ROLLBACK; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()");
     return branch.is_refused ? std::nullopt : rows;
 }
 
@@ -291,14 +291,15 @@ private:
 
 using Counts = std::map<std::string, int>;
 
-void play_round(const std::string& url, std::uint64_t seed, PlainBranch& plain, Counts& counts) {
+void play_round(PostgresOptions options, std::uint64_t seed, PlainBranch& plain, Counts& counts) {
     generated::Generator generator(seed);
     const auto isolation = static_cast<Isolation>(generator.below(3));
     plain.script(generated::tables);
     plain.script("TRUNCATE concordat_branch, concordat_outcome");
     const std::string untouched = plain.cell("SELECT all_rows()");
     Steps steps;
-    Sdk sdk({.url = url, .isolation = isolation}, steps);
+    options.isolation = isolation;
+    Sdk sdk(options, steps);
     for (int number = 0; number < 200; ++number) {
         if (generator.below(40) == 0) {
             const auto& changes = generated::schema_changes;
@@ -335,7 +336,8 @@ int main(int argc, char** argv) try {
     PlainBranch plain(url);
     Counts counts;
     for (std::uint64_t round = 0; round < std::stoull(arguments.at(2)); ++round) {
-        play_round(url, std::stoull(arguments.at(1)) + round, plain, counts);
+        play_round({.url = arguments.size() > 3 ? arguments[3] : url},
+                   std::stoull(arguments.at(1)) + round, plain, counts);
     }
     std::cout << nlohmann::json(counts) << '\n';
     return 0;

@@ -21,6 +21,7 @@ using concordat::StatementResult;
 // take_tables() returns all rows as one text, and puts the first rows back.
 inline constexpr const char* tables = R"(
     DROP TABLE IF EXISTS line, stock, coupon, fact;
+    CREATE SEQUENCE IF NOT EXISTS number CACHE 100;
     CREATE TABLE stock (sku int PRIMARY KEY, quantity int CHECK (quantity >= 0));
     CREATE TABLE line (sku int REFERENCES stock DEFERRABLE INITIALLY DEFERRED);
     CREATE TABLE coupon (code int PRIMARY KEY);
@@ -143,6 +144,9 @@ private:
                 "INSERT INTO fact (whole) TABLE gone",
                 key),
             sql("INSERT INTO fact (at) VALUES ($1)", "2026-01-05 14:30"),
+            sql("INSERT INTO fact (note) SELECT pg_try_advisory_lock_shared($1)", key),
+            sql("INSERT INTO fact (whole) SELECT sign(nextval('number'))"),
+            sql("INSERT INTO fact (whole) SELECT sign(currval('number'))"),
             sql("INSERT INTO fact (note) VALUES (current_setting('transaction_isolation'))")};
         using enum Step::Kind;
         constexpr std::array ways{add, add, add, require, require, run, run, libpqxx};
@@ -229,6 +233,13 @@ private:
             echo("timestamptz", sys_days(days(number)),
                  sql("SELECT to_timestamp($1::int * 86400.0)", number)),
             echo("interval", microseconds(micros), sql("SELECT " + length, micros)),
+            echo("interval", months(number), sql("SELECT make_interval(months => $1)", number)),
+            echo("interval", years(number / 12),
+                 sql("SELECT make_interval(years => $1)", number / 12)),
+            echo("timestamptz", system_clock::time_point::max(),
+                 sql("SELECT 'infinity'::timestamptz")),
+            echo("date", sys_days::min(), sql("SELECT '-infinity'::date")),
+            echo("float8", 1798000000.123456, sql("SELECT 1798000000.123456::float8")),
             echo("date", year_month_day(sys_days(days(number))),
                  sql("SELECT 'epoch'::date + $1::int", number))};
         return pick(all);
