@@ -15,7 +15,7 @@ from process_watch import Watch
 from stack import wait_until
 
 # What a client can leave in a session for the next one.
-STATE_OF_SESSION = """SELECT name || '=' || setting FROM pg_settings WHERE setting <> reset_val
+STATE_OF_SESSION = """SELECT name || '=' || setting FROM pg_settings WHERE source = 'session' AND setting <> reset_val
     UNION ALL SELECT 'statement ' || name FROM pg_prepared_statements UNION ALL SELECT 'role ' || current_user
     UNION ALL SELECT 'lock ' || objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid() ORDER BY 1"""
 

@@ -59,17 +59,18 @@ template <class Value>
             values.push_back(from_nullable<typename Value::value_type>(cell));
         }
         return values;
+    } else if constexpr (Interval<Value>) {
+        if (Months<Value> && (text.contains("mon") || text.contains("year"))) {
+            return exactly<Value>(ValueReader(text, "an interval of months alone").months());
+        }
+        return exactly<Value>(ValueReader(text, "an interval without months").interval());
     } else if (text == "infinity" || text == "-infinity") {
         return infinite<Value>(text == "infinity");
     } else if constexpr (Date<Value>) {
         return from_literal<std::chrono::sys_days>(text);
-    } else if constexpr (Time<Value>) {
+    } else {
         return Value(exactly<typename Value::duration>(
             ValueReader(text, "a time in the DateStyle ISO").time_since_epoch()));
-    } else if constexpr (Months<Value>) {
-        return exactly<Value>(ValueReader(text, "an interval of months and years").months());
-    } else {
-        return exactly<Value>(ValueReader(text, "an interval without months").interval());
     }
 }
 

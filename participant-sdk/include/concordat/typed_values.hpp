@@ -58,7 +58,7 @@ template <class Value>
 concept Months = Interval<Value> && std::integral<typename Value::rep> &&
                  std::ratio_divide<typename Value::period, std::chrono::months::period>::den == 1;
 
-/// The value that stands for `infinity`, or for `-infinity`.
+/// The time or date that stands for `infinity`, or for `-infinity`.
 template <Chrono Value>
 [[nodiscard]] constexpr Value infinite(bool is_future) {
     using namespace std::chrono;
@@ -157,11 +157,12 @@ inline void check_range(std::chrono::duration<double> span) {
 template <Chrono Value>
 [[nodiscard]] std::string text_of_time(Value value) {
     using namespace std::chrono;
-    if (value == infinite<Value>(true)) {
-        return "infinity";
-    }
-    if (value == infinite<Value>(false) && value != Value()) { // an unsigned type begins at zero
-        return "-infinity";
+    if constexpr (!Interval<Value>) {
+        // An unsigned type begins at zero.
+        if (value == infinite<Value>(true) ||
+            (value == infinite<Value>(false) && value != Value())) {
+            return value == infinite<Value>(true) ? "infinity" : "-infinity";
+        }
     }
     if constexpr (Date<Value>) {
         return text_of_date(value);
@@ -293,7 +294,7 @@ public:
     /// An interval of years and months alone, as in "1 year 2 mons".
     std::chrono::months months() {
         long long all = 0;
-        while (!take("00:00:00") && !rest_.empty()) {
+        while (!rest_.empty()) {
             const int sign = take("-") ? -1 : 1;
             const long long count = sign * number();
             const bool is_years = take(" year");

@@ -34,6 +34,7 @@ ReservationResource::open(PostgresOptions options, ReservationWork work) {
     if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
+    options.decision_url.clear(); // a reservation holds no row until its decision
     return postgres::reserved_branches(
         options, postgres::libpq_sessions(options),
         {postgres::on_libpq(std::move(work.reserve), work.undo, options, postgres::PutOff::is_sent),

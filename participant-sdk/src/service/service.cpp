@@ -12,9 +12,9 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <array>
 #include <csignal>
 #include <cstdio>
+#include <map>
 #include <mutex>
 #include <stdexcept>
 #include <thread>
@@ -60,25 +60,43 @@ std::string_view setting_at_fault(const TlsFiles& tls) {
 }
 
 /// Blocks the signals that the calling thread will wait for. Threads that it starts inherit that,
-/// and those that the program has started earlier pass the signals on.
-sigset_t take_signals() {
-    static std::atomic<pthread_t> waiter;
-    waiter = pthread_self();
-    struct sigaction pass_on{};
-    pass_on.sa_handler = [](int signal) { pthread_kill(waiter, signal); };
-    pass_on.sa_flags = SA_RESTART;
-    constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP}; // SIGHUP ends nothing
-    sigset_t signals;
-    sigemptyset(&signals);
-    for (const int number : numbers) {
-        sigaddset(&signals, number);
+/// and those that the program has started earlier pass the signals on while this object lives.
+class TakenSignals {
+public:
+    TakenSignals() {
+        static std::atomic<pthread_t> waiter;
+        waiter = pthread_self();
+        sigemptyset(&set);
+        for (const int number : {SIGTERM, SIGINT, SIGHUP}) { // SIGHUP ends nothing
+            sigaddset(&set, number);
+            pthread_sigmask(SIG_BLOCK, &set, nullptr);
+            struct sigaction pass_on{};
+            pass_on.sa_handler = [](int signal) { pthread_kill(waiter, signal); };
+            pass_on.sa_flags = SA_RESTART;
+            sigaction(number, &pass_on, &before_[number]);
+        }
     }
-    pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-    for (const int number : numbers) {
-        sigaction(number, &pass_on, nullptr);
+    TakenSignals(const TakenSignals&) = delete;
+    TakenSignals& operator=(const TakenSignals&) = delete;
+    ~TakenSignals() {
+        for (const auto& [number, action] : before_) {
+            sigaction(number, &action, nullptr);
+        }
     }
-    return signals;
-}
+
+    void give_back(int number) {
+        sigaction(number, &before_[number], nullptr);
+        sigset_t one;
+        sigemptyset(&one);
+        sigaddset(&one, number);
+        pthread_sigmask(SIG_UNBLOCK, &one, nullptr);
+    }
+
+    sigset_t set{};
+
+private:
+    std::map<int, struct sigaction> before_;
+};
 
 } // namespace
 
@@ -546,11 +564,11 @@ int Service::run(int argc, const char* const* argv) {
     if (const auto status = configure(argc, argv)) {
         return *status;
     }
-    const sigset_t signals = take_signals();
+    TakenSignals signals;
     int signal = 0;
     impl_->pause = [&](milliseconds time) {
         const timespec limit{time.count() / 1000, (time.count() % 1000) * 1'000'000};
-        const int came = sigtimedwait(&signals, nullptr, &limit);
+        const int came = sigtimedwait(&signals.set, nullptr, &limit);
         signal = came == SIGTERM || came == SIGINT ? came : 0;
         return signal != 0;
     };
@@ -564,17 +582,14 @@ int Service::run(int argc, const char* const* argv) {
         return 1;
     }
     while (signal != SIGTERM && signal != SIGINT && !impl_->has_ended()) {
-        sigwait(&signals, &signal);
+        sigwait(&signals.set, &signal);
         if (signal == SIGHUP && !impl_->has_ended()) {
             log(LogLevel::info, "service_goes_on", "SIGHUP: there is nothing to reload");
         }
     }
     // Another one ends the process at once: what is durable stays so.
-    for (const int last : {SIGTERM, SIGINT}) {
-        static_cast<void>(std::signal(last, SIG_DFL));
-    }
-    static_cast<void>(std::signal(SIGHUP, SIG_IGN));
-    pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+    signals.give_back(SIGTERM);
+    signals.give_back(SIGINT);
     if (signal == SIGTERM) {
         impl_->give_notice();
     }

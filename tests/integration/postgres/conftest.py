@@ -69,6 +69,14 @@ def calls(database):
 
 
 @pytest.fixture
+def work(database):
+    """A second connection, which is that of the work."""
+    calls = Calls(database.url)
+    with calls.connection:
+        yield calls
+
+
+@pytest.fixture
 def empty_database(cluster):
     database = Database(cluster)
     yield database

@@ -212,6 +212,7 @@ def migration_of(table: str, database: Database) -> Iterator[None]:
 
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize("ending", ["yes", "one phase", "no"])
+@pytest.mark.direct("no statement is cached in a pool")
 def test_a_branch_does_not_wait_for_a_table_of_earlier_work(visits: Database, style: str, ending: str) -> None:
     """Such migrations are routine, so the session also keeps preparing statements."""
     visits.execute("CREATE TABLE visit (id text, at date); CREATE TABLE report (total bigint)")

@@ -48,11 +48,14 @@ def test_a_pool_of_statements_is_refused(database: Database) -> None:
         assert "pool_mode must be transaction or session" in refusal_at_the_start(pooler.url(database.name))
 
 
-def test_a_role_without_durable_commits_is_refused(database: Database) -> None:
+@pytest.mark.parametrize(
+    ("name", "bad", "good"), [("synchronous_commit", "local", "on"), ("client_min_messages", "error", "warning")]
+)
+def test_a_role_without_durable_commits_is_refused(database: Database, name: str, bad: str, good: str) -> None:
     """A commit would be acknowledged before a synchronous standby has it."""
-    database.execute(f"ALTER DATABASE {database.name} SET synchronous_commit = local")
+    database.execute(f"ALTER DATABASE {database.name} SET {name} = {bad}")
     with PgBouncer(database.cluster, "transaction") as pooler:
-        assert "SET synchronous_commit = on" in refusal_at_the_start(pooler.url(database.name))
+        assert f"SET {name} = {good}" in refusal_at_the_start(pooler.url(database.name))
 
 
 def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> None:
@@ -102,6 +105,16 @@ def test_a_commit_passes_the_work_that_waits_for_its_row(database: Database, poo
         second = pool.submit(service.prepare, "second", update)
         wait_until(lambda: database.execute(waits), "the second branch has the only session, and waits")
         assert (service.commit("first").status, second.result().vote) == (200, "yes")
+
+
+def test_a_handler_does_not_see_the_number_of_another_client(database: Database) -> None:
+    database.execute("CREATE SEQUENCE numbers")
+    with PgBouncer(database.cluster, "transaction", size=1) as pooler:
+        service = database.service(url=pooler.url(database.name), decision_database=database.url)
+        assert service.prepare("first", INSERT).vote == "yes"
+        with psycopg.connect(pooler.url(database.name), autocommit=True) as other:
+            other.execute("SELECT nextval('numbers')")
+        assert "is not yet defined" in service.prepare("x", {"add": "SELECT lastval()"}).reason
 
 
 @pytest.mark.parametrize("style", STYLES)

@@ -212,8 +212,8 @@ def test_p10_young_branches_are_left_to_the_coordinator(database, coordinator):
     assert database.prepared() == ["concordat:x:0"]
 
 
-def test_p11_branches_of_another_role_are_not_finished_and_make_the_service_unready(database):
-    """A service under the wrong role must say so and must not claim success."""
+def test_p11_branches_of_another_role_are_not_finished(database):
+    """A service under the wrong role must not claim success. test_roles.py has its readiness."""
     owner = database.service()
     owner.prepare("x", INSERT)
     database.execute("DROP ROLE IF EXISTS stranger")
@@ -222,11 +222,8 @@ def test_p11_branches_of_another_role_are_not_finished_and_make_the_service_unre
     database.execute("GRANT CREATE ON SCHEMA public TO stranger")
     stranger = database.service(url=database.url.replace("concordat@", "stranger@"))
     answer = stranger.commit("x")
-    assert answer.status == 500
+    assert answer.status == 503
     assert "42501" in answer.reason
-    ready = exchange(stranger.port, "GET", "/readyz")
-    assert ready.status == 503
-    assert "stranger" in ready.text
     assert owner.commit("x").status == 200
     stranger.stop()
     database.execute("DROP OWNED BY stranger")
@@ -386,6 +383,7 @@ def test_stale_epoch_is_refused_and_a_later_one_accepted(database):
     assert one.commit("x").status == 200
 
 
+@pytest.mark.direct("a pool needs a role with durable commits")
 def test_tombstone_survives_a_crash_although_the_role_commits_asynchronously(database):
     """An acknowledged abort must be durable whatever synchronous_commit the role defaults to."""
     database.execute(f"ALTER DATABASE {database.name} SET synchronous_commit = off")

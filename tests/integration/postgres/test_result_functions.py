@@ -3,17 +3,8 @@
 import json
 
 import pytest
-from sql_service import Calls
 
 CALL = json.dumps({"operation": "prepare", "epoch": 1, "wants_result": True})
-
-
-@pytest.fixture
-def work(database):
-    """A second connection, which is that of the work."""
-    calls = Calls(database.url)
-    with calls.connection:
-        yield calls
 
 
 def claim(work, call=CALL):
@@ -31,8 +22,16 @@ def vote(calls):
     return json.loads(calls.call("answer_call", "prepare", "x", 0, None, "", CALL))
 
 
-@pytest.mark.parametrize("result", ['{"number":  2}', None], ids=["stores its own", "is of 0.9.0"])
-def test_the_result_of_a_dead_attempt_never_counts(calls, work, result):
+def test_the_result_of_a_dead_attempt_never_counts(calls, work):
+    """The second attempt is that of a replica of 0.9.0, which stores none."""
+    follow_a_dead_attempt(calls, work, None)
+
+
+def test_a_second_attempt_gives_its_own_result(calls, work):
+    follow_a_dead_attempt(calls, work, '{"number":  2}')
+
+
+def follow_a_dead_attempt(calls, work, result):
     dead = claim(work)
     assert calls.call("keep_result", "x", 0, '{"number": 1}', dead["attempt"])
     work.connection.execute("ROLLBACK")

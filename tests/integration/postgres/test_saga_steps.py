@@ -37,7 +37,7 @@ def test_a_step_answers_the_same_whenever_it_is_asked(database):
 def test_what_is_no_result_refuses_the_step(database, result):
     """It would make each answer unreadable, and the step would be repeated for ever."""
     service = database.service()
-    refused = act(service, "x", ADD, result=result)
+    refused = act(service, "x", ADD, headers=ASKS, result=result)
     assert (refused.outcome, refused.reason) == ("aborted", "the result of the work is not JSON text of at most 16 KiB")
     assert database.count() == 0
 

@@ -49,6 +49,8 @@ def found_as_new(service: BranchService, is_new: str) -> bool:
 @pytest.mark.sampled("ending")
 def test_branch_finds_nothing_of_the_one_before(database: Database, style: str, ending: str, leftover: str) -> None:
     """Else it works in another tenant's schema, or waits for a lock that nobody will release."""
+    if database.pooler and leftover == "prepared statement":
+        pytest.skip("a pooled handler cannot name statements")
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")
     leave, is_new = (LEFTOVERS | NOT_PREPARED)[leftover]
     service = database.service(style=style, connections=1)
@@ -61,6 +63,7 @@ def test_branch_finds_nothing_of_the_one_before(database: Database, style: str, 
 
 
 @pytest.mark.parametrize("style", STYLES)
+@pytest.mark.direct("a pooled handler cannot name statements")
 def test_statements_prepared_through_libpqxx(database: Database, style: str) -> None:
     """libpqxx remembers what it has prepared: it must not take the last branch's statement for this one's."""
     service = database.service(style=style, connections=1)
@@ -71,6 +74,7 @@ def test_statements_prepared_through_libpqxx(database: Database, style: str) -> 
     assert (database.count("b0"), database.count("b1")) == (2, 1)
 
 
+@pytest.mark.direct("a pool needs a role with durable commits")
 def test_settings_of_the_sdk_stay(database: Database) -> None:
     """Whatever a branch does to them, the next one is limited and durable as the service was set up."""
     database.execute(f"ALTER DATABASE {database.name} SET synchronous_commit = off")

@@ -46,6 +46,8 @@ def test_what_the_server_refuses_is_a_no(database: Database, style: str, ending:
 @pytest.mark.sampled("ending")
 def test_sessions_are_as_new_all_the_same(database: Database, ending: str, leftover: str) -> None:
     """Whatever such a statement leaves behind: the next branch may be another tenant's."""
+    if database.pooler and leftover == "prepared statement":
+        pytest.skip("a pooled handler cannot name statements")
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")
     leave, is_new = (LEFTOVERS | NOT_PREPARED)[leftover]
     service = database.service(connections=1)
@@ -54,6 +56,7 @@ def test_sessions_are_as_new_all_the_same(database: Database, ending: str, lefto
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.direct("a pooled handler cannot name statements")
 def test_each_branch_may_prepare_a_statement_of_its_own(database: Database, ending: str) -> None:
     """Under the same name as the one before."""
     service = database.service(connections=1)

@@ -49,7 +49,7 @@ int run_until_an_earlier_thread_gets(int signal) {
 // Purpose: the system may give the signal to any thread, and the service must end in order.
 TEST(ServiceSignals, run_gets_the_signal_of_an_earlier_thread) {
     GTEST_FLAG_SET(death_test_style, "threadsafe");
-    EXPECT_EXIT(std::_Exit(run_until_an_earlier_thread_gets(SIGTERM)), testing::ExitedWithCode(0),
+    EXPECT_EXIT(std::_Exit(run_until_an_earlier_thread_gets(SIGTERM)), ::testing::ExitedWithCode(0),
                 "");
 }
 

@@ -179,9 +179,14 @@ void LibpqConnection::run_attempts(const std::function<bool()>& attempt) {
 // ----------------------------------------------------------------------- a transaction of the work
 
 void LibpqConnection::begin(Commands opening) {
+    if (!std::exchange(knows_sequences_,
+                       true)) { // not earlier: a service creates them at its start
+        const SqlResult may_keep = run(sql_may_keep_sequences);
+        keeps_sequences_ = may_keep && may_keep->front().is_true(0, 0);
+    }
     work_.opening = std::move(opening);
     given_up_.reset();
-    if (discards_first_ || !may_retry_) {
+    if (!keeps_sequences_ || discards_first_ || !may_retry_) {
         discard_sequences();
     }
 }
@@ -212,8 +217,8 @@ void LibpqConnection::guard() {
 // Precedes a statement that may ask for currval(). If the work may have drawn a number already, it
 // is too late for that. Then the work runs again, as after a failed check of types.
 void LibpqConnection::discard_sequences() {
-    if (!keeps_sequences_.value_or(may_be_shared()) ||
-        std::exchange(work_.has_new_sequences, true)) {
+    const bool has_old_numbers = keeps_sequences_ || may_be_shared();
+    if (!has_old_numbers || std::exchange(work_.has_new_sequences, true)) {
         return;
     }
     discards_first_ |= work_.has_begun;
@@ -232,12 +237,14 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
     if (may_end) {
         guard();
     }
-    if (keeps_sequences_ != false && names_last_number(statement.sql)) {
+    if (keeps_sequences_ && names_last_number(statement.sql)) {
         discard_sequences();
     }
     work_.has_used_session = true;
     work_.names_session_lock |= names_session_lock(statement.sql);
-    work_.names_time_limit |= names_time_limit(statement.sql);
+    work_.has_own_time_limit |= names_time_limit(statement.sql) ||
+                                std::ranges::contains(statement.values, "statement_timeout");
+    work_.has_queued = true;
     work_.has_savepoint |= is_savepoint(statement.sql);
     if (may_change_meaning(statement.sql)) {
         lend();
@@ -312,11 +319,11 @@ void LibpqConnection::lend() {
 }
 
 SqlDone LibpqConnection::pass_on(Commands commands) {
-    Commands all{{"CLOSE ALL"},     {"DEALLOCATE ALL"},  {"DISCARD SEQUENCES"}, {"RESET ALL"},
-                 settings_.restore, {sql_guard_setting}, {sql_guard_cursor}};
-    std::erase_if(all, [this](const Command& one) {
-        return may_be_shared() && (one.sql == "DEALLOCATE ALL" || one.sql == sql_guard_setting);
-    });
+    Commands all{{"CLOSE ALL"}, {"DISCARD SEQUENCES"}, {"RESET ALL"}, settings_.restore};
+    if (!may_be_shared()) {
+        append(all, {{"DEALLOCATE ALL"}, {sql_guard_setting}});
+    }
+    all.push_back({sql_guard_cursor});
     append(all, std::move(commands));
     work_.allows_streams = false;
     pipeline_.cache().clear();
@@ -414,7 +421,7 @@ SqlDone LibpqConnection::commit_alone(const Command& statement, bool may_write) 
 // In a shared session no statement_timeout reaches it, and the renewal cannot wait for reset().
 SqlDone LibpqConnection::send_alone(const Command& statement) {
     queue(statement);
-    work_.names_time_limit |= may_be_shared();
+    work_.has_own_time_limit |= may_be_shared();
     return may_be_shared() ? send_and_renew({}) : send_queue();
 }
 
@@ -488,7 +495,7 @@ void LibpqConnection::add_type_check(Requests& requests) {
 Requests LibpqConnection::reset_settings() const {
     Requests requests{{{"RESET ALL"}}, {settings_.restore}};
     requests.back().command.sql += ", pg_advisory_unlock_all()";
-    if (keeps_sequences_ != true) {
+    if (!keeps_sequences_) {
         requests.insert(requests.begin() + 1, Request{{"DISCARD SEQUENCES"}});
     }
     return requests;
@@ -501,18 +508,13 @@ SqlDone LibpqConnection::send_and_renew(Requests requests, bool is_renewed) {
         std::ranges::move(reset_settings(), std::back_inserter(requests));
         add(requests, {{"CLOSE ALL"}, {"UNLISTEN *"}, {"DISCARD TEMP"}});
     }
-    Rows may_keep;
-    if (!keeps_sequences_ && work_.has_used_session) {
-        keeps_sequences_ = false; // also if the question fails
-        requests.push_back({into(may_keep, {sql_may_keep_sequences})});
-    }
     // In a shared session the statements are those of other clients, and the cache stays empty.
-    work_.is_opaque &= !may_be_shared();
+    const bool lists_statements = work_.is_opaque && !may_be_shared();
     Rows deallocation;
     const bool deallocates_all = pipeline_.cache().needs_deallocation() && !may_be_shared();
     if (deallocates_all) {
         add(requests, {{"DEALLOCATE ALL"}});
-    } else if (work_.is_opaque) {
+    } else if (lists_statements) {
         requests.push_back({into(deallocation, {sql_statements_of_work})});
     }
     if (SqlDone sent = requests.empty() ? SqlDone() : send(std::move(requests)); !sent) {
@@ -520,15 +522,11 @@ SqlDone LibpqConnection::send_and_renew(Requests requests, bool is_renewed) {
     }
     if (deallocates_all) {
         pipeline_.cache().deallocated();
-    } else if (work_.is_opaque && !deallocation.is_null(0, 0) &&
+    } else if (lists_statements && !deallocation.is_null(0, 0) &&
                !run(std::string(deallocation.text(0, 0)))) {
         pipeline_.cache().clear();
     }
-    if (may_keep.size() == 1) {
-        keeps_sequences_ = may_keep.is_true(0, 0);
-    }
     work_ = {};
-    pipeline_.expect_answers_within(settings_.statement_timeout);
     return {};
 }
 
@@ -558,10 +556,10 @@ SqlDone LibpqConnection::send(Requests own) {
         drop_queue();
         return std::unexpected(*work_.failed_opening);
     }
-    const bool has_work = std::ranges::any_of(work_.queue, &Request::is_of_service);
+    const bool has_work = std::exchange(work_.has_queued, false);
     work_.has_begun |= has_work;
     // The server itself ends a statement at a limit that the work has raised.
-    const bool may_take_long = work_.names_time_limit || (work_.uses_libpqxx && has_work);
+    const bool may_take_long = has_work && (work_.has_own_time_limit || work_.uses_libpqxx);
     pipeline_.expect_answers_within(may_take_long ? std::chrono::milliseconds(0)
                                                   : settings_.statement_timeout);
     Requests requests;
@@ -576,6 +574,7 @@ SqlDone LibpqConnection::send(Requests own) {
     }
 
     Answers answers = pipeline_.exchange(requests);
+    pipeline_.expect_answers_within(settings_.statement_timeout);
     // Never a commit, which would succeed without its synchronous standby.
     if (is_overdue() && has_work && work_.is_guarded && own.empty()) {
         pipeline_.cancel();

@@ -96,10 +96,11 @@ private:
         bool has_used_session = false;
         bool has_savepoint = false;
         bool uses_libpqxx = false; ///< whose statements nobody sees
+        bool has_queued = false;   ///< a statement since the last round trip
         bool has_begun = false;    ///< one of its statements is sent
         bool has_new_sequences = false;
         bool names_session_lock = false;
-        bool names_time_limit = false;
+        bool has_own_time_limit = false;
         bool allows_streams = false;
         bool uses_cache = false; ///< with values, so their types must be checked at the end
         bool is_opaque = false;  ///< it may have changed what a text means, or prepared statements
@@ -126,8 +127,8 @@ private:
     /// True in the first attempt of with_retry(). Only then are the work's statements cached and
     /// wrapped, because either can turn out to be a mistake.
     bool may_retry_ = false;
-    /// Whether the renewal leaves sequences their cached numbers. The first work finds that out.
-    std::optional<bool> keeps_sequences_;
+    bool knows_sequences_ = false;
+    bool keeps_sequences_ = false;     ///< the renewal leaves them their cached numbers
     bool discards_first_ = false;      ///< each work may ask for currval() after other statements
     std::optional<SqlError> given_up_; ///< why the last transaction needs that retry
     std::unordered_set<std::string> unwrappable_; ///< wrapped texts that the server has refused

@@ -36,10 +36,6 @@ struct Request {
     Kind kind = Kind::sdk;
     std::optional<std::string> refusal{}; ///< the reason that require() was given
     bool is_wrapped = false;              ///< by failing_without_row()
-
-    [[nodiscard]] bool is_of_service() const {
-        return kind == Kind::work || kind == Kind::uncached_work;
-    }
 };
 using Requests = std::vector<Request>;
 

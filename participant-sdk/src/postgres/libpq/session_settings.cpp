@@ -23,11 +23,6 @@ constexpr const char* sql_settings =
     "'default_transaction_isolation', 'extra_float_digits', 'lock_timeout', "
     "'standard_conforming_strings', 'statement_timeout', 'synchronous_commit', 'TimeZone')";
 
-// COMMIT PREPARED runs outside a transaction, so no setting of a transaction can reach it.
-constexpr const char* needs_synchronous_commit =
-    "behind a pooler that may share sessions, the role needs durable commits: run ALTER ROLE NAME "
-    "SET synchronous_commit = on, and let the pooler reconnect";
-
 // PgBouncer sets these in each session that it gives to the client.
 bool is_carried_by_pooler(std::string_view name) {
     return name == "application_name" || name == "client_encoding" || name == "DateStyle" ||
@@ -78,7 +73,7 @@ std::optional<bool> probe_sharing(const ConnectionSettings& given) {
     const auto answer = conninfo ? shares_sessions(*conninfo) : std::nullopt;
     if (answer) {
         lock.lock();
-        answers[given.url] |= *answer;
+        answers.emplace(given.url, *answer);
     }
     return answer;
 }
@@ -119,8 +114,16 @@ std::expected<SessionSettings, SqlError> settings_for(Connection& connection,
             wanted = std::to_string(settings.statement_timeout.count());
         }
         const bool differs = wanted != present.text(row, 2);
-        if (is_local && differs && name == "synchronous_commit") {
-            return std::unexpected(SqlError{{}, needs_synchronous_commit, true});
+        // COMMIT PREPARED needs these two to wait for a standby, and runs outside a transaction.
+        if (is_local && differs &&
+            (name == "synchronous_commit" || name == "client_min_messages")) {
+            return std::unexpected(SqlError{
+                {},
+                fmt::format(
+                    "behind a pooler that may share sessions, a commit is only durable after "
+                    "ALTER ROLE NAME SET {} = {}. Then let the pooler reconnect",
+                    name, wanted),
+                true});
         }
         if (is_local && name != "default_transaction_isolation") {
             local += fmt::format(", set_config('{}', '{}', true)", name, wanted);

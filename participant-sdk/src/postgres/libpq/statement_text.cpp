@@ -172,7 +172,7 @@ bool names_session_lock(std::string_view sql) {
 }
 
 bool names_time_limit(std::string_view sql) {
-    return has_any(sql, {"statement_timeout", "set_config($"});
+    return has_any(sql, {"statement_timeout"});
 }
 
 bool names_last_number(std::string_view sql) {

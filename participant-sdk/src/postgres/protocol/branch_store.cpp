@@ -118,11 +118,18 @@ BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions
       least_prepared_(options.needs_prepared_transactions ? options.max_connections : 0),
       isolation_(options.isolation),
       outcome_retention_(options.outcome_retention),
-      pool_(std::move(sessions), options.max_connections, options.acquire_timeout) {
+      pool_(watched(std::move(sessions)), options.max_connections, options.acquire_timeout) {
     if (decisions) {
         constexpr std::size_t connections = 4; // as in the other libraries
-        decisions_.emplace(std::move(decisions), connections, options.acquire_timeout);
+        decisions_.emplace(watched(std::move(decisions)), connections, options.acquire_timeout);
     }
+}
+
+SessionFactory BranchStore::watched(SessionFactory open) {
+    return [this, open = std::move(open)] {
+        has_reconnected_ = true;
+        return open();
+    };
 }
 
 std::string BranchStore::gid(const BranchKey& key) const {
@@ -451,8 +458,8 @@ std::string BranchStore::problem() {
         "AND current_setting('is_superuser') = 'off' AND owner IS DISTINCT FROM current_user "
         "AND ({} OR pg_has_role(session_user, owner, "
         "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
-        "ELSE 'SET' END) IS NOT TRUE) ORDER BY prepared LIMIT 1) old (owner_name, is_member) ON "
-        "true",
+        "ELSE 'SET' END) IS NOT TRUE) ORDER BY prepared LIMIT 1) "
+        "old (owner_name, is_member) ON true",
         sql_stored_prefix, quoted_literal(prefix_ + ':'), decides_in_shared_sessions_.load()));
     if (!answer) {
         return answer.error().message;

@@ -179,6 +179,7 @@ public:
 
 private:
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> acquire(ConnectionPool::Use use);
+    [[nodiscard]] SessionFactory watched(SessionFactory open);
     [[nodiscard]] SqlDone compare_routes();
     [[nodiscard]] std::string problem_of_routes();
     [[nodiscard]] SqlResult ask(const std::string& query) {
@@ -198,6 +199,7 @@ private:
     /// The schema is current, and the routes agree. database_ids() and problem() notice a change.
     std::atomic<bool> is_checked_ = false;
     std::atomic<bool> decides_in_shared_sessions_ = false;
+    std::atomic<bool> has_reconnected_ = false; ///< or tried to, since the routes last agreed
     ConnectionPool pool_;
     std::optional<ConnectionPool> decisions_;
 };

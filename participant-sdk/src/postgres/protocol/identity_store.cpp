@@ -46,6 +46,7 @@ SqlDone BranchStore::compare_routes() {
         places.emplace_back(answer->front().text(0, 0));
     }
     if (places.front() == places.back()) {
+        has_reconnected_ = false;
         return {};
     }
     is_checked_ = false;
@@ -58,7 +59,8 @@ SqlDone BranchStore::compare_routes() {
 }
 
 std::string BranchStore::problem_of_routes() {
-    if (const SqlDone compared = compare_routes(); !compared) {
+    // Not each time, because readiness and recovery would queue behind work that waits for a row.
+    if (const SqlDone compared = has_reconnected_ ? compare_routes() : SqlDone(); !compared) {
         return compared.error().message;
     }
     const auto lease = connect();
@@ -69,10 +71,9 @@ std::string BranchStore::problem_of_routes() {
     const bool prepares = style_ == Style::prepared_transaction && least_prepared_ > 0;
     if (prepares && !decisions_ && (*lease)->is_shared()) {
         return "a pooler shares the database's sessions, so work that waits for a prepared row "
-               "could "
-               "keep its commit from running: set SERVICE_DECISION_DATABASE, --decision-database "
-               "or "
-               "postgres.decision_url to a direct connection, or to a second pool";
+               "could keep its commit from running: set SERVICE_DECISION_DATABASE, "
+               "--decision-database or postgres.decision_url to a direct connection, or to a "
+               "second pool";
     }
     return {};
 }
