@@ -1,7 +1,5 @@
 #include "coordinator/cli/age_indexes.hpp"
 
-#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
-
 #include <fmt/format.h>
 
 #include <array>
@@ -128,7 +126,8 @@ std::expected<void, PostgresError> build_age_indexes(const postgres::SchemaPlace
         return std::unexpected(worker.error());
     }
     if ((*worker)->may_be_shared()) { // CREATE INDEX CONCURRENTLY needs settings of the session
-        return std::unexpected(PostgresError{{}, postgres::sessions_are_shared});
+        return std::unexpected(
+            PostgresError{{}, "the URL leads to a transaction pool: use a direct connection"});
     }
     const auto watcher = postgres::connect_for_schema(place);
     if (!watcher) {

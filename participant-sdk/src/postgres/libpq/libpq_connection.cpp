@@ -575,8 +575,9 @@ SqlDone LibpqConnection::send(Requests own) {
 
     Answers answers = pipeline_.exchange(requests);
     pipeline_.expect_answers_within(settings_.statement_timeout);
-    // Never a commit, which would succeed without its synchronous standby.
-    if (is_overdue() && has_work && work_.is_guarded && own.empty()) {
+    // Never a commit, which would succeed without its synchronous standby. A server that gives no
+    // new session would not answer either.
+    if (is_overdue() && has_work && work_.is_guarded && own.empty() && open(opened_with_)) {
         pipeline_.cancel();
     }
     const std::size_t done = answers.results.size();

@@ -9,9 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <future>
 #include <string_view>
-#include <thread>
 
 namespace concordat::postgres {
 
@@ -315,16 +313,11 @@ bool Pipeline::is_alive() {
     return is_fresh || !exchange(Requests()).error;
 }
 
-// PQcancel() waits for a server that hangs. A pooler passes it on only while this connection lasts.
 void Pipeline::cancel() {
-    std::packaged_task<void()> request(
-        [key = std::shared_ptr<PGcancel>(PQgetCancel(handle()), &PQfreeCancel)] {
-            std::array<char, 256> error{};
-            PQcancel(key.get(), error.data(), error.size());
-        });
-    const std::future<void> sent = request.get_future();
-    std::thread(std::move(request)).detach();
-    static_cast<void>(sent.wait_for(std::chrono::seconds(1)));
+    const std::unique_ptr<PGcancel, decltype(&PQfreeCancel)> key(PQgetCancel(handle()),
+                                                                 &PQfreeCancel);
+    std::array<char, 256> error{};
+    PQcancel(key.get(), error.data(), static_cast<int>(error.size()));
 }
 
 SqlError Pipeline::give_up(std::string message) {

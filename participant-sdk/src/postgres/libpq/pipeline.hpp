@@ -73,7 +73,7 @@ public:
     SqlError give_up(std::string message = {});
     /// Whether it was given up because an answer has not come in time.
     [[nodiscard]] bool is_overdue() const noexcept { return is_overdue_; }
-    /// Asks the server to end the running statement, and waits at most a second.
+    /// Asks the server to end the running statement, and waits without a limit.
     void cancel();
     /// Whether an error since the last call says that another server may have replaced this one.
     [[nodiscard]] bool take_doubt() noexcept { return std::exchange(server_is_doubtful_, false); }
