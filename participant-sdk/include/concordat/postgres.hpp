@@ -233,15 +233,15 @@ complete_participant_schema(const std::string& url, const std::string& password_
 [[nodiscard]] std::expected<void, PostgresError>
 set_gid_prefix(const std::string& url, const std::string& prefix,
                const std::string& password_file = {});
-/// An error when the tables are missing, whoever was to make them, or a pooler shares sessions.
+/// An error when the tables are missing, whoever was to make them.
 [[nodiscard]] std::expected<void, PostgresError>
 check_participant_schema(const std::string& url, const std::string& password_file = {});
 
 class PostgresResource : public Resource {
 public:
-    /// Connects to check the schema and that no pooler shares sessions; an error leaves nothing
-    /// behind. `undo` takes back what `work` did as a step of a saga; its branch has the payload of
-    /// the compensation. Without it an undo is refused.
+    /// Connects to check the schema; an error leaves nothing behind. `undo` takes back what `work`
+    /// did as a step of a saga; its branch has the payload of the compensation. Without it an undo
+    /// is refused.
     CONCORDAT_OF_POSTGRES
     [[nodiscard]] static std::expected<std::shared_ptr<PostgresResource>, PostgresError>
     open(PostgresOptions options, PostgresWork work, PostgresWork undo = {});

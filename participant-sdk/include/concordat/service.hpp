@@ -10,9 +10,9 @@
 // them. They win over the options of the program. A database or a coordinator that is not there yet
 // is waited for, and the log says so (<concordat/log.hpp>).
 //
-// Threading: run() from main(), before other threads are started; the other functions
-// before run() or start(), but for client(), joining(), query(), local_transaction(), options() and
-// stop().
+// Threading: run() from main(). It takes SIGTERM, SIGINT and SIGHUP from the program's handlers.
+// The other functions before run() or start(), but for client(), joining(), query(),
+// local_transaction(), options() and stop().
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>

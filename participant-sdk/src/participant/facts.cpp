@@ -84,7 +84,10 @@ Facts::Errors Facts::probe(const std::string& urls) {
 
 void Facts::start_read() {
     if (!read_.valid() || read_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
-        std::packaged_task<OfDatabase()> read([this] { return resource_.database_facts(); });
+        std::packaged_task<OfDatabase()> read([this] {
+            shares_pooler_ = resource_.problem() == store::needs_route_for_decisions;
+            return resource_.database_facts();
+        });
         auto result = read.get_future();
         read_ = reader_.submit(std::move(read)) ? result.share() : std::shared_future<OfDatabase>();
     }
@@ -112,6 +115,9 @@ std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable
     service.boolean("has_secret", true);
     service.number("groups", options_.groups);
     service.end();
+    if (shares_pooler_) {
+        answer.boolean("shares_pooler", true);
+    }
     answer.boolean("registers", static_cast<bool>(options_.failed_registrations));
     if (options_.failed_registrations) {
         answer.key("failed_registrations");

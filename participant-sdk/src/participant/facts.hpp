@@ -13,6 +13,7 @@
 
 #include <concordat/participant.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <expected>
 #include <functional>
@@ -42,6 +43,7 @@ private:
     [[nodiscard]] std::string body_of(const OfDatabase& database, const Errors& unreachable) const;
 
     Resource& resource_;
+    std::atomic<bool> shares_pooler_ = false;
     Outbound& outbound_;
     const CleanUp& clean_up_;
     const ParticipantOptions& options_;

@@ -17,16 +17,10 @@ PostgresResource::open(PostgresOptions options, PostgresWork work, PostgresWork 
     if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
-    postgres::SessionFactory decisions;
-    if (!options.decision_url.empty() && options.decision_url != options.url) {
-        PostgresOptions route = options;
-        route.url = options.decision_url;
-        decisions = postgres::libpq_sessions(route);
-    }
     return postgres::prepared_branches(
         options, postgres::libpq_sessions(options),
         postgres::on_libpq(std::move(work), std::move(undo), options),
-        postgres::on_libpq(options.after_commit), std::move(decisions));
+        postgres::on_libpq(options.after_commit), postgres::decision_sessions(options));
 }
 
 std::expected<std::shared_ptr<ReservationResource>, PostgresError>

@@ -3,7 +3,8 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/joining/joining_messages.hpp"
 #include "participant-sdk/src/participant/callers.hpp"
-#include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/protocol/branch_store.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
 
@@ -123,8 +124,15 @@ std::expected<void, PostgresError> Service::Impl::make_tables() {
     }
     if (options.make_tables) {
         // Of two routes, only that for decisions can be a direct one.
-        const std::string& url =
-            database.decision_url.empty() ? database.url : database.decision_url;
+        const postgres::SessionFactory second = postgres::decision_sessions(database);
+        if (second) {
+            postgres::ConnectionPool work(postgres::libpq_sessions(database), 1, {});
+            postgres::ConnectionPool decisions(second, 1, {});
+            if (const auto same = postgres::compare_routes(work, decisions); !same) {
+                return std::unexpected(PostgresError{{}, same.error().message});
+            }
+        }
+        const std::string& url = second ? database.decision_url : database.url;
         if (auto made = apply_participant_schema(url, database.password_file); !made) {
             if (made.error().sqlstate == postgres::sqlstate::insufficient_privilege) {
                 made.error().detail +=

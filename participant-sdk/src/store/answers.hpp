@@ -41,4 +41,9 @@ template <class Act>
     return result;
 }
 
+inline constexpr const char* needs_route_for_decisions =
+    "a pooler shares the database's sessions, so work that waits for a prepared row could keep its "
+    "commit from running: set SERVICE_DECISION_DATABASE, --decision-database or "
+    "postgres.decision_url to a direct connection, or to a second pool with another name";
+
 } // namespace concordat::store

@@ -66,6 +66,20 @@ def test_a_route_takes_the_cookies_of_a_single_sign_on(shop):
         assert (refused.status, limit in refused.text) == (431, True)
 
 
+def test_a_wrong_route_for_decisions_gets_no_tables(shop, postgres, tmp_path):
+    for name in ("routed", "misrouted"):
+        postgres.create_database(name)
+    command = [program(INVENTORY), "--listen", "127.0.0.1:0", "--coordinator", shop.cluster.urls[0], "--name", "routed"]
+    command += ["--database", postgres.url("routed"), "--decision-database", postgres.url("misrouted")]
+    service = Program(INVENTORY, command, tmp_path / "routed.log")
+    service.start()
+    try:
+        wait_until(lambda: "must have the same database" in service.log_text(), "the refusal", explain=service.log_tail)
+    finally:
+        service.kill()
+    assert postgres.execute("misrouted", "SELECT to_regclass('concordat_branch')") == [(None,)]
+
+
 def test_an_address_that_is_taken_is_named(shop, postgres):
     address = shop.inventory_url.removeprefix("http://")
     done = subprocess.run([program(INVENTORY), "--database", postgres.url(shop.INVENTORY), "--listen", address, "--coordinator", shop.cluster.urls[0]],

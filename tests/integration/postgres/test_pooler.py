@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from branch_process import Database
+from branch_process import Database, exchange
 from pgbouncer import STATE_OF_SESSION, PgBouncer
 from stack import program, wait_until
 
@@ -62,7 +62,7 @@ def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> Non
     """The lock of whoever makes them would stay there, and nobody could make them for as long as the pooler runs."""
     with PgBouncer(empty_database.cluster, "transaction") as pooler:
         pooled = pooler.url(empty_database.name)
-        assert "Run `concordat schema apply` on such a connection" in refusal_at_the_start(pooled)
+        assert "run `concordat schema apply` on a direct connection" in refusal_at_the_start(pooled)
         assert empty_database.service(url=pooled, decision_database=empty_database.url).why_not_ready() == ""
         assert empty_database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
 
@@ -70,8 +70,10 @@ def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> Non
 def test_prepared_branches_need_a_route_for_decisions(database: Database) -> None:
     with PgBouncer(database.cluster, "transaction") as pooler:
         url = pooler.url(database.name)
-        assert "--decision-database" in database.service(url=url).why_not_ready()
-        assert "--decision-database" in database.service(url=url, decision_database=url).why_not_ready()
+        without = database.service(url=url)
+        assert "--decision-database" in without.why_not_ready()
+        assert exchange(without.port, "GET", "/v1/branches/facts").body["shares_pooler"]
+        assert "--decision-database" in database.service(url=url, decision_database=f"{url}?application_name=b").why_not_ready()
         assert database.service(url=url, style="reservation").why_not_ready() == ""
         with PgBouncer(database.cluster, "transaction") as second:
             service = database.service(url=url, decision_database=second.url(database.name))
@@ -92,7 +94,7 @@ def test_a_route_to_another_database_gets_no_call(databases: list[Database]) -> 
     assert own.service().prepare("x", INSERT).vote == "yes"
     service = own.service(decision_database=copy.url)
     assert (service.abort("x").status, service.prepare("y", INSERT).status) == (503, 503)
-    assert "must lead to the same server, database, schema and role" in service.why_not_ready()
+    assert "it must have the same database as the other URL" in service.why_not_ready()
     assert copy.execute("SELECT count(*) FROM concordat_outcome") == [(0,)]
 
 

@@ -11,12 +11,14 @@ NUMBERS = "CREATE SEQUENCE numbers CACHE 100"
 DRAW = {"add": "INSERT INTO item VALUES ('a', nextval('numbers'))"}
 
 
-@pytest.mark.parametrize("way", ["add", "libpqxx"])
+@pytest.mark.parametrize("way", ["add", "libpqxx", "released"])
 @pytest.mark.parametrize("lock", ["pg_advisory_lock(-7)", "pg_try_advisory_lock(1, -2)", "PG_ADVISORY_LOCK_SHARED(7)"])
 def test_an_advisory_lock_lasts_until_the_decision(database: Database, way: str, lock: str) -> None:
     """The next holder would not see the prepared rows, and book the same room."""
     service = database.service()
-    assert service.prepare("x", {"add": f"SELECT {lock}"} if way == "add" else f"SELECT {lock}").vote == "yes"
+    take = f"SELECT {lock}" if way == "libpqxx" else {"add": f"SELECT {lock}"}
+    release = [{"add": "SELECT pg_advisory_unlock_all()"}] * (way == "released")
+    assert service.prepare("x", take, *release).vote == "yes"
     is_free = f"SELECT pg_try_advisory_xact_lock{lock[lock.index('(') :]}"
     assert database.execute(is_free) == [(False,)]
     assert service.commit("x").status == 200

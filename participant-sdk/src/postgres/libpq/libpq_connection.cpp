@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <set>
 #include <span>
@@ -236,6 +237,9 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
     const bool may_end = may_end_transaction(statement.sql);
     if (may_end) {
         guard();
+    }
+    if (names_unlock(statement.sql)) { // the next holder could not see the work's rows yet
+        work_.queue.push_back({{sql_keep_session_locks}});
     }
     if (keeps_sequences_ && names_last_number(statement.sql)) {
         discard_sequences();
@@ -683,6 +687,25 @@ bool is_about_guard(std::string_view state, std::string_view error) {
     constexpr std::string_view unknown_cursor = "34000";
     return (state == sqlstate::undefined_object || state == unknown_cursor) &&
            primary_message(error).contains("concordat_guard");
+}
+
+SessionFactory decision_sessions(const PostgresOptions& options) {
+    const auto pool_of = [](const std::string& url) {
+        const ConnectionOptions all(PQconninfoParse(url.c_str(), nullptr), &PQconninfoFree);
+        std::map<std::string, std::string> parts;
+        for (const auto* one = all.get(); one != nullptr && one->keyword != nullptr; ++one) {
+            constexpr std::array<std::string_view, 6> names{"host",   "hostaddr", "port",
+                                                            "dbname", "user",     "service"};
+            if (one->val != nullptr && std::ranges::contains(names, one->keyword)) {
+                parts.emplace(one->keyword, one->val);
+            }
+        }
+        return parts;
+    };
+    PostgresOptions route = options;
+    route.url = options.decision_url;
+    return route.url.empty() || pool_of(route.url) == pool_of(options.url) ? SessionFactory()
+                                                                           : libpq_sessions(route);
 }
 
 SessionFactory libpq_sessions(const PostgresOptions& options) {

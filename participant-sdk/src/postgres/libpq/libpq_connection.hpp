@@ -137,6 +137,9 @@ private:
 /// True for the error that the work causes when it commits or rolls back its transaction.
 [[nodiscard]] bool is_about_guard(std::string_view state, std::string_view error);
 
+/// Empty if the options have no route for decisions, or one into the pool of the work.
+[[nodiscard]] SessionFactory decision_sessions(const PostgresOptions& options);
+
 /// A factory of real connections.
 [[nodiscard]] SessionFactory libpq_sessions(const PostgresOptions& options);
 

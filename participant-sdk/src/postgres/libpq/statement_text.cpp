@@ -171,6 +171,10 @@ bool names_session_lock(std::string_view sql) {
     return has_any(sql, {"advisory_lock"});
 }
 
+bool names_unlock(std::string_view sql) {
+    return has_any(sql, {"advisory_unlock"});
+}
+
 bool names_time_limit(std::string_view sql) {
     return has_any(sql, {"statement_timeout"});
 }

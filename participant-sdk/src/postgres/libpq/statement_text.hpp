@@ -52,6 +52,8 @@ inline constexpr std::string_view no_row_changed = "concordat: no row changed";
 
 /// Whether it names pg_advisory_lock() or its kin, whose locks outlast a transaction.
 [[nodiscard]] bool names_session_lock(std::string_view sql);
+/// Whether it names pg_advisory_unlock() or its kin.
+[[nodiscard]] bool names_unlock(std::string_view sql);
 /// Whether it names statement_timeout.
 [[nodiscard]] bool names_time_limit(std::string_view sql);
 /// Whether it names currval() or lastval().

@@ -87,6 +87,9 @@ enum class Style : std::uint8_t { prepared_transaction, reservation };
 ask_on(const std::function<std::expected<ConnectionPool::Lease, SqlError>()>& connect,
        const std::string& query);
 
+/// Fails with Source::refusal unless both lead to the same tables, under the same role.
+[[nodiscard]] SqlDone compare_routes(ConnectionPool& work, ConnectionPool& decisions);
+
 class BranchStore {
 public:
     /// `decisions`, which may be empty, opens the sessions for all but the service's work.
@@ -180,7 +183,7 @@ public:
 private:
     [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> acquire(ConnectionPool::Use use);
     [[nodiscard]] SessionFactory watched(SessionFactory open);
-    [[nodiscard]] SqlDone compare_routes();
+    [[nodiscard]] SqlDone check_routes();
     [[nodiscard]] std::string problem_of_routes();
     [[nodiscard]] SqlResult ask(const std::string& query) {
         return ask_on([this] { return connect(); }, query);

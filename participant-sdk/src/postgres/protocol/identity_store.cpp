@@ -27,40 +27,48 @@ constexpr const char* sql_check_schema =
 
 // A copy of the database has the same ids, but not the same server.
 constexpr const char* sql_place =
-    "SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), current_database(), "
-    "to_regclass('concordat_branch')::oid, current_user)";
+    "SELECT extract(epoch FROM pg_postmaster_start_time()) AS server, current_database() AS "
+    "database, current_user AS role, current_schemas(false) AS search_path";
 
 } // namespace
 
-SqlDone BranchStore::compare_routes() {
-    if (!decisions_) {
-        return {};
+SqlDone compare_routes(ConnectionPool& work, ConnectionPool& decisions) {
+    const SqlResult wanted = ask_on([&] { return work.acquire(); }, sql_place);
+    if (!wanted) {
+        return std::unexpected(wanted.error());
     }
-    std::vector<std::string> places;
-    for (ConnectionPool* const pool : {&pool_, &*decisions_}) {
-        SqlResult answer = ask_on([pool] { return pool->acquire(); }, sql_place);
-        if (!answer) {
-            answer.error().message.insert(0, pool == &pool_ ? "" : "the route for decisions: ");
-            return std::unexpected(std::move(answer.error()));
+    SqlResult found = ask_on([&] { return decisions.acquire(); }, sql_place);
+    for (int column = 0; found && column < found->front().columns(); ++column) {
+        if (found->front().text(0, column) != wanted->front().text(0, column)) {
+            work.close_idle(); // after a failover, new sessions may agree
+            decisions.close_idle();
+            found =
+                std::unexpected(SqlError{{},
+                                         fmt::format("it must have the same {} as the other URL",
+                                                     found->front().name(column)),
+                                         false,
+                                         SqlError::Source::refusal});
         }
-        places.emplace_back(answer->front().text(0, 0));
     }
-    if (places.front() == places.back()) {
-        has_reconnected_ = false;
+    if (found) {
         return {};
     }
-    is_checked_ = false;
-    pool_.close_idle(); // after a failover, new sessions may agree
-    decisions_->close_idle();
-    return std::unexpected(SqlError{{},
-                                    "the route for decisions must lead to the same server, "
-                                    "database, schema and role as the other URL: correct "
-                                    "--decision-database or postgres.decision_url"});
+    found.error().message.insert(0, "--decision-database or postgres.decision_url: ");
+    return std::unexpected(std::move(found.error()));
+}
+
+SqlDone BranchStore::check_routes() {
+    SqlDone compared = decisions_ ? compare_routes(pool_, *decisions_) : SqlDone();
+    has_reconnected_ = !compared;
+    if (!compared && compared.error().source == SqlError::Source::refusal) {
+        is_checked_ = false;
+    }
+    return compared;
 }
 
 std::string BranchStore::problem_of_routes() {
     // Not each time, because readiness and recovery would queue behind work that waits for a row.
-    if (const SqlDone compared = has_reconnected_ ? compare_routes() : SqlDone(); !compared) {
+    if (const SqlDone compared = has_reconnected_ ? check_routes() : SqlDone(); !compared) {
         return compared.error().message;
     }
     const auto lease = connect();
@@ -70,16 +78,13 @@ std::string BranchStore::problem_of_routes() {
     decides_in_shared_sessions_ = (*lease)->may_be_shared();
     const bool prepares = style_ == Style::prepared_transaction && least_prepared_ > 0;
     if (prepares && !decisions_ && (*lease)->is_shared()) {
-        return "a pooler shares the database's sessions, so work that waits for a prepared row "
-               "could keep its commit from running: set SERVICE_DECISION_DATABASE, "
-               "--decision-database or postgres.decision_url to a direct connection, or to a "
-               "second pool";
+        return store::needs_route_for_decisions;
     }
     return {};
 }
 
 std::expected<ConnectionPool::Lease, SqlError> BranchStore::acquire(ConnectionPool::Use use) {
-    if (SqlDone compared = is_checked_ ? SqlDone() : compare_routes(); !compared) {
+    if (SqlDone compared = is_checked_ ? SqlDone() : check_routes(); !compared) {
         return std::unexpected(std::move(compared.error()));
     }
     auto lease =

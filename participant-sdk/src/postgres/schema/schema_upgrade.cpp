@@ -2,7 +2,6 @@
 
 #include "participant-sdk/src/postgres/libpq/connection_string.hpp"
 #include "participant-sdk/src/postgres/libpq/libpq_connection.hpp"
-#include "participant-sdk/src/postgres/libpq/shared_sessions.hpp"
 #include "participant-sdk/src/postgres/schema/migrations.hpp"
 
 #include <fmt/format.h>
@@ -206,9 +205,9 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
     if (connection.is_shared()) { // the turn is a lock of the session
         return std::unexpected(UpgradeFailure{
             {std::string(sqlstate::feature_not_supported),
-             fmt::format("Concordat's tables must be created or upgraded, but {}. Run `concordat "
-                         "schema apply` on such a connection",
-                         sessions_are_shared)},
+             "a transaction pool cannot create or upgrade Concordat's tables: run `concordat "
+             "schema "
+             "apply` on a direct connection, or give the service one as --decision-database"},
             can_start});
     }
     if (auto turn = take_turn(connection, waits); !turn) {
