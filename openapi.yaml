@@ -7702,8 +7702,8 @@ components:
         many-aborts, certificate-expires,
         not-pinned, paused, owners-not-enforced, names-not-protected, prepares-not-ordered, not-renewed,
         unreachable-node, unreachable-peer,
-        unlisted-members, shared-pooler, shared-database-id, inbox-grows, keeps-silent-clients, no-age-indexes, clean-up-behind,
-        slow-service, flow-aborts, late-events, shared-address, keeps-whole-answers,
+        unlisted-members, shared-pooler, shared-database-id, keeps-whole-answers, inbox-grows, keeps-silent-clients,
+        no-age-indexes, clean-up-behind, slow-service, flow-aborts, late-events, shared-address,
         semi-sync-expires, no-connection-limit, no-free-connections or tracks-prepares. Later versions may add values.
       x-known-values:
       - no-facts

@@ -22,7 +22,7 @@ using vocabulary::RefusalKind;
 /// Why a transaction aborts if a vote lacks the result that its call has asked for.
 inline constexpr const char* result_is_missing =
     "its vote has no result of at most 16 KiB. Upgrade all replicas of the service to 0.10.0, "
-    "after `concordat schema apply`";
+    "after `concordat schema apply --database URL`";
 
 /// Names one attempt; an answer to an attempt that is no longer current is dropped.
 struct CallKey {

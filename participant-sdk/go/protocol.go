@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -45,8 +46,8 @@ func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer 
 		return "", p.beforeWork(c, err)
 	}
 	if key := p.missingKey(c); key != "" {
-		return "", participant.Later(time.Second, "the call lacks the metadata "+key+": let the service register, or run "+
-			"concordat participant set "+c.Member("participant")+" --metadata-keys "+strings.Join(p.options.Metadata, ","))
+		return "", participant.Later(time.Second, fmt.Sprintf("the call lacks the metadata %s: let the service register, or run "+
+			"concordat participant set %s --metadata-keys %s", key, c.Member("participant"), strings.Join(p.options.Metadata, ",")))
 	}
 	if c.Operation == shared.Abort {
 		if answer, err := p.db.CheckAbort(ctx, c); answer != "" || err != nil {

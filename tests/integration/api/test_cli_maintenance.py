@@ -80,8 +80,8 @@ def test_pause_and_resume(concordat, make_participant):
     name = make_participant().name
     submit = ("txn", "submit", f"--branch={name}=1", "--wait", "60")
     concordat("participant", "pause", name, "--reason", "new disks")
-    rows = {line.split()[0]: line.split()[-1] for line in concordat("participant", "list").stdout.splitlines()}
-    assert (rows["NAME"], rows[name]) == ("PAUSED", "yes")
+    rows = {line.split()[0]: line for line in concordat("participant", "list").stdout.splitlines()}
+    assert rows[name][rows["NAME"].index("PAUSED") :].startswith("yes")
     assert "participant-paused" in concordat(*submit, status=CONFLICT).stderr
     assert "new disks" in concordat("audit").stdout
     assert "PAUSED" not in concordat("participant", "resume", name).stdout

@@ -68,6 +68,7 @@ def test_commands_in_messages_parse() -> None:
                 text = COMMENT.sub("", path.read_text(encoding="utf-8"))
                 text = re.sub(r'"[\s+]+f?"', "", text)  # joins the parts of a long string
                 text = re.sub(r'" \+\s+[\w.()>-]+ \+\s+"', "{}", text)
+                text = re.sub(r"(?<=participant set |--metadata-keys )(%s|\$?\{[\w.]+\})", "{}", text)
                 text = text.replace('service="', "service=ROLE")  # The program appends the role.
                 text = re.sub(r"Example:.*", "", NO_ADVICE.sub("", text))
                 text = text.replace("group add {} {}", "group add {} URL")  # The parser checks the form of a URL.

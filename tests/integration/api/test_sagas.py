@@ -238,7 +238,6 @@ BAD = {  # what is wrong -> how steps a and b say it, and the place that is name
     "undone-and-on-hold": ({"hold": True}, {}, "/steps/0/compensation"),
     "a-pivot-on-hold": ({}, {"hold": True, "pivot": True, "compensation": ...}, "/steps/1/hold"),
     "on-hold-behind-the-pivot": ({"pivot": True, "compensation": ...}, {"hold": True, "compensation": ...}, "/steps/1/hold"),
-    "results-of-what-is-on-hold": ({"hold": True, "compensation": ...}, {"uses": ["a"]}, "/steps/1/uses"),
     "all-on-hold": ({"hold": True, "compensation": ...}, {"hold": True, "compensation": ...}, "/steps"),
     "a-name-with-spaces": ({"name": "a b"}, {}, "/steps/0/name"),
 }

@@ -155,6 +155,8 @@ SIGNS = [
     ({"participants.recheck_after": "1ms"}, lambda on: on.submit("sound") and on.participants["sound"].probes),
     ({"check.accept": "survives-failover"}, lambda on: '"accepted"' in call("GET", f"{on.node.url}/v1/check").text),
     ({"transactions.default_timeout": "100ms"}, lambda on: on.submit("slow", "sound").member("outcome") == "aborted"),
+    ({"transactions.finished_age": "1s"},
+     lambda on: on.submit("sound") and call("GET", f"{on.node.url}/v1/transactions/{on.first_xid}").member("details_expired")),
     ({"transactions.max_timeout": "1h"}, lambda on: on.submit("sound", timeout="2h").status == 400),
     ({"transactions.max_branches": "1"}, lambda on: on.submit("sound", "sound").status == 422),
     ({"transactions.max_in_flight": "1"}, lambda on: on.submit("slow", "sound", wait=0).status == 503),
@@ -175,6 +177,7 @@ def test_each_taken_setting_has_a_sign():
 def test_taken(tmp_path, changes, sign):
     with Scene(tmp_path) as scene:
         scene.first_serial = scene.serial()
+        scene.first_xid = scene.submit("sound").member("xid") if "transactions.finished_age" in changes else None
         assert not sign(scene)
         scene.write({key: value(scene) if callable(value) else value for key, value in changes.items()})
         scene.node.send_signal(signal.SIGHUP)

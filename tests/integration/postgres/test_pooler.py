@@ -62,7 +62,7 @@ def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> Non
     """The lock of whoever makes them would stay there, and nobody could make them for as long as the pooler runs."""
     with PgBouncer(empty_database.cluster, "transaction") as pooler:
         pooled = pooler.url(empty_database.name)
-        assert "run `concordat schema apply` on a direct connection" in refusal_at_the_start(pooled)
+        assert "run `concordat schema apply --database URL` on a direct connection" in refusal_at_the_start(pooled)
         assert empty_database.service(url=pooled, decision_database=empty_database.url).why_not_ready() == ""
         assert empty_database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
 

@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 CALL = json.dumps({"operation": "prepare", "epoch": 1, "wants_result": True})
 
 

@@ -205,9 +205,9 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
     if (connection.is_shared()) { // the turn is a lock of the session
         return std::unexpected(UpgradeFailure{
             {std::string(sqlstate::feature_not_supported),
-             "a transaction pool cannot create or upgrade Concordat's tables: run `concordat "
-             "schema "
-             "apply` on a direct connection, or give the service one as --decision-database"},
+             "a transaction pool cannot create or upgrade Concordat's tables: run "
+             "`concordat schema apply --database URL` on a direct connection, or give the service "
+             "one as --decision-database"},
             can_start});
     }
     if (auto turn = take_turn(connection, waits); !turn) {

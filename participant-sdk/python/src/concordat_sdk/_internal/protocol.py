@@ -66,11 +66,9 @@ class Protocol:
         if not call.is_work and call.operation not in ("commit", "abort"):
             return await self._database.serve(call)
         if call.is_work and (missing := self._missing_keys(call)):
-            remedy = f"concordat participant set {call.participant} --metadata-keys"
             keys = ",".join(self._database._settings.metadata)
-            return later(
-                f"the call lacks the metadata {missing[0]}: let the service register, or run {remedy} {keys}", 1
-            )
+            remedy = f"concordat participant set {call.participant} --metadata-keys {keys}"
+            return later(f"the call lacks the metadata {missing[0]}: let the service register, or run {remedy}", 1)
         if call.operation == "abort" and (rejected := await self._database._check_abort(call)):
             return rejected
         if not self.uses_pool(call):
