@@ -25,6 +25,7 @@ struct Counters {
     std::atomic<std::uint64_t> recovered_by_ballot{0};
     std::atomic<std::uint64_t> in_doubt{0};
     std::atomic<std::int64_t> oldest_in_doubt_ms{0};
+    std::atomic<bool> needs_route_for_decisions{false}; ///< as recovery has last found it
 };
 
 } // namespace concordat::participant

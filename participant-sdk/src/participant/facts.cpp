@@ -39,10 +39,11 @@ void append_errors(std::string& body, const std::map<std::string, std::string>& 
 } // namespace
 
 Facts::Facts(Resource& resource, Outbound& outbound, const CleanUp& clean_up,
-             const ParticipantOptions& options)
+             const Counters& counters, const ParticipantOptions& options)
     : resource_(resource),
       outbound_(outbound),
       clean_up_(clean_up),
+      counters_(counters),
       options_(options),
       reader_("facts-read", 1, 1),
       requests_("facts", 1, options.max_queued) {}
@@ -84,10 +85,7 @@ Facts::Errors Facts::probe(const std::string& urls) {
 
 void Facts::start_read() {
     if (!read_.valid() || read_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
-        std::packaged_task<OfDatabase()> read([this] {
-            shares_pooler_ = resource_.problem() == store::needs_route_for_decisions;
-            return resource_.database_facts();
-        });
+        std::packaged_task<OfDatabase()> read([this] { return resource_.database_facts(); });
         auto result = read.get_future();
         read_ = reader_.submit(std::move(read)) ? result.share() : std::shared_future<OfDatabase>();
     }
@@ -115,7 +113,7 @@ std::string Facts::body_of(const OfDatabase& database, const Errors& unreachable
     service.boolean("has_secret", true);
     service.number("groups", options_.groups);
     service.end();
-    if (shares_pooler_) {
+    if (counters_.needs_route_for_decisions) {
         answer.boolean("shares_pooler", true);
     }
     answer.boolean("registers", static_cast<bool>(options_.failed_registrations));

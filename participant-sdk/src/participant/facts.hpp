@@ -8,12 +8,12 @@
 // Threading: any thread. Errors: they are the member "problem" of the answer.
 
 #include "participant-sdk/src/participant/clean_up.hpp"
+#include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
 #include <concordat/participant.hpp>
 
-#include <atomic>
 #include <chrono>
 #include <expected>
 #include <functional>
@@ -26,7 +26,7 @@ namespace concordat::participant {
 class Facts {
 public:
     /// The arguments must outlive it.
-    Facts(Resource& resource, Outbound& outbound, const CleanUp& clean_up,
+    Facts(Resource& resource, Outbound& outbound, const CleanUp& clean_up, const Counters& counters,
           const ParticipantOptions& options);
 
     /// Calls `answer` with the body within 3 s. False: too many requests wait, or it has stopped.
@@ -43,9 +43,9 @@ private:
     [[nodiscard]] std::string body_of(const OfDatabase& database, const Errors& unreachable) const;
 
     Resource& resource_;
-    std::atomic<bool> shares_pooler_ = false;
     Outbound& outbound_;
     const CleanUp& clean_up_;
+    const Counters& counters_;
     const ParticipantOptions& options_;
     std::shared_future<OfDatabase> read_; ///< only the thread of `requests_` uses it
     WorkerPool reader_;

@@ -493,7 +493,7 @@ private:
     participant::DatabaseCheck database_{*resource_};
     participant::WorkerPool id_reader_{"database-id", 1, options_.max_queued};
     participant::CleanUp clean_up_{*resource_};
-    participant::Facts facts_{*resource_, *outbound_, clean_up_, options_};
+    participant::Facts facts_{*resource_, *outbound_, clean_up_, counters_, options_};
     std::jthread recovery_thread_;
     std::jthread clean_up_thread_;
 };

@@ -6,6 +6,7 @@
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/src/participant/acceptor.hpp"
 #include "participant-sdk/src/participant/terminator.hpp"
+#include "participant-sdk/src/store/answers.hpp"
 
 #include <fmt/format.h>
 
@@ -167,6 +168,7 @@ void Recovery::tell_of_store(std::string problem) {
     if (!problem.empty() && problem != store_problem_) {
         alarm_({.kind = Alarm::Kind::store_problem, .detail = problem});
     }
+    counters_.needs_route_for_decisions = problem == store::needs_route_for_decisions;
     store_problem_ = std::move(problem);
 }
 

@@ -25,6 +25,8 @@ NO_STEP = {
     "describe_session": "locks", "note_done": "locks",
     # Plain services keep no outcomes that the matrix could compare: the simulator, and test_plain_services.py.
     "step_begun": "plain services",
+    # They change no outcome, which is all that the matrix compares: the simulator, and campaign_results.py.
+    "branch_result": "results", "expire": "the age of records",
 }
 
 

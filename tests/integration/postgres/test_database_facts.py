@@ -71,6 +71,7 @@ def check_settings_and_tables(shop):
             "synchronous_standby_names": "",
             "archive_mode": "on",
             "max_prepared_transactions": "200",
+            **({"pg_stat_statements.track_utility": None} if int(version.split()[1].split(".")[0]) < 17 else {}),
         },
         "missing_tables": [],
         "unsafe_tables": ["public.ledger"],

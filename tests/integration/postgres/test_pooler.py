@@ -70,9 +70,9 @@ def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> Non
 def test_prepared_branches_need_a_route_for_decisions(database: Database) -> None:
     with PgBouncer(database.cluster, "transaction") as pooler:
         url = pooler.url(database.name)
-        without = database.service(url=url)
+        without = database.service(url=url, interval_ms=50)
         assert "--decision-database" in without.why_not_ready()
-        assert exchange(without.port, "GET", "/v1/branches/facts").body["shares_pooler"]
+        wait_until(lambda: exchange(without.port, "GET", "/v1/branches/facts").body.get("shares_pooler"), "its fact")
         assert "--decision-database" in database.service(url=url, decision_database=f"{url}?application_name=b").why_not_ready()
         assert database.service(url=url, style="reservation").why_not_ready() == ""
         with PgBouncer(database.cluster, "transaction") as second:

@@ -49,8 +49,6 @@ def found_as_new(service: BranchService, is_new: str) -> bool:
 @pytest.mark.sampled("ending")
 def test_branch_finds_nothing_of_the_one_before(database: Database, style: str, ending: str, leftover: str) -> None:
     """Else it works in another tenant's schema, or waits for a lock that nobody will release."""
-    if database.pooler and leftover == "prepared statement":
-        pytest.skip("a pooled handler cannot name statements")
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")
     leave, is_new = (LEFTOVERS | NOT_PREPARED)[leftover]
     service = database.service(style=style, connections=1)

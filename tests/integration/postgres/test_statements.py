@@ -46,8 +46,6 @@ def test_what_the_server_refuses_is_a_no(database: Database, style: str, ending:
 @pytest.mark.sampled("ending")
 def test_sessions_are_as_new_all_the_same(database: Database, ending: str, leftover: str) -> None:
     """Whatever such a statement leaves behind: the next branch may be another tenant's."""
-    if database.pooler and leftover == "prepared statement":
-        pytest.skip("a pooled handler cannot name statements")
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")
     leave, is_new = (LEFTOVERS | NOT_PREPARED)[leftover]
     service = database.service(connections=1)
