@@ -221,7 +221,9 @@ def test_two_shippers_share_the_work_and_hand_it_over(shop, events, prefix):
 
 
 def test_every_order_has_one_shipment_and_nothing_else_has(shop, events):
-    """The books of this whole module: orders that exist and shipments are the same set, each once."""
+    """The books of this whole module: each line of an order is shipped once, and nothing else is."""
     placed = set(shop.orders_placed())
     events.wait_until_shipped(placed)
-    assert events.shipped() == dict.fromkeys(placed, 1)
+    lines = dict(shop.postgres.execute(shop.ORDERS, "SELECT order_id, count(*) FROM order_line GROUP BY 1"))
+    wait_until(lambda: events.shipped().total() >= sum(lines.values()), "the last line of each cart is shipped")
+    assert events.shipped() == lines
