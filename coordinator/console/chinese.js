@@ -265,7 +265,7 @@ export const chinese = {
   latencyColumn: "延迟",
   results: "返回结果",
   result: "返回值",
-  refusal: "拒绝的代码和详情",
+  refusal: "拒绝",
   notJson: "这不是有效的 JSON。",
   rounded: "此浏览器会对长数字做舍入，请使用较新的浏览器或命令行",
   signOut: "退出登录",

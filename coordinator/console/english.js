@@ -264,7 +264,7 @@ export const english = {
   latencyColumn: "Latency",
   results: "Results",
   result: "Result",
-  refusal: "Code and details of the refusal",
+  refusal: "Refusal",
   notJson: "This is not valid JSON.",
   rounded: "this browser rounds long numbers, so use a newer one or the command line",
   signOut: "Sign out",

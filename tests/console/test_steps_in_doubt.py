@@ -35,7 +35,7 @@ def test_an_operator_says_what_became_of_a_call(tmp_path, look):
         expect(page.locator(".sentence")).to_contain_text("Committed")
         assert result in call("GET", f"{url}/v1/transactions/letter-1").text
         assert len(mail.calls) == 1
-        page.get_by_text("Results of the steps").click()
+        page.get_by_text("Results", exact=True).click()
         expect(page.get_by_text(result)).to_be_visible()
         page.goto(f"{url}/console/#/transactions")
         with page.expect_download() as saved:

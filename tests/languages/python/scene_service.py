@@ -285,7 +285,9 @@ class Scenes:
             return {"result": "not_found"}
         told = {"result": done.outcome, "xid": done.xid, "completed": done.completed, "results": done.results}
         if isinstance(done, sdk.Committed):
-            told["branch_results"] = [result_of(done, number) for number in range(len(submission.get("branches", ())))]
+            told["branch_results"] = [
+                result_of(done, number) for number in range(len(submission.get("branches") or ()))
+            ]
         return told
 
 

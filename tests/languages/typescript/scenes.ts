@@ -218,7 +218,8 @@ async function callClient({
     });
     return { ...found, result: found?.outcome ?? "not_found", branch_results: results };
   } catch (error) {
-    if (error instanceof Aborted) return { ...error, result: error.isConflict ? "conflict" : "aborted" };
+    if (error instanceof Aborted)
+      return { ...error, details: error.details, result: error.isConflict ? "conflict" : "aborted" };
     if (error instanceof OutcomeUnknown) return { xid: error.xid, result: "unknown", error: error.message };
     if (error instanceof NotBegun) return { xid: error.xid, result: "not_begun", error: error.message };
     throw error;

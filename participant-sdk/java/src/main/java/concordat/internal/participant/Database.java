@@ -110,6 +110,18 @@ public final class Database implements Transactions {
         }
     }
 
+    /** A connection to a server that has become a standby looks healthy to its pool. */
+    static <T> T leaveIfReadOnly(Connection connection, Use<T> use) throws Exception {
+        try {
+            return use.of(connection);
+        } catch (SQLException e) {
+            if (Failure.of(e).isServerReadOnly()) {
+                destroy(connection);
+            }
+            throw e;
+        }
+    }
+
     /** Ends the session, so that the pool drops the connection. */
     public static void destroy(Connection connection) {
         try {
@@ -155,7 +167,7 @@ public final class Database implements Transactions {
     /** No work can have committed yet, so a lost connection becomes {@link TryLater}. */
     public <T> T useBeforeWork(Use<T> use) throws Exception {
         try {
-            return use(use);
+            return use(connection -> leaveIfReadOnly(connection, use));
         } catch (SQLException e) {
             Optional<TryLater> later = Failure.of(e).later();
             throw later.isPresent() ? later.get() : e;

@@ -175,19 +175,9 @@ public final class DecisionConnections {
         }
     }
 
-    /**
-     * A connection to a server that has become a standby looks healthy to its pool, so this closes
-     * it.
-     */
     private static <T> T useOrAbort(Connection connection, Database.Use<T> use) throws Exception {
-        try {
-            return SilenceLimit.run(connection, () -> Database.inMode(connection, true, use));
-        } catch (SQLException e) {
-            if (Failure.of(e).isServerReadOnly()) {
-                Database.destroy(connection);
-            }
-            throw e;
-        }
+        return Database.leaveIfReadOnly(
+                connection, same -> SilenceLimit.run(same, () -> Database.inMode(same, true, use)));
     }
 
     private void unpin() {
