@@ -58,6 +58,7 @@ TEST(SagaFunction, takes_no_absent_result_of_a_held_step_for_null) {
     });
     ASSERT_FALSE(done);
     EXPECT_EQ(done.error().kind, TransactionError::Kind::stopped);
+    EXPECT_FALSE(node.requests().back().ends_with("/commit"));
 }
 
 TEST(SagaFunction, aborts_with_the_code_and_the_details_of_its_refusal) {
@@ -70,6 +71,7 @@ TEST(SagaFunction, aborts_with_the_code_and_the_details_of_its_refusal) {
     ASSERT_FALSE(done);
     EXPECT_EQ(done.error().kind, TransactionError::Kind::aborted);
     EXPECT_EQ(done.error().code + done.error().details, "no_stock[2]");
+    EXPECT_TRUE(node.requests().back().ends_with("/abort"));
 }
 
 // Purpose: a consumer learns from the error of a saga whether its record must wait.
