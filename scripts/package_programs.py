@@ -216,7 +216,7 @@ def write_archive(archive: Path, top: str, tree: Mapping[str, bytes]) -> None:
     """
     first_with: dict[tuple[bytes, int], str] = {}
     with (
-        gzip.GzipFile(archive, "wb", compresslevel=6, mtime=0) as compressed,
+        gzip.GzipFile(archive, "wb", compresslevel=9, mtime=0) as compressed,
         tarfile.open(fileobj=compressed, mode="w") as packed,
     ):
         for path, data in tree.items():
