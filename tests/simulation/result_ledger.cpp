@@ -24,6 +24,7 @@ void ResultLedger::worked(const std::string& xid, std::size_t number, const std:
 }
 
 void ResultLedger::restored() {
+    is_restored_ = true;
     for (auto& [xid, branches] : branches_) {
         for (auto& [number, branch] : branches) {
             branch.is_of_lost_group = true;
@@ -40,10 +41,13 @@ void ResultLedger::told(const core::TransactionView& view, bool is_second_use) {
     }
     // A single branch has committed before the leader can miss its result.
     const bool is_too_late = view.branches.size() == 1 && ignored_.contains(xid);
+    // A restored group cannot abort for a missing result, because the lost one may have committed.
+    const bool lacks_proof = is_restored_ && ignored_.contains(xid);
     for (const auto& [number, branch] : found->second) {
         compare(xid, number, number < view.branches.size() ? view.branches[number].result : nullptr,
                 is_too_late || exempt::second_use.covers(is_second_use) ||
-                    exempt::lost_history.covers(branch.is_of_lost_group));
+                    exempt::lost_history.covers(branch.is_of_lost_group) ||
+                    exempt::unproven_abort.covers(lacks_proof));
     }
 }
 

@@ -48,6 +48,7 @@ private:
     std::map<std::string, std::map<std::size_t, Branch>> branches_; ///< by xid and number
     std::set<std::string> ignored_;
     std::size_t compared_ = 0;
+    bool is_restored_ = false;
 };
 
 } // namespace concordat::simulation

@@ -23,14 +23,15 @@ Duration pause_after(std::uint16_t run) {
 }
 
 /// The saga may have committed, and no step still needs this one's result. It then stays unknown.
-bool goes_on_without_result(const VolatileBranch& held) {
+/// `may_be_lost`: the log may have lost an earlier use, so no abort would come without a proof.
+bool goes_on_without_result(const VolatileBranch& held, bool may_be_lost) {
     const VolatileTransaction& transaction = *held.transaction;
     const SagaProgress now = progress_of(transaction);
     const auto needs_it = [&](const VolatileBranch& other) {
         return !undoes(other) && (other.spec.step->uses & step_bit(step_of(held))) != 0 &&
                (now.done & step_bit(step_of(other))) == 0;
     };
-    return (transaction.earlier_uses.may_have_committed() ||
+    return (transaction.earlier_uses.need_proof(may_be_lost) ||
             (transaction.saga->plan.pivot() & now.done) != 0) &&
            std::ranges::none_of(transaction.branches, needs_it);
 }
@@ -142,7 +143,9 @@ bool SagaDriver::keep_held_result(VolatileBranch& branch, SharedBytes result) {
     if (transaction.decision || (kept && (!result || *result == *kept))) {
         return true;
     }
-    if (!result && goes_on_without_result(branch)) {
+    const bool may_be_lost = transaction.earlier_uses.are_possible() &&
+                             may_have_lost_use(transaction, state_, turn_.wall());
+    if (!result && goes_on_without_result(branch, may_be_lost)) {
         return true;
     }
     if (result && !kept) {
