@@ -48,7 +48,7 @@ inline constexpr Exemption repetition_elsewhere{"#late-retries-after-a-change-of
 /// Before all disks are emptied or put back, there are no sagas or locks, and the copy is at rest.
 inline constexpr Exemption unnoticed_loss{"#all-nodes-start-with-empty-or-old-disks"};
 /// The deadline of a second use is not watched, nor that of a repeatable xid in a restored group.
-/// There a vote without its result does not abort either.
+/// There a vote without its result does not abort either, so no step uses such a result.
 inline constexpr Exemption unproven_abort{"#aborts-after-a-restore"};
 /// After a restore, what clients were told of lost decisions is void.
 inline constexpr Exemption lost_history{"#most-disks-are-lost"};

@@ -57,6 +57,7 @@ public:
 
     /// It gets a library. Without one, it registers without an id, and gives no results.
     void upgrade() noexcept { has_library_ = true; }
+    [[nodiscard]] bool has_library() const override { return has_library_; }
     /// Before any work. It restarts with a library, prepared branches and few places.
     void prepare_for_a_sale();
     [[nodiscard]] core::PutParticipantRequest registration() const;
@@ -101,7 +102,6 @@ private:
     [[nodiscard]] bool is_saga(const std::string& xid) const override {
         return host_.ledger().sagas().knows(xid);
     }
-    [[nodiscard]] bool has_library() const override { return has_library_; }
     [[nodiscard]] BranchStyle style() const override { return style_; }
     [[nodiscard]] bool has_sale() const override { return has_sale_; }
     void alarm(const Alarm& alarm) override;

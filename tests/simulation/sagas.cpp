@@ -64,9 +64,13 @@ void World::ask_for_results(core::BeginRequest& begin) {
         }
         core::Step step = *branch.step;
         for (std::size_t earlier = 0; earlier < begin.branches.size(); ++earlier) {
-            if ((step.after & core::step_bit(earlier)) != 0 && begin.branches[earlier].step->hold) {
+            core::BranchSpec& used = begin.branches[earlier];
+            const bool may_wait = exempt::unproven_abort.covers(
+                group_may_be_restored_ &&
+                !participants_.at(used.participant.value())->has_library());
+            if ((step.after & core::step_bit(earlier)) != 0 && used.step->hold && !may_wait) {
                 step.uses |= core::step_bit(earlier);
-                begin.branches[earlier].wants_result = true;
+                used.wants_result = true;
             }
         }
         branch.step = std::make_shared<const core::Step>(std::move(step));

@@ -253,9 +253,11 @@ bool SagaDriver::is_stuck(const VolatileBranch& branch) const {
     const bool is_refused = branch.step == StepState::undoing &&
                             (transaction.saga->needs_help & step_bit(step_of(branch))) != 0 &&
                             !may_pass(branch.refusal, branch.run);
-    // A pause keeps a step on hold from being called, but not from being released.
+    // A pause keeps a step on hold from being called, but not from being released. Nor does a yes
+    // whose result is missing.
     const bool is_awaited_hold =
-        branch.step == StepState::reserving && (branch.tries > 0 || !transaction.decision);
+        branch.step == StepState::reserving &&
+        ((branch.tries > 0 && branch.vote != VoteState::yes) || !transaction.decision);
     const bool is_silent = (branch.step == StepState::undoing ||
                             branch.step == StepState::closing || is_awaited_hold) &&
                            (branch.plain || !branch.last_error.empty()) &&

@@ -160,6 +160,7 @@ bool SagaDriver::keep_held_result(VolatileBranch& branch, SharedBytes result) {
     if (turned_back && turn_.now() >= turned_back->gives_up_at) {
         ask_for_help(branch, why);
     }
+    branch.vote = VoteState::yes;
     CallResult unknown{{}, CallResult::Unknown{why}};
     again_later(branch, unknown);
     abort(transaction, DecisionReason::participant_refused,
