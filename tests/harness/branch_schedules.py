@@ -180,6 +180,7 @@ class Schedule:
         calls = [replace(call, epoch=1 if self.is_step else 3, work=self.branch.work or "a") for call in calls[:4]]
         if self.branch.state == "confirming":
             calls.append(Call("commit-one-phase"))
+        earlier_uses = set(self.reported_uses)
         with ThreadPoolExecutor(5) as pool:
             answers = list(pool.map(self.ask_until_answered, calls, [self.route(call) for call in calls]))
         # A prepared transaction locks its outcome's row, so the abort can only be stored after the rollback.
@@ -194,6 +195,9 @@ class Schedule:
                     continue
                 branch = branch and allowed(branch, call).get(answer)
             if branch:
+                # A prepare in the gap does the work anew, for its own use. The abort rolls that back too.
+                if has_gap and (self.branch.state, branch.state) == ("prepared", "aborted"):
+                    self.reported_uses = earlier_uses
                 self.branch = branch
                 return
         raise Mismatch(f"no order explains the last answers: {self.story()}")
