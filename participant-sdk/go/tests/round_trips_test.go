@@ -75,6 +75,15 @@ func (f firstCalls) send(operation, xid string, epoch int) any {
 	return cmp.Or(member(f.T, answer, "vote"), member(f.T, answer, "outcome"), member(f.T, answer, "status"))
 }
 
+// repeat sends the call until the branch is not busy, as a coordinator does.
+func (f firstCalls) repeat(operation, xid string) (answer any) {
+	eventually(f.T, "the branch is free", func() bool {
+		answer = f.send(operation, xid, 1)
+		return answer != 503.0
+	})
+	return answer
+}
+
 func insertPgx(ctx context.Context, tx pgx.Tx, id string) error {
 	return errorOf(tx.Exec(ctx, insertOrder, id, 1))
 }
@@ -138,7 +147,8 @@ func TestAnInvalidFirstStatementFailsAsItDoesAlone(t *testing.T) {
 			_, _ = tx.Exec(ctx, insertOrder, make(chan int), 1)
 			return insertPgx(ctx, tx, id)
 		}), rand.Text()
-		equal(t, []any{calls.send("prepare", xid, 1), calls.send("abort", xid, 1)}, []any{"yes", "aborted"})
+		// pgx closes a connection whose batch it cannot encode. That session may hold the branch until it has ended.
+		equal(t, []any{calls.repeat("prepare", xid), calls.repeat("abort", xid)}, []any{"yes", "aborted"})
 		calls = onPgx(t, pool, func(ctx context.Context, tx pgx.Tx, id string) error {
 			runs++
 			return errorOf(tx.Exec(ctx, "no SQL $1", id))
