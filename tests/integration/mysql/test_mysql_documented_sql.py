@@ -27,10 +27,11 @@ def test_the_page_passes_the_check(database, page, pool, company):
         ["--yes", json.dumps({"confirm": item["steps"]} if page.reserves else work("$id"))],
         ["--yes", json.dumps(item), "--steps", "--undo", json.dumps({"steps": item["release"]})],
     ]
-    optional = {"result"}  # The page's service returns none.
     with page_service(page, None if company == "alone" else database.service().url) as url:
         others = {one["check"] for found in pool.map(findings, runs) for one in found if one["verdict"] != "right"}
-    assert others == {check["name"] for check in CHECKS if check.get("needs") in ("secret", "restart")} | optional
+    skipped = {check["name"] for check in CHECKS if check.get("needs") in ("secret", "restart")}
+    # The page's service stores no result, but it repeats one if the first call has reached the SDK.
+    assert others == skipped | {"result"} or (company == "beside_the_sdk" and others == skipped)
     alarms = {kind for (kind,) in database.execute("SELECT kind FROM concordat_alarm")}
     assert alarms == {"heuristic_outcome", "prepared_branch_lost"}
 
