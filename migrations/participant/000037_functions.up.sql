@@ -434,6 +434,73 @@ BEGIN
     RETURN verdict <> 0;
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_digest(payload text) RETURNS text
+LANGUAGE plpgsql IMMUTABLE STRICT AS $$
+BEGIN
+    RETURN jsonb_hash_extended(payload::jsonb, 0)::text;
+EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
+    RETURN md5(payload);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_record(the_xid text, the_branch integer, call text, work text, the_epoch bigint, the_use text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+    VALUES (the_xid, the_branch, the_epoch, call, work) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        INSERT INTO concordat_use (xid, branch, first_use) SELECT the_xid, the_branch, the_use
+         WHERE NOT EXISTS (SELECT FROM concordat_outcome e WHERE (e.xid, e.branch) = (the_xid, the_branch))
+        ON CONFLICT DO NOTHING;
+        IF FOUND OR concordat_begin_use(the_xid, the_branch, the_use) THEN
+            RETURN nullif(set_config('synchronous_commit', 'off', true), 'off'); -- PREPARE TRANSACTION flushes this as well
+        END IF;
+    END IF;
+    RETURN concordat_enter(the_xid, the_branch, call, NULL, work);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_claim(the_xid text, the_branch integer, in_one_phase boolean DEFAULT false) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    gid text := concordat_gid(the_xid, the_branch);
+BEGIN
+    IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN
+        RETURN NULL;
+    ELSIF in_one_phase THEN
+        RETURN CASE WHEN concordat_is_new_step(the_xid, the_branch) THEN concordat_guard_work(the_xid, the_branch) END;
+    END IF;
+    INSERT INTO concordat_outcome (xid, branch, outcome) SELECT the_xid, the_branch, 'committed'
+     WHERE NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) AND b.reserved)
+    ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN
+        RETURN NULL;
+    END IF;
+    RETURN concordat_guard_work(the_xid, the_branch) || concordat_preparing(gid, current_setting('synchronous_commit'));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_preparing(gid text, durability text) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT format('; SET LOCAL synchronous_commit = %L; CLOSE concordat_guard; PREPARE TRANSACTION %L; BEGIN',
+                  CASE durability WHEN 'off' THEN 'on' WHEN 'local' THEN 'on' ELSE durability END, gid)
+$$;
+
+CREATE OR REPLACE FUNCTION concordat_take(the_xid text, the_branch integer, the_use text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    gid text := concordat_gid(the_xid, the_branch);
+BEGIN
+    IF pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN
+        INSERT INTO concordat_outcome (xid, branch, outcome) SELECT the_xid, the_branch, 'committed' FROM concordat_use u
+         WHERE (u.xid, u.branch, u.first_use) = (the_xid, the_branch, the_use)
+           AND NOT EXISTS (SELECT FROM concordat_branch r WHERE r.reserved AND (r.xid, r.branch) = (the_xid, the_branch))
+        ON CONFLICT DO NOTHING;
+        IF FOUND THEN
+            RETURN json_build_object('use', the_use, 'ending',
+                concordat_guard_work(the_xid, the_branch) || concordat_preparing(gid, current_setting('synchronous_commit')));
+        END IF;
+    END IF;
+    RETURN concordat_claim_call(the_xid, the_branch, json_build_object('use', the_use)::text);
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -560,7 +627,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_clean_up concordat_dead_rows concordat_facts concordat_forget_uses concordat_free_connections concordat_has_age_indexes concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_fail concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_has_expired_since concordat_inbox_health concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_locate concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_next_retry concordat_inbox_park concordat_inbox_park_record concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_review_failure concordat_inbox_trim concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_result concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_oldest_event concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_silent_client_seconds concordat_standby_names concordat_standbys concordat_stored_result concordat_stored_use concordat_synchronous_subscribers concordat_use_of concordat_with_reason concordat_with_result concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_clean_up concordat_dead_rows concordat_facts concordat_forget_uses concordat_free_connections concordat_has_age_indexes concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_fail concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_has_expired_since concordat_inbox_health concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_locate concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_next_retry concordat_inbox_park concordat_inbox_park_record concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_review_failure concordat_inbox_trim concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_result concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_oldest_event concordat_open_part concordat_outbox_facts concordat_part_key concordat_preparing concordat_receive concordat_record concordat_refuse concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_silent_client_seconds concordat_standby_names concordat_standbys concordat_stored_result concordat_stored_use concordat_synchronous_subscribers concordat_take concordat_use_of concordat_with_reason concordat_with_result concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;

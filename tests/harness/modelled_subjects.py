@@ -1,5 +1,6 @@
 """The SQL functions and the C++ SDK on PostgreSQL, as subjects of branch_schedules.py."""
 
+import hashlib
 import json
 import queue
 
@@ -92,13 +93,18 @@ class Functions(Subject):
             return calls.call("serve", operation, *key, json.dumps(body), body["capability"])
         if operation != "prepare" and not self.reserves:
             return self._work(calls, operation, key, call, payload)
-        vote = calls.call("enter" + "_reservation" * self.reserves, *key, json.dumps(body), json.dumps(payload))
-        vote = vote or self._work(calls, "prepare", key, call, payload)
+        vote = self._enter(calls, key, body, payload) or self._work(calls, "prepare", key, call, payload)
         if operation == "prepare" or json.loads(vote)["status"] != 200:
             return vote
         if json.loads(vote)["vote"] == "yes":
             self._work(calls, "commit", key, call)
         return calls.call("answer_call", operation, *key, None, "", call)
+
+    def _enter(self, calls, key, body, payload):
+        return calls.call("enter" + "_reservation" * self.reserves, *key, json.dumps(body), json.dumps(payload))
+
+    def _claim(self, calls, operation, key, call):
+        return calls.call("claim_call", *key, call)
 
     def _work(self, calls, operation, key, call, payload=None):
         why = "the transaction was aborted" if operation == "abort" else None
@@ -117,7 +123,7 @@ class Functions(Subject):
         return calls.call("answer_call", operation, *key, why, "", call)
 
     def _prepare(self, calls, operation, key, call, payload):
-        claim = json.loads(calls.call("claim_call", *key, call) or "{}")
+        claim = json.loads(self._claim(calls, operation, key, call) or "{}")
         if "refusal" in claim:
             raise Refused(claim["refusal"])
         if ending := claim.get("ending"):
@@ -136,3 +142,17 @@ class Functions(Subject):
             self.meanwhile.pop()()
         for statement in statements:
             calls.connection.execute(statement)
+
+
+class ThinFunctions(Functions):
+    """Sends the digest instead of the payload, and calls concordat_record() and concordat_take() where it can."""
+
+    def _enter(self, calls, key, body, payload):
+        work = hashlib.sha256(json.dumps(payload, sort_keys=True).encode()).hexdigest()[:16]
+        if body.get("use"):
+            return calls.call("record", *key, json.dumps(body), work, body["epoch"], body["use"])
+        return calls.call("enter", *key, json.dumps(body), None, work)
+
+    def _claim(self, calls, operation, key, call):
+        use = operation == "prepare" and json.loads(call).get("use")
+        return calls.call("take", *key, use) if use else super()._claim(calls, operation, key, call)

@@ -142,13 +142,13 @@ class PostgresCluster:
 
     # -------------------------------------------------------------- life cycle
 
-    def start(self):
-        """Starts the server and returns when it takes connections."""
+    def start(self, *options):
+        """Starts the server and returns when it takes connections. The options are for pg_ctl."""
         for attempt in range(5):
             try:
                 self._run(
                     "pg_ctl", "start", "-D", self.data, "-l", self.log, "-w", "-t", str(START_SECONDS),
-                    "-o", f"-p {self.port}",
+                    "-o", f"-p {self.port}", *options,
                 )
                 self.watch.follow(self.pid())
                 return

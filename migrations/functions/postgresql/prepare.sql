@@ -12,7 +12,7 @@
 
 -- What is kept of a payload to recognise its value. Text that jsonb cannot hold is compared as it is written.
 CREATE OR REPLACE FUNCTION concordat_digest(payload text) RETURNS text
-LANGUAGE plpgsql IMMUTABLE AS $$
+LANGUAGE plpgsql IMMUTABLE STRICT AS $$
 BEGIN
     RETURN jsonb_hash_extended(payload::jsonb, 0)::text;
 EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
@@ -20,8 +20,8 @@ EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
 END $$;
 
 -- The first call for a PREPARE, in a transaction of its own. NULL: begin the work. Else the answer. `call` is the body
--- without its payload, `work` the header Concordat-Work: the digest that replicas with the C++ SDK keep. Coordinators
--- before 0.4.0 do not send it, so that both digests are kept.
+-- without its payload, `work` the header Concordat-Work: the digest that replicas with the C++ SDK keep. With `work`,
+-- the payload may be NULL. If both are given, both digests are kept, and a repeated call may match either.
 CREATE OR REPLACE FUNCTION concordat_enter(
     the_xid text, the_branch integer, call text, payload text, work text DEFAULT NULL) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
@@ -83,6 +83,24 @@ BEGIN
         || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END)::text, the_xid, the_branch, call);
 END $$;
 
+-- concordat_enter() for a caller that has read the epoch and the use from the call. A new branch needs no JSON.
+CREATE OR REPLACE FUNCTION concordat_record(
+    the_xid text, the_branch integer, call text, work text, the_epoch bigint, the_use text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+    VALUES (the_xid, the_branch, the_epoch, call, work) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        INSERT INTO concordat_use (xid, branch, first_use) SELECT the_xid, the_branch, the_use
+         WHERE NOT EXISTS (SELECT FROM concordat_outcome e WHERE (e.xid, e.branch) = (the_xid, the_branch))
+        ON CONFLICT DO NOTHING;
+        IF FOUND OR concordat_begin_use(the_xid, the_branch, the_use) THEN
+            RETURN nullif(set_config('synchronous_commit', 'off', true), 'off'); -- PREPARE TRANSACTION flushes this as well
+        END IF;
+    END IF;
+    RETURN concordat_enter(the_xid, the_branch, call, NULL, work);
+END $$;
+
 -- Does for several new branches what concordat_enter() does, in a transaction of its own. `calls` is a JSON array of
 -- arrays with the five arguments of that function. Returns the positions, from 0, of the calls whose work may begin.
 -- Each other call still needs concordat_enter().
@@ -126,8 +144,7 @@ CREATE OR REPLACE FUNCTION concordat_claim(
     the_xid text, the_branch integer, in_one_phase boolean DEFAULT false) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
-    gid        text := concordat_gid(the_xid, the_branch);
-    durability text := current_setting('synchronous_commit');
+    gid text := concordat_gid(the_xid, the_branch);
 BEGIN
     IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN
         RETURN NULL;
@@ -140,9 +157,33 @@ BEGIN
     IF NOT FOUND THEN
         RETURN NULL;
     END IF;
-    RETURN format('%s; SET LOCAL synchronous_commit = %L; CLOSE concordat_guard; PREPARE TRANSACTION %L; BEGIN',
-                  concordat_guard_work(the_xid, the_branch),
-                  CASE WHEN durability IN ('off', 'local') THEN 'on' ELSE durability END, gid);
+    RETURN concordat_guard_work(the_xid, the_branch) || concordat_preparing(gid, current_setting('synchronous_commit'));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_preparing(gid text, durability text) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT format('; SET LOCAL synchronous_commit = %L; CLOSE concordat_guard; PREPARE TRANSACTION %L; BEGIN',
+                  CASE durability WHEN 'off' THEN 'on' WHEN 'local' THEN 'on' ELSE durability END, gid)
+$$;
+
+-- concordat_claim_call() for a prepare that has a use and asks for no result. If that use is the stored one, and the
+-- branch is neither reserved nor ended, one statement claims it.
+CREATE OR REPLACE FUNCTION concordat_take(the_xid text, the_branch integer, the_use text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    gid text := concordat_gid(the_xid, the_branch);
+BEGIN
+    IF pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN
+        INSERT INTO concordat_outcome (xid, branch, outcome) SELECT the_xid, the_branch, 'committed' FROM concordat_use u
+         WHERE (u.xid, u.branch, u.first_use) = (the_xid, the_branch, the_use)
+           AND NOT EXISTS (SELECT FROM concordat_branch r WHERE r.reserved AND (r.xid, r.branch) = (the_xid, the_branch))
+        ON CONFLICT DO NOTHING;
+        IF FOUND THEN
+            RETURN json_build_object('use', the_use, 'ending',
+                concordat_guard_work(the_xid, the_branch) || concordat_preparing(gid, current_setting('synchronous_commit')));
+        END IF;
+    END IF;
+    RETURN concordat_claim_call(the_xid, the_branch, json_build_object('use', the_use)::text);
 END $$;
 
 -- Tells whether a locked branch is neither reserved nor ended. Serializable steps that read concordat_outcome would

@@ -5,7 +5,7 @@ import re
 
 import use_stories as stories
 from aged_postgres import install_release
-from modelled_subjects import Functions
+from modelled_subjects import Functions, ThinFunctions
 from sql_service import Calls
 from stack import SOURCE, wait_until
 from use_stories import COMMITTED, FIRST, OTHER_REQUEST, PREPARED, REPEATED, RESTORED, STEP
@@ -25,6 +25,38 @@ def test_the_stories_of_uses(database):
         for play in stories.OF_ALL_BRANCHES + more:
             play(story_of(subject))
         stories.a_branch_keeps_its_stamp(story_of(subject), subject.in_doubt)
+
+
+def test_the_thin_functions_keep_the_first_use(database):
+    subject = ThinFunctions(database, reserves=False)
+    for play in stories.OF_ALL_BRANCHES + stories.OF_STEPS:
+        play(story_of(subject))
+    stories.a_branch_keeps_its_stamp(story_of(subject), subject.in_doubt)
+
+    story = story_of(subject)
+    story.expect("prepare", FIRST, PREPARED)
+    story.expect("commit", None, {})
+    database.execute("DELETE FROM concordat_branch")  # as the clean-up does after a day
+    story.expect("prepare", OTHER_REQUEST, COMMITTED | {"status": 409}, payload={"steps": []})
+
+
+def test_the_thin_functions_leave_what_the_full_ones_leave(database, calls):
+    def taken(xid, use=FIRST):
+        with calls.connection.transaction(force_rollback=True):
+            thin = json.loads(calls.call("take", xid, 0, use) or "null")
+        with calls.connection.transaction(force_rollback=True):
+            assert thin == json.loads(calls.call("claim_call", xid, 0, call_with(use)) or "null")
+        return thin and thin["use"]
+
+    calls.call("answer", "abort", "ended", 0, "the transaction was aborted")
+    database.execute("DELETE FROM concordat_branch")
+    for xid in ("new", "reserved", "locked", "ended"):
+        assert calls.call("record", xid, 0, call_with(FIRST), "0a2c", 1, FIRST) is None
+    assert calls.call("stored_use", "ended", 0) is None
+    database.execute("UPDATE concordat_branch SET reserved = true WHERE xid = 'reserved'")
+    database.execute("SELECT pg_advisory_lock(hashtextextended(concordat_gid('locked', 0), 0))")
+    assert [taken(xid) for xid in ("new", "reserved", "locked", "ended", "lost")] == [FIRST, None, None, None, None]
+    assert taken("new", REPEATED) == FIRST
 
 
 def test_a_use_lasts_as_long_as_its_outcome(database):

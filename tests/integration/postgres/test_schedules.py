@@ -5,7 +5,7 @@ import psycopg
 import pytest
 from branch_schedules import SEEDS, Mismatch, Schedule
 from corrected_sql import CorrectedSql
-from modelled_subjects import Functions, Sdk
+from modelled_subjects import Functions, Sdk, ThinFunctions
 
 MODELLED_BUGS, OTHER_BUGS = guards.in_functions("postgresql")
 
@@ -17,6 +17,10 @@ def test_every_schedule_follows_the_model(database, kind, reserves):
     for seed in SEEDS:
         Schedule(subject, seed).run()
     assert (database.prepared(), subject.in_doubt()) == ([], [])
+
+
+def test_the_thin_functions_follow_the_model(database):
+    test_every_schedule_follows_the_model(database, ThinFunctions, reserves=False)
 
 
 @pytest.mark.sampled("bug")

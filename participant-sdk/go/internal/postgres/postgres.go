@@ -181,7 +181,8 @@ func ProbeTransaction(ctx context.Context, query adapters.QueryFunc) (problem st
 }
 
 func (db *Database) Enter(ctx context.Context, pool adapters.QueryFunc, c *participant.Call) (string, error) {
-	return db.text(ctx, pool, "enter", entryOf(c)...)
+	record, values := db.recordOf(c)
+	return selectText(ctx, pool, "SELECT "+record, values)
 }
 
 func (db *Database) EnterAll(

@@ -77,6 +77,11 @@ class Call:
         return self._dumped
 
     @property
+    def _needs_no_payload(self) -> bool:
+        """Whether the coordinator's digest stands for the payload. A repeated call may meet a record that lacks it."""
+        return bool(self.work) and self.body.get("attempt") == 1
+
+    @property
     def context(self) -> str:
         """The body without the payload, as JSON text. An undo that must find its step also names that."""
         return json.dumps({name: value for name, value in self.body.items() if name != "payload"} | self._step)

@@ -20,6 +20,9 @@ const { PgDatabase } = require("../postgres/pg_database.cjs");
  * @property {string} body without the payload
  * @property {string} payload
  * @property {string | null} work the header Concordat-Work
+ * @property {boolean} needsNoPayload `work` stands for the payload. A repeated call may meet a record without it
+ * @property {unknown} epoch
+ * @property {unknown} use
  * @property {boolean} hasUse
  * @property {boolean} wantsResult
  * @property {boolean} hasCode the body has the code or the details of a refusal

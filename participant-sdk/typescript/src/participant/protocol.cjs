@@ -76,6 +76,7 @@ class Protocol {
   entry({ operation, xid, branch, body, payload, headers }) {
     const payloadText = () => this.payloadText(payload);
     const undoes = body?.step_age === undefined ? undefined : body.payload?.branch;
+    const work = headers?.["concordat-work"]?.toString() || null;
     return {
       operation,
       xid,
@@ -85,7 +86,10 @@ class Protocol {
       wantsResult: body?.wants_result === true,
       hasCode: (body?.code ?? body?.details) !== undefined,
       needsStep: undoes !== undefined,
-      work: headers?.["concordat-work"]?.toString() || null,
+      work,
+      needsNoPayload: work !== null && body?.attempt === 1,
+      epoch: body?.epoch,
+      use: body?.use,
       get payload() {
         return payloadText();
       },

@@ -46,6 +46,11 @@ const SWITCHED_OFF = "this service has switched prepared transactions off: use a
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
 const SHARED_POOL = "a result needs connections for decisions: pass a second store as `decisions`";
 const METADATA_REVISION = 37;
+
+/** The arguments of concordat_enter(). @param {Entry} entry @returns {Value[]} */
+function enterValues(entry) {
+  return [entry.xid, entry.branch, entry.body, entry.needsNoPayload ? null : entry.payload, entry.work];
+}
 const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
@@ -239,7 +244,7 @@ class PgDatabase {
    * Records a call through the application's pool. Rejects with Unavailable unless the server rejects the statement.
    * A connection for decisions repeats a call that has an answer, or that marks a reservation as begun, because some
    * pools hide a cancelled wait for the standby.
-   * @param {"enter" | "enter_all" | "enter_reservation"} name
+   * @param {"enter" | "record" | "enter_all" | "enter_reservation"} name
    * @param {Value[]} values
    * @returns {Promise<string | null>}
    */
@@ -267,8 +272,16 @@ class PgDatabase {
   }
 
   /** Returns the answer to a prepare that needs no work, or null. @param {Entry} entry */
-  enter({ xid, branch, body, payload, work }) {
-    return this.#enter("enter", [xid, branch, body, payload, work]);
+  enter(entry) {
+    const { xid, branch, body, work, epoch } = entry;
+    const use = this.thinUse(entry);
+    if (!use || !Number.isSafeInteger(epoch)) return this.#enter("enter", enterValues(entry));
+    return this.#enter("record", [xid, branch, body, work, Number(epoch), use]);
+  }
+
+  /** Returns the use of a prepare that concordat_record() and concordat_take() can serve. @param {Entry} entry */
+  thinUse({ operation, needsNoPayload, use }) {
+    return this.hasMetadata && operation === "prepare" && needsNoPayload && typeof use === "string" ? use : null;
   }
 
   /**
@@ -277,13 +290,12 @@ class PgDatabase {
    * @returns {Promise<number[]>}
    */
   async enterAll(entries) {
-    const listed = entries.map(({ xid, branch, body, payload, work }) => [xid, branch, body, payload, work]);
-    return JSON.parse(String(await this.#enter("enter_all", [JSON.stringify(listed)])));
+    return JSON.parse(String(await this.#enter("enter_all", [JSON.stringify(entries.map(enterValues))])));
   }
 
   /** Does enter() without the application's pool. @param {Entry} entry @returns {Promise<string | null>} */
-  async knownVote({ xid, branch, body, payload, work }) {
-    return this.sharesPool ? null : this.call("enter", [xid, branch, body, payload, work]);
+  async knownVote(entry) {
+    return this.sharesPool ? null : this.call("enter", enterValues(entry));
   }
 
   /** Returns the answer if `reserve` must not run, or null. @param {Entry} entry @param {boolean} countsAsBegun */

@@ -54,12 +54,14 @@ class PgWork {
   }
 
   /** Returns false if the work must not run. @param {Entry} entry */
-  async claim({ operation, xid, branch, body, hasUse, needsStep, wantsResult }) {
+  async claim(entry) {
+    const { operation, xid, branch, body, hasUse, needsStep, wantsResult } = entry;
     if (!hasUse && !needsStep && !wantsResult) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
     // The text may become a literal, which logs of statements show.
     const members = ["operation", "use", "step_age", "undoes", "wants_result"];
-    const call = JSON.stringify({ ...JSON.parse(body), operation }, members);
-    if (!(await this.#claim("claim_call", [xid, branch, call]))) return false;
+    const use = wantsResult ? null : this.#database.thinUse(entry);
+    const told = use || JSON.stringify({ ...JSON.parse(body), operation }, members);
+    if (!(await this.#claim(use ? "take" : "claim_call", [xid, branch, told]))) return false;
     const claim = JSON.parse(this.#ending);
     [this.claimed, this.#ending] = [claim, claim.ending];
     return true;

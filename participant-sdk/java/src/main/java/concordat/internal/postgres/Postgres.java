@@ -209,7 +209,10 @@ public final class Postgres implements Dialect {
     @Override
     public String enter(Call call) throws Exception {
         try {
-            return enter("enter", call, call.work());
+            Select record = recordOf(call);
+            return (String)
+                    application.useBeforeWork(
+                            connection -> Database.query(connection, record.sql, record.values));
         } catch (TryLater unavailable) {
             return earlierVote(call).orElseThrow(() -> unavailable);
         }
@@ -220,7 +223,8 @@ public final class Postgres implements Dialect {
         ArrayNode listed = Json.MAPPER.createArrayNode();
         for (Call call : calls) {
             ArrayNode arguments = listed.addArray().add(call.xid()).add(call.branch());
-            arguments.add(call.body().toString()).add(call.payload().toString()).add(call.work());
+            String payload = needsNoPayload(call) ? null : call.payload().toString();
+            arguments.add(call.body().toString()).add(payload).add(call.work());
         }
         String text = listed.toString();
         Object positions =
@@ -241,18 +245,56 @@ public final class Postgres implements Dialect {
 
     @Override
     public String enterReservation(Call call, boolean releaseWhenBegun) throws Exception {
-        return enter("enter_reservation", call, releaseWhenBegun);
+        Object[] values = enterValues(call, releaseWhenBegun);
+        return (String)
+                application.useBeforeWork(
+                        connection -> call(connection, "enter_reservation", values));
     }
 
-    static Object[] enterValues(Call call, Object last) {
+    private static Object[] enterValues(Call call, Object last) {
         return new Object[] {
             call.xid(), call.branch(), call.body().toString(), call.payload().toString(), last
         };
     }
 
-    private String enter(String function, Call call, Object lastArgument) throws Exception {
-        Object[] values = enterValues(call, lastArgument);
-        return (String) application.useBeforeWork(connection -> call(connection, function, values));
+    /**
+     * Tells whether the coordinator's digest stands for the payload. A repeated call may meet a
+     * record that lacks that digest.
+     */
+    private static boolean needsNoPayload(Call call) {
+        boolean hasDigest = call.work() != null && !call.work().isEmpty();
+        return hasDigest && call.body().path("attempt").intValue() == 1;
+    }
+
+    /** Returns the use of a prepare that concordat_record() and concordat_take() serve, or null. */
+    String thinUse(Call call) {
+        boolean isThin =
+                info != null && info.hasMetadata && call.isPrepare() && needsNoPayload(call);
+        return isThin ? call.body().path("use").textValue() : null;
+    }
+
+    /** A statement and its values. */
+    record Select(String sql, Object... values) {}
+
+    /** Passes no null, because pgjdbc would ask for its type, and wait for each result. */
+    Select recordOf(Call call) {
+        String use = thinUse(call);
+        String body = call.body().toString();
+        JsonNode epoch = call.body().path("epoch");
+        String work = Objects.requireNonNullElse(call.work(), "");
+        if (use != null && epoch.isIntegralNumber()) {
+            return new Select(
+                    select("record", 6),
+                    call.xid(),
+                    call.branch(),
+                    body,
+                    work,
+                    epoch.asLong(),
+                    use);
+        }
+        String sql = "SELECT " + qualified("enter") + "(?, ?, ?, nullif(?, ''), nullif(?, ''))";
+        String payload = needsNoPayload(call) ? "" : call.payload().toString();
+        return new Select(sql, call.xid(), call.branch(), body, payload, work);
     }
 
     /** The work's own connection may have a role that cannot call the function. */

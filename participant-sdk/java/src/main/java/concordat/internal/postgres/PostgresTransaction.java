@@ -9,6 +9,7 @@ import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.WorkTransaction;
+import concordat.internal.postgres.Postgres.Select;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
@@ -19,7 +20,6 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 
@@ -51,7 +51,8 @@ final class PostgresTransaction implements WorkTransaction {
     @Override
     public JsonNode claim(Connection connection, Call call) throws SQLException {
         database.checkChain(connection);
-        return claimIn(Database.query(connection, claimSql(call), claimValues(call)), call);
+        Select claim = claimOf(call);
+        return claimIn(Database.query(connection, claim.sql(), claim.values()), call);
     }
 
     @Override
@@ -64,14 +65,11 @@ final class PostgresTransaction implements WorkTransaction {
         if (!database.checkChain(connection)) {
             return Optional.empty();
         }
-        // A null has no type. pgjdbc would ask for it, and then wait for each statement's result.
-        String work = Objects.requireNonNullElse(call.work(), "");
-        String enter = database.qualified("enter") + "(?, ?, ?, ?, nullif(?, ''))";
-        String sql = "SELECT " + enter + "; COMMIT AND CHAIN; " + claimSql(call);
+        Select record = database.recordOf(call);
+        Select claim = claimOf(call);
+        String sql = record.sql() + "; COMMIT AND CHAIN; " + claim.sql();
         Object[] values =
-                Stream.of(Postgres.enterValues(call, work), claimValues(call))
-                        .flatMap(Arrays::stream)
-                        .toArray();
+                Stream.of(record.values(), claim.values()).flatMap(Arrays::stream).toArray();
         List<Object> results = Database.queryAll(connection, sql, values);
         return Optional.of(new Entered((String) results.get(0), claimIn(results.get(1), call)));
     }
@@ -80,13 +78,14 @@ final class PostgresTransaction implements WorkTransaction {
         return call.body().has("use") || call.body().has("undoes") || call.wantsResult();
     }
 
-    private String claimSql(Call call) {
-        return database.select(passesBody(call) ? "claim_call" : "claim", 3);
-    }
-
-    private Object[] claimValues(Call call) {
+    private Select claimOf(Call call) {
+        String use = call.wantsResult() ? null : database.thinUse(call);
+        if (use != null) {
+            return new Select(database.select("take", 3), call.xid(), call.branch(), use);
+        }
+        String sql = database.select(passesBody(call) ? "claim_call" : "claim", 3);
         Object last = passesBody(call) ? call.body().toString() : !call.isPrepare();
-        return new Object[] {call.xid(), call.branch(), last};
+        return new Select(sql, call.xid(), call.branch(), last);
     }
 
     private JsonNode claimIn(Object result, Call call) {
