@@ -103,8 +103,8 @@ def test_a_vote_waits_for_the_standby(service, postgres):
 
 @pytest.mark.sampled("language")
 def test_calls_that_are_given_up_do_not_fill_the_server(service, postgres):
-    """A session that waits for the standby outlasts its connection. A service has four connections for decisions, and
-    four further calls may get one before it notices. The callers go on for three times its limit of a statement."""
+    """A session that waits for the standby outlasts its connection. A service has eight connections for decisions, and
+    eight further calls may get one before it notices. The callers go on for three times its limit of a statement."""
     waiting = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
     end, numbers = time.monotonic() + 35, itertools.count()
 
@@ -117,7 +117,7 @@ def test_calls_that_are_given_up_do_not_fill_the_server(service, postgres):
 
     with ThreadPoolExecutor(12) as pool:
         list(pool.map(call_until_the_end, range(12)))
-    wait_until(lambda: len(postgres.execute("postgres", waiting)) <= 8, "only the first sessions wait")
+    wait_until(lambda: len(postgres.execute("postgres", waiting)) <= 16, "only the first sessions wait")
     postgres.reload(synchronous_standby_names="")
     assert until_answered(service, "i", "prepare").member("vote") == "yes"
 

@@ -3,17 +3,19 @@ package adapters
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
-	DecisionConnections = 4
+	DecisionConnections = 8
 	DecisionTimeout     = 30 * time.Second // includes the wait for a connection, and repetitions
 	SilenceLimit        = 10 * time.Second // for one statement of the library, whose server may have vanished
 	cancelDelay         = time.Second      // a cancelled statement costs its connection
 	ConnectionLifetime  = 5 * time.Minute  // newer connections have changed credentials and settings of the role
+	RefusalPause        = 5 * time.Second  // after the server has refused a further connection
 	renewalTimeout      = 250 * time.Millisecond
 )
 
@@ -23,6 +25,7 @@ type DecisionPool struct {
 	Fallback QueryFunc     // the application's pool, or the pool of WithDecisionPool
 	slots    chan struct{} // one for each connection that is borrowed or being waited for
 	idle     chan *connection
+	open     atomic.Int32
 
 	mutex  sync.Mutex
 	lender *Lender // nil while the pool is closed
@@ -114,8 +117,9 @@ func WithCancelDelay(parent context.Context) (context.Context, context.CancelFun
 
 // loan is the result of lender.borrow.
 type loan struct {
-	conn *connection
-	err  error
+	conn    *connection
+	err     error
+	mayWait bool // the server has refused this connection, but others are open
 }
 
 // take returns the first connection that is free, be it a kept one or one of the application's pool.
@@ -127,6 +131,7 @@ func (p *DecisionPool) take(ctx context.Context, lender *Lender) (*connection, e
 	}
 	slots, loans, served := p.slots, make(chan loan), make(chan struct{})
 	defer close(served)
+	began := time.Now()
 	for {
 		select {
 		case conn := <-p.idle:
@@ -135,7 +140,10 @@ func (p *DecisionPool) take(ctx context.Context, lender *Lender) (*connection, e
 			slots = nil
 			go p.borrow(lender, loans, served)
 		case loan := <-loans:
-			return loan.conn, loan.err
+			if !loan.mayWait || time.Since(began) >= RefusalPause {
+				return loan.conn, loan.err
+			}
+			slots = p.slots
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -147,11 +155,17 @@ func (p *DecisionPool) borrow(lender *Lender, loans chan<- loan, served <-chan s
 	ctx, cancel := context.WithTimeout(context.Background(), DecisionTimeout)
 	defer cancel()
 	conn, err := lender.borrow(ctx)
-	if err != nil {
+	mayWait := err != nil && p.open.Load() > 0
+	switch {
+	case err == nil:
+		p.open.Add(1)
+	case mayWait:
+		time.AfterFunc(RefusalPause, func() { <-p.slots })
+	default:
 		<-p.slots
 	}
 	select {
-	case loans <- loan{conn, err}:
+	case loans <- loan{conn, err, mayWait}:
 	case <-served:
 		if err == nil {
 			p.putBack(conn)
@@ -189,5 +203,6 @@ func (p *DecisionPool) putBack(conn *connection) {
 
 func (p *DecisionPool) release(conn *connection, isLost bool) {
 	conn.release(isLost)
+	p.open.Add(-1)
 	<-p.slots
 }

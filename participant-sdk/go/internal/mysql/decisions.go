@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -27,6 +28,7 @@ type Decisions struct {
 	application *adapters.MySQLPool
 	second      *adapters.MySQLPool // may be nil
 	isOwn       bool                // the package has opened the second pool
+	idle        atomic.Int32        // how many connections the own pool keeps
 	takesOne    atomic.Bool         // the second pool has rejected several statements in one message
 }
 
@@ -66,8 +68,25 @@ func (d *Decisions) SetPool(second *adapters.MySQLPool) {
 // KeepIdle sets how many connections the package's own pool keeps. d may be nil.
 func (d *Decisions) KeepIdle(connections int) {
 	if d != nil && d.isOwn {
+		d.idle.Store(int32(connections))
 		d.second.SetMaxIdleConns(connections)
 	}
+}
+
+// shrink makes callers wait for the open connections for a while. It is false if there are none.
+func (d *Decisions) shrink() bool {
+	if !d.isOwn {
+		return false
+	}
+	open := d.second.Stats().OpenConnections
+	if open > 0 {
+		d.second.SetMaxOpenConns(open)
+		time.AfterFunc(adapters.RefusalPause, func() {
+			d.second.SetMaxOpenConns(adapters.DecisionConnections)
+			d.second.SetMaxIdleConns(int(d.idle.Load()))
+		})
+	}
+	return open > 0
 }
 
 // withConn repeats the function if its connection is lost, because the server may have closed all idle ones.
@@ -77,8 +96,9 @@ func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql
 	patient, stop := adapters.WithCancelDelay(ctx)
 	defer stop()
 	for attempt := 0; ; attempt++ {
-		isLost := false
+		isLost, isOpen := false, false
 		err := cmp.Or(d.second, d.application).WithConn(ctx, func(conn *sql.Conn) error {
+			isOpen = true
 			limited, cancel := adapters.WithSilenceLimit(patient)
 			defer cancel()
 			err := use(limited, conn)
@@ -88,7 +108,8 @@ func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql
 			}
 			return err
 		})
-		if !isLost || attempt == adapters.DecisionConnections || ctx.Err() != nil {
+		isRefused := !isOpen && shared.MySQLErrorOf(err).Number != 0 && d.shrink()
+		if !isLost && !isRefused || attempt == adapters.DecisionConnections || ctx.Err() != nil {
 			return err
 		}
 	}

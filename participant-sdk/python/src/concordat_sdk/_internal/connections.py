@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -12,11 +13,15 @@ from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Unavailable, is_connection_lost, message
 from concordat_sdk.store import Adapter, DecisionConnection, Value, resolved
 
-MAX_CONNECTIONS = 4
+MAX_CONNECTIONS = 8
 WAIT_SECONDS = 5
 NO_CONNECTIONS = "on MySQL decisions must not use the pool of the work: give the store open_decision_connection()"
 
 Job = Callable[[Any], Any]  # it gets the connection, and may return an awaitable
+
+
+class _NotOpened(Unavailable):
+    """The server has given no connection."""
 
 
 class DecisionConnections:
@@ -34,6 +39,8 @@ class DecisionConnections:
         self._uses_pool = False  # the store opens no connections itself
         self._refusals = 0  # counts the jobs that got no connection
         self._idle: list[DecisionConnection] = []
+        self._busy: list[DecisionConnection] = []
+        self._withheld: list[float] = []  # for each slot whose connection the server has refused, the time of that
 
     async def query(self, sql: str, values: Sequence[Value]) -> Any:
         """Runs SQL that is safe to repeat. Raises Unavailable if nothing was sent."""
@@ -47,13 +54,28 @@ class DecisionConnections:
     async def _use_any(self, job: Job) -> Any:
         if self._uses_pool:
             return await job(_OnPool(self._store))
-        if not await self._scheduler.acquire(self._slots, WAIT_SECONDS):
-            self._refusals += 1
-            raise Unavailable("all connections for decisions are busy")
-        try:
-            return await self._use(job)
-        finally:
-            self._slots.release()
+        deadline = time.monotonic() + WAIT_SECONDS
+        self._release_withheld()
+        while await self._scheduler.acquire(self._slots, max(0, deadline - time.monotonic())):
+            is_withheld = False
+            try:
+                return await self._use(job)
+            except _NotOpened:
+                is_withheld = bool(self._busy or self._idle) and time.monotonic() < deadline
+                if not is_withheld:
+                    raise
+                self._withheld.append(time.monotonic())  # the job waits for one of the open connections
+            finally:
+                if not is_withheld:
+                    self._slots.release()
+        self._refusals += 1
+        raise Unavailable("all connections for decisions are busy")
+
+    def _release_withheld(self) -> None:
+        with contextlib.suppress(IndexError):  # none is left
+            while self._withheld[0] + WAIT_SECONDS < time.monotonic():
+                self._withheld.pop(0)
+                self._slots.release()
 
     async def query_apart(self, sql: str, values: Sequence[Value], fallback: Adapter) -> Any:
         """Runs SQL that may wait for a decision: on a new connection, or else on the pool of `fallback`."""
@@ -72,7 +94,7 @@ class DecisionConnections:
             await _close(connection)
 
     async def _use(self, job: Job) -> Any:
-        failure: type[Exception] = Unavailable
+        failure: type[Exception] = _NotOpened
         if connection := self._take_idle():
             try:
                 return await self._run(connection, job)
@@ -98,6 +120,7 @@ class DecisionConnections:
 
     async def _run(self, connection: DecisionConnection, job: Job) -> Any:
         is_usable = False
+        self._busy.append(connection)
         try:
             result = await resolved(job(connection))
             is_usable = True
@@ -106,6 +129,7 @@ class DecisionConnections:
             is_usable = not is_connection_lost(error, without_state=True)
             raise
         finally:
+            self._busy.remove(connection)
             if is_usable and self.keeps_idle:
                 self._idle.append(connection)
             else:

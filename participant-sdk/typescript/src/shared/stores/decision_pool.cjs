@@ -7,7 +7,7 @@ const { inTime } = require("./silence.cjs");
 
 /** @import { Connection, Explanation, Value } from "../../index.cjs" */
 
-const SIZE = 4;
+const SIZE = 8;
 const LONGEST_WAIT = 5000; // for a free place, and again for a new connection
 const LONGEST_IDLE = 2000; // recovery polls more often, so one connection stays while the service runs
 
@@ -15,6 +15,7 @@ class DecisionPool {
   #open;
   #explain;
   #free = SIZE;
+  #inUse = 0;
   /** @type {Set<() => void>} */
   #waiting = new Set();
   /** @type {{ connection: Connection, timer: NodeJS.Timeout }[]} */
@@ -34,11 +35,32 @@ class DecisionPool {
 
   /** Rejects with Unavailable if the task did not run. @template T @param {(connection: any) => Promise<T>} task */
   async use(task) {
+    const connection = await this.#take(performance.now() + LONGEST_WAIT);
+    this.#inUse += 1;
+    try {
+      return await this.#run(connection, task);
+    } finally {
+      this.#inUse -= 1;
+      this.#leavePlace();
+    }
+  }
+
+  /**
+   * If the server refuses a further connection, its place stays taken for a while, and the caller gets another one.
+   * @param {number} deadline
+   * @returns {Promise<Connection>}
+   */
+  async #take(deadline) {
     await this.#takePlace();
     try {
-      return await this.#run(this.#takeIdle() ?? (await this.#connect()), task);
-    } finally {
-      this.#leavePlace();
+      return this.#takeIdle() ?? (await this.#connect());
+    } catch (error) {
+      if (this.#inUse + this.#idle.length === 0 || performance.now() >= deadline) {
+        this.#leavePlace();
+        throw error;
+      }
+      setTimeout(() => this.#leavePlace(), LONGEST_WAIT).unref();
+      return this.#take(deadline);
     }
   }
 

@@ -19,7 +19,7 @@ import javax.sql.DataSource;
 /** Finds out what kind of DataSource an application has. */
 public final class Pools {
     /** The size of a pool that the library makes for decisions. */
-    static final int SIZE_OF_COPY = 4;
+    static final int SIZE_OF_COPY = 8;
 
     private static final Set<String> WITHOUT_POOL =
             Set.of(

@@ -28,7 +28,7 @@ public final class DecisionConnections {
     private static final int SMALLEST_POOL_FOR_PINNING = 3;
 
     /** After a restart of the server each pooled connection fails once. */
-    private static final int MOST_ATTEMPTS = 5;
+    private static final int MOST_ATTEMPTS = 9;
 
     private final DataSource application;
     private final boolean isGiven;
