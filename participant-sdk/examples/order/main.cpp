@@ -178,15 +178,21 @@ HttpResponse key_reused() {
     return answer(422, {{"error", "this Idempotency-Key belongs to another order"}});
 }
 
-HttpResponse answer_to(Service& service, const Done& done, const std::string& id, bool has_key) {
-    if (done && done->outcome == concordat::Outcome::committed) {
+HttpResponse answer_to(Service& service, const Done& done, const Order& order, bool has_key) {
+    const std::string& id = order.id;
+    const bool is_committed = done && done->outcome == concordat::Outcome::committed;
+    if (is_committed) {
         if (const auto receipt = concordat::result_of<Receipt>(*done, 0)) {
             return committed(id, receipt->number);
         }
-        // The coordinator may lack the result, as after a restore. The row may not be there yet.
-        const auto placed = find_order(service, id);
-        return placed ? committed(id, placed->number)
-                      : answer(202, {{"order", id}, {"outcome", "committed"}});
+    }
+    // The table remembers an order for ever, and the coordinator only for a while. The primary key
+    // aborts a second order, so only a failure or a missing result needs this query.
+    if (const auto placed = has_key || is_committed ? find_order(service, id) : std::nullopt) {
+        return placed->order == order ? committed(id, placed->number) : key_reused();
+    }
+    if (is_committed) { // the row may not be there yet
+        return answer(202, {{"order", id}, {"outcome", "committed"}});
     }
     if (done) {
         return aborted(id, *done);
@@ -204,15 +210,15 @@ HttpResponse answer_to(Service& service, const Done& done, const std::string& id
 }
 
 // It returns when the order is on its way, so a waiting order holds no thread.
-void submit(Service& service, concordat::Submission checkout, const std::string& id, bool has_key,
+void submit(Service& service, concordat::Submission checkout, const Order& order, bool has_key,
             const Respond& respond) {
     service.client().submit_async(checkout, [=, &service](const Done& done) mutable {
         // The shop of 0.9.0 may have sent this order. It asked for no result: that is another body.
         if (!done && done.error().code == "xid-reused" && checkout.branches[0].result) {
             checkout.branches[0].result = false;
-            submit(service, checkout, id, has_key, respond);
+            submit(service, checkout, order, has_key, respond);
         } else {
-            respond(answer_to(service, done, id, has_key));
+            respond(answer_to(service, done, order, has_key));
         }
     });
 }
@@ -229,12 +235,6 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
     const concordat::Protocol protocol = protocol_of(Json::parse(request.body));
     // A caller with a key comes back for the outcome, and its retry must have the same timeout.
     const auto timeout = key ? std::nullopt : time_allowed_by(request);
-    // The table remembers an order for ever, and the coordinator only for a while.
-    if (const auto earlier = key ? find_order(service, order.id) : std::nullopt) {
-        respond(earlier->order == order ? committed(order.id, earlier->number) : key_reused());
-        return;
-    }
-
     concordat::Submission checkout{
         .xid = concordat::Xid::of(order.id),
         .protocol = protocol,
@@ -245,7 +245,7 @@ void post_order(Service& service, const Names& names, const HttpRequest& request
         // Another order may hold the same rows. But each attempt would get the whole timeout.
         .conflict_retries = timeout ? 0U : 3U,
     };
-    submit(service, std::move(checkout), order.id, key.has_value(), respond);
+    submit(service, std::move(checkout), order, key.has_value(), respond);
 }
 
 // ----------------------------------------------------------------------------------- other routes
