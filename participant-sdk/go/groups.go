@@ -133,7 +133,7 @@ func (g *Groups) fixed(xid string) (Route, error) {
 }
 
 func (g *Groups) newJoinedXID() string {
-	xid := shared.RandomID()
+	xid := shared.OrderedXID()
 	return g.list.placed(g.list.ranked(xid)[0], xid)
 }
 

@@ -1,6 +1,7 @@
 """The caller of a joined transaction. The scene plays the endpoints that it calls."""
 
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -54,6 +55,13 @@ def test_a_caller_commits_its_work_with_its_calls(play, node, peer, transaction)
         commits = [sent for sent in node.requests[told["xid"]] if sent.path.endswith("/commit")]
         assert commits[0].body["wait_for"] == "completion"
         assert wait_until(lambda: store.notes(item), "the hook runs") == [":commit"]
+
+
+def test_an_xid_begins_with_the_time(play, transaction):
+    @play
+    def _(store):
+        milliseconds = int(transaction(store)["xid"].replace("-", "")[:12], 16)
+        assert milliseconds / 1000 == pytest.approx(time.time(), abs=3600)
 
 
 def test_a_request_joins_while_callers_have_all_places(play, node, peer, transaction):

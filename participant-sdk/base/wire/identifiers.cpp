@@ -5,6 +5,9 @@
 
 #include <concordat/identifiers.hpp>
 
+#include <array>
+#include <chrono>
+#include <cstdio>
 #include <random>
 #include <stdexcept>
 
@@ -25,7 +28,16 @@ Xid wire::xid_to_submit(const std::optional<Xid>& given) {
              "without one. It gets a random id, so a retry would run it twice. Use Xid::of(), "
              "which throws for an invalid id"});
     }
-    return Xid::random();
+    return ordered_xid();
+}
+
+Xid wire::ordered_xid() {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    std::array<char, 17> time{};
+    static_cast<void>(
+        std::snprintf(time.data(), time.size(), "%012llx",
+                      static_cast<unsigned long long>(now / std::chrono::milliseconds(1))));
+    return Xid::of(time.data() + Xid::random().value().substr(12));
 }
 
 Xid Xid::of(std::string_view text) {

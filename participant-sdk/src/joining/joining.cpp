@@ -1,6 +1,7 @@
 // Callee and caller of a joined transaction: their HTTP and their errors. PartRunner does the rest.
 
 #include "participant-sdk/base/wire/problem_document.hpp"
+#include "participant-sdk/base/wire/submitted_xid.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/client/interactive_saga.hpp"
 #include "participant-sdk/src/joining/callees.hpp"
@@ -301,7 +302,7 @@ private:
     /// Of a random group.
     [[nodiscard]] Xid new_xid() const {
         const client::GroupList groups = options_.groups;
-        const Xid xid = Xid::random();
+        const Xid xid = wire::ordered_xid();
         return groups.empty()
                    ? xid
                    : client::placed(groups, client::ranked(groups, xid.value()).front(), xid);

@@ -4,7 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"strings"
+	"time"
 )
 
 func NilIfEmpty(text string) *string {
@@ -33,6 +35,9 @@ func FirstLine(text string) string {
 func Shortened(text string, bytes int) string {
 	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
 }
+
+// OrderedXID begins with the time, so that new rows share the pages of their indexes. 80 random bits follow.
+func OrderedXID() string { return fmt.Sprintf("%012x%.20s", time.Now().UnixMilli(), RandomID()) }
 
 // RandomID returns 32 hexadecimal digits.
 func RandomID() string {

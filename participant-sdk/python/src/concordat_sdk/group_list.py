@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import re
-import uuid
+import secrets
+import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
@@ -71,8 +72,8 @@ def named_by(groups: Sequence[Group], xid: str) -> Group | None:
 
 
 def new_joined_xid(groups: Sequence[Group]) -> str:
-    """Returns a random xid of a random group. The list may be empty."""
-    xid = uuid.uuid4().hex
+    """Returns a new xid of a random group. The list may be empty."""
+    xid = f"{time.time_ns() // 10**6:012x}{secrets.token_hex(10)}"  # uuid7() has only 32 bits that nobody can guess
     return placed(groups, ranked(groups, xid)[0], xid) if groups else xid
 
 

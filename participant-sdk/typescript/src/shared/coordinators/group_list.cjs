@@ -1,5 +1,5 @@
 // A list of coordinator groups, and the rules by which an xid belongs to one of them.
-const { createHash, randomUUID } = require("../builtins.cjs");
+const { createHash, randomUUIDv7 } = require("../builtins.cjs");
 const { baseUrls } = require("../http_calls.cjs");
 const { Exchange } = require("./exchange.cjs");
 const { Interactive } = require("./interactive.cjs");
@@ -70,7 +70,7 @@ class GroupList {
     const request = (what, limit) =>
       (others.get(groupNameIn(what.path.split("/")[3] ?? "") ?? "") ?? first).request(what, limit);
     return new Interactive({ deadline: first.deadline, request }, () => {
-      const xid = randomUUID();
+      const xid = randomUUIDv7();
       return this.placed(this.ranked(xid)[0], xid);
     });
   }

@@ -1,5 +1,5 @@
 // The requests of an interactive saga. Each of them may be repeated.
-const { randomUUID } = require("../builtins.cjs");
+const { randomUUIDv7 } = require("../builtins.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, markedBy } = require("../outcomes.cjs");
 const { duration, isFinal, reasonOf } = require("./exchange.cjs");
 
@@ -34,7 +34,7 @@ class Interactive {
   #exchange;
 
   /** @param {Pick<Exchange, "request" | "deadline">} exchange @param {() => string} [newXid] for a joined transaction */
-  constructor(exchange, newXid = randomUUID) {
+  constructor(exchange, newXid = randomUUIDv7) {
     this.#exchange = exchange;
     this.newXid = newXid;
   }

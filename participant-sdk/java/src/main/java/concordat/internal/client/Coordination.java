@@ -21,7 +21,7 @@ import java.util.Optional;
 public interface Coordination {
     /** Returns the xid for a new transaction. */
     default String newXid() {
-        return Ids.randomId();
+        return Ids.orderedXid();
     }
 
     /** Opens the transaction, or throws {@link NotBegun}. */

@@ -87,7 +87,7 @@ public record GroupList(List<Group> all) {
         return new RemoteCoordination(
                 xid -> nodes.get(namedBy(xid).orElse(first())),
                 () -> {
-                    String xid = Ids.randomId();
+                    String xid = Ids.orderedXid();
                     return placed(ranked(xid).get(0), xid);
                 });
     }

@@ -49,7 +49,7 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
             throw new IllegalStateException(
                     "joined transactions need the URLs of the coordinators: set coordinators");
         }
-        return new RemoteCoordination(xid -> group, Ids::randomId);
+        return new RemoteCoordination(xid -> group, Ids::orderedXid);
     }
 
     @Override
