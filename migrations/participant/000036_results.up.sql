@@ -1,4 +1,4 @@
--- Adds a table, and waits for none. Each role that writes branches may use it.
+-- Adds a table, and locks none. Each role that writes branches may use it.
 DO $tables$
 DECLARE
     callers_path text := current_setting('search_path');
@@ -38,15 +38,6 @@ BEGIN
     LOOP
         EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON concordat_result TO %s', writer);
     END LOOP;
-END;
-
--- PostgreSQL parses a CHECK anew for each branch. A database that is in use keeps it, because it must not be locked.
-BEGIN
-    IF pg_relation_size('concordat_outcome') = 0 AND NOT EXISTS (SELECT FROM concordat_outcome) THEN
-        LOCK concordat_outcome NOWAIT;
-        ALTER TABLE concordat_outcome DROP CONSTRAINT IF EXISTS concordat_outcome_outcome_check;
-    END IF;
-EXCEPTION WHEN lock_not_available THEN NULL;
 END;
 
 CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 36';

@@ -445,6 +445,9 @@ END $$;
 CREATE OR REPLACE FUNCTION concordat_record(the_xid text, the_branch integer, call text, work text, the_epoch bigint, the_use text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
+    IF strpos(call, E'\\u') > 0 THEN -- recovery must be able to read it, and jsonb rejects some escapes
+        PERFORM call::jsonb;
+    END IF;
     INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
     VALUES (the_xid, the_branch, the_epoch, call, work) ON CONFLICT DO NOTHING;
     IF FOUND THEN

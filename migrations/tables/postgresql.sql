@@ -3,11 +3,12 @@
 CREATE TABLE concordat_outcome (
     xid        text COLLATE "C" NOT NULL,
     branch     integer NOT NULL,
-    outcome    text COLLATE "C" NOT NULL, -- committed, aborted or read_only. An older database also has a CHECK
+    outcome    text COLLATE "C" NOT NULL,
     reason     text NOT NULL DEFAULT '',
     decided_at timestamptz NOT NULL DEFAULT now(),
     PRIMARY KEY (xid, branch)
 );
+ALTER TABLE concordat_outcome ADD CHECK (outcome IN ('committed', 'aborted', 'read_only')) NOT VALID;
 COMMENT ON TABLE concordat_outcome IS
     'Committed branches, read-only ones, and tombstones of those that were aborted or refused.';
 -- Clean-up uses the three indexes by age. An older database has BRIN indexes until `concordat schema index` runs.

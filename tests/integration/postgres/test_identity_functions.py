@@ -3,6 +3,8 @@
 import json
 import re
 
+import psycopg
+import pytest
 import use_stories as stories
 from aged_postgres import install_release
 from modelled_subjects import Functions, ThinFunctions
@@ -57,6 +59,11 @@ def test_the_thin_functions_leave_what_the_full_ones_leave(database, calls):
     database.execute("SELECT pg_advisory_lock(hashtextextended(concordat_gid('locked', 0), 0))")
     assert [taken(xid) for xid in ("new", "reserved", "locked", "ended", "lost")] == [FIRST, None, None, None, None]
     assert taken("new", REPEATED) == FIRST
+
+
+def test_no_call_is_recorded_that_recovery_cannot_read(calls):
+    with pytest.raises(psycopg.errors.UntranslatableCharacter):
+        calls.call("record", "x", 0, json.dumps({"epoch": 1, "metadata": {"name": "\0"}}), "0a2c", 1, FIRST)
 
 
 def test_a_use_lasts_as_long_as_its_outcome(database):

@@ -4959,7 +4959,7 @@ INSERT INTO concordat_schema_version (version, name) VALUES (35, 'functions');
 END IF;
 
 IF 36 <> ALL (installed) THEN EXECUTE $migration$
--- Adds a table, and waits for none. Each role that writes branches may use it.
+-- Adds a table, and locks none. Each role that writes branches may use it.
 DO $tables$
 DECLARE
     callers_path text := current_setting('search_path');
@@ -4999,15 +4999,6 @@ BEGIN
     LOOP
         EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON concordat_result TO %s', writer);
     END LOOP;
-END;
-
--- PostgreSQL parses a CHECK anew for each branch. A database that is in use keeps it, because it must not be locked.
-BEGIN
-    IF pg_relation_size('concordat_outcome') = 0 AND NOT EXISTS (SELECT FROM concordat_outcome) THEN
-        LOCK concordat_outcome NOWAIT;
-        ALTER TABLE concordat_outcome DROP CONSTRAINT IF EXISTS concordat_outcome_outcome_check;
-    END IF;
-EXCEPTION WHEN lock_not_available THEN NULL;
 END;
 
 CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 36';
@@ -5467,6 +5458,9 @@ END $$;
 CREATE OR REPLACE FUNCTION concordat_record(the_xid text, the_branch integer, call text, work text, the_epoch bigint, the_use text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
+    IF strpos(call, E'\\u') > 0 THEN -- recovery must be able to read it, and jsonb rejects some escapes
+        PERFORM call::jsonb;
+    END IF;
     INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
     VALUES (the_xid, the_branch, the_epoch, call, work) ON CONFLICT DO NOTHING;
     IF FOUND THEN
