@@ -58,7 +58,8 @@ def test_decisions_share_the_connections_that_the_server_grants(server, url):
     def count(condition=""):
         return server.execute("postgres", SESSIONS + condition)[0][0]
 
-    server.execute("postgres", f"ALTER ROLE modest CONNECTION LIMIT {count() + 1}")
+    usual = count()
+    server.execute("postgres", f"ALTER ROLE modest CONNECTION LIMIT {usual + 1}")
 
     def meets_a_refusal():
         is_refused, answers = seal_behind_a_lock(server, url, lambda: "too many conn" in server.log.read_text())
@@ -71,3 +72,4 @@ def test_decisions_share_the_connections_that_the_server_grants(server, url):
         lambda: seal_behind_a_lock(server, url, lambda: count(" AND wait_event_type = 'Lock'") >= 8)[0],
         "eight decisions run at once",
     )
+    wait_until(lambda: count() <= usual + 4, "the further connections close", 180)

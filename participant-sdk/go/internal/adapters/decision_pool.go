@@ -11,6 +11,8 @@ import (
 
 const (
 	DecisionConnections = 8
+	usualConnections    = 4                // further ones stay open only while they are needed
+	SpareTime           = 5 * time.Second  // for which they then still stay open
 	DecisionTimeout     = 30 * time.Second // includes the wait for a connection, and repetitions
 	SilenceLimit        = 10 * time.Second // for one statement of the library, whose server may have vanished
 	cancelDelay         = time.Second      // a cancelled statement costs its connection
@@ -27,8 +29,9 @@ type DecisionPool struct {
 	idle     chan *connection
 	open     atomic.Int32
 
-	mutex  sync.Mutex
-	lender *Lender // nil while the pool is closed
+	mutex    sync.Mutex
+	lender   *Lender   // nil while the pool is closed
+	lastPeak time.Time // when more than the usual connections were in use
 }
 
 func NewDecisionPool(fallback QueryFunc) *DecisionPool {
@@ -191,7 +194,11 @@ func renewed(ctx context.Context, lender *Lender, old *connection) *connection {
 
 func (p *DecisionPool) putBack(conn *connection) {
 	p.mutex.Lock()
-	isKept := p.lender != nil && len(p.idle) < p.lender.Spare()
+	if int(p.open.Load())-len(p.idle) > usualConnections {
+		p.lastPeak = time.Now()
+	}
+	isNeeded := len(p.idle) < usualConnections || time.Since(p.lastPeak) < SpareTime
+	isKept := isNeeded && p.lender != nil && len(p.idle) < p.lender.Spare()
 	if isKept {
 		p.idle <- conn
 	}

@@ -42,6 +42,7 @@ func NewDecisions(application *adapters.MySQLPool) *Decisions {
 	if db, err := sql.Open(application.DriverName, dsn); err == nil { // else readiness asks for a pool
 		db.SetMaxOpenConns(adapters.DecisionConnections)
 		db.SetConnMaxLifetime(adapters.ConnectionLifetime)
+		db.SetConnMaxIdleTime(adapters.SpareTime) // the polls of recovery keep one open
 		d.second, d.isOwn = &adapters.MySQLPool{DB: db}, true
 		d.KeepIdle(0)
 		runtime.AddCleanup(d.second, func(db *sql.DB) { _ = db.Close() }, db) // decisions may arrive after Stop

@@ -120,7 +120,7 @@ BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions
       outcome_retention_(options.outcome_retention),
       pool_(watched(std::move(sessions)), options.max_connections, options.acquire_timeout) {
     if (decisions) {
-        constexpr std::size_t connections = 4; // as in the other libraries
+        constexpr std::size_t connections = 4;
         decisions_.emplace(watched(std::move(decisions)), connections, options.acquire_timeout);
     }
 }

@@ -14,6 +14,7 @@ from concordat_sdk.errors import Unavailable, is_connection_lost, message
 from concordat_sdk.store import Adapter, DecisionConnection, Value, resolved
 
 MAX_CONNECTIONS = 8
+USUAL_CONNECTIONS = 4  # further ones stay open only while they are needed
 WAIT_SECONDS = 5
 NO_CONNECTIONS = "on MySQL decisions must not use the pool of the work: give the store open_decision_connection()"
 
@@ -41,6 +42,7 @@ class DecisionConnections:
         self._idle: list[DecisionConnection] = []
         self._busy: list[DecisionConnection] = []
         self._withheld: list[float] = []  # for each slot whose connection the server has refused, the time of that
+        self._needed_until = 0.0  # of the connections beyond the usual ones
 
     async def query(self, sql: str, values: Sequence[Value]) -> Any:
         """Runs SQL that is safe to repeat. Raises Unavailable if nothing was sent."""
@@ -54,14 +56,15 @@ class DecisionConnections:
     async def _use_any(self, job: Job) -> Any:
         if self._uses_pool:
             return await job(_OnPool(self._store))
-        deadline = time.monotonic() + WAIT_SECONDS
+        deadline, seconds = time.monotonic() + WAIT_SECONDS, float(WAIT_SECONDS)
         self._release_withheld()
-        while await self._scheduler.acquire(self._slots, max(0, deadline - time.monotonic())):
-            is_withheld = False
+        while await self._scheduler.acquire(self._slots, seconds):
+            is_withheld, had_others = False, bool(self._busy)
             try:
                 return await self._use(job)
             except _NotOpened:
-                is_withheld = bool(self._busy or self._idle) and time.monotonic() < deadline
+                seconds = deadline - time.monotonic()
+                is_withheld = (had_others or bool(self._busy)) and seconds > 0
                 if not is_withheld:
                     raise
                 self._withheld.append(time.monotonic())  # the job waits for one of the open connections
@@ -121,6 +124,8 @@ class DecisionConnections:
     async def _run(self, connection: DecisionConnection, job: Job) -> Any:
         is_usable = False
         self._busy.append(connection)
+        if len(self._busy) > USUAL_CONNECTIONS:
+            self._needed_until = time.monotonic() + WAIT_SECONDS
         try:
             result = await resolved(job(connection))
             is_usable = True
@@ -130,7 +135,8 @@ class DecisionConnections:
             raise
         finally:
             self._busy.remove(connection)
-            if is_usable and self.keeps_idle:
+            is_needed = len(self._idle) < USUAL_CONNECTIONS or time.monotonic() < self._needed_until
+            if is_usable and self.keeps_idle and is_needed:
                 self._idle.append(connection)
             else:
                 await _close(connection)

@@ -61,6 +61,7 @@ public class HikariCopy extends HikariDataSource {
         }
         copy.setMaximumPoolSize(Pools.SIZE_OF_COPY);
         copy.setMinimumIdle(0);
+        copy.setIdleTimeout(10_000); // the application's pool may need the server's connections
         copy.setAutoCommit(true);
         copy.setRegisterMbeans(false);
         copy.setInitializationFailTimeout(-1);
