@@ -40,7 +40,8 @@ type Cursor[Tx any] struct {
 	log             *slog.Logger
 	failedOffset    int64
 	attempts        int
-	storesState     bool // the adapter calls Locate
+	singleBelow     int64 // a transaction has failed up to this offset, so no batch may begin below it
+	storesState     bool  // the adapter calls Locate
 	hasRetries      bool
 }
 
@@ -62,6 +63,7 @@ func (c *Cursor[Tx]) Process(
 		return err
 	}
 	if err = c.process(ctx, c.newDelivery(parsed), record, key, value, handle); err != nil {
+		c.singleBelow = max(c.singleBelow, parsed.Offset+1)
 		c.storeError(ctx, parsed.Offset, parsed.TimeMS(), err)
 	}
 	return err

@@ -120,7 +120,10 @@ func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNe
 		}
 		tx = adapters.Limited(tx) // in Once, the application's context is the only limit
 	}
-	verdict, err := d.db.CallInbox(ctx, tx, "receive", d.record.ReceiveArguments(d.consumer)...)
+	return d.isNew(d.db.CallInbox(ctx, tx, "receive", d.record.ReceiveArguments(d.consumer)...))
+}
+
+func (d *delivery[Tx]) isNew(verdict string, err error) (bool, error) {
 	if err == nil && verdict == events.Unknown {
 		return false, d.reportUnknown()
 	}

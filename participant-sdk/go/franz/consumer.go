@@ -72,7 +72,8 @@ func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 	}
 	brief, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	c.reader.PollRecords(brief, pollRecords).EachPartition(func(fetched kgo.FetchTopicPartition) {
+	fetches := c.reader.PollRecords(brief, max(pollRecords, c.BatchRecords))
+	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
 		if p := c.partitions[place{fetched.Topic, fetched.Partition}]; p != nil && p.isReading {
 			c.process(ctx, p, fetched)
 		}
@@ -218,22 +219,28 @@ func (c *consumer[Tx]) stopReading(p *partition[Tx]) {
 }
 
 func (c *consumer[Tx]) process(ctx context.Context, p *partition[Tx], fetched kgo.FetchTopicPartition) {
+	var waiting []concordat.BatchRecord[Tx]
 	for _, record := range fetched.Records {
+		if record.Attrs.IsControl() {
+			p.readTo = record.Offset + 1 // stopReading makes it void
+			continue
+		}
+		handle := func(ctx context.Context, tx Tx) error { return c.handle(ctx, tx, record) }
+		waiting = append(waiting,
+			concordat.BatchRecord[Tx]{Record: record, Key: record.Key, Value: record.Value, Handle: handle})
+	}
+	for len(waiting) > 0 {
 		if c.mustYield(ctx) {
 			c.stopReading(p)
 			p.resumeAt = time.Now()
 			return
 		}
-		if record.Attrs.IsControl() {
-			p.readTo = record.Offset + 1
-			continue
-		}
-		handle := func(ctx context.Context, tx Tx) error { return c.handle(ctx, tx, record) }
-		if err := p.Process(context.WithoutCancel(ctx), record, record.Key, record.Value, handle); err != nil {
+		taken, err := p.ProcessBatch(context.WithoutCancel(ctx), waiting[:min(len(waiting), c.BatchRecords)])
+		if err != nil {
 			c.backOff(p, err)
 			return
 		}
-		p.backoff = 0
+		waiting, p.backoff = waiting[taken:], 0
 	}
 	if fetched.Err != nil {
 		p.StoreError(ctx, fetched.Err)
@@ -306,7 +313,7 @@ func (c *consumer[Tx]) commit(ctx context.Context, member *kgo.Client) {
 	c.checkAt = time.Now().Add(resumeInterval)
 }
 
-// interrupt takes the mutex after the current record.
+// interrupt takes the mutex after the current transaction.
 func (c *consumer[Tx]) interrupt() {
 	c.rebalances.Add(1)
 	c.mutex.Lock()

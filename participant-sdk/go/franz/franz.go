@@ -32,10 +32,13 @@ type Options struct {
 	Log *slog.Logger
 	// IDOf returns the id of a record, in place of its header. With an empty id, its position identifies the record.
 	IDOf func(*kgo.Record) string
+	// BatchRecords is how many waiting records of a partition may share one transaction, up to 10,000. Their handlers
+	// then share its locks, settings and hooks. If it fails, each record is tried alone. The default is 1.
+	BatchRecords int
 }
 
-// Consume handles one record at a time, each in a transaction of its own. When the context ends, it finishes the
-// current record, commits the offsets, leaves the group and returns nil. It fails only if the options are invalid.
+// Consume handles one record at a time, by default each in a transaction of its own. When the context ends, it finishes
+// that transaction, commits the offsets, leaves the group and returns nil. It fails only if the options are invalid.
 func Consume[Tx any](
 	ctx context.Context, service *concordat.Participants[Tx], options Options,
 	handle func(context.Context, Tx, *kgo.Record) error,
@@ -43,6 +46,10 @@ func Consume[Tx any](
 	if options.Group == "" || len(options.Topics) == 0 {
 		return errors.New("concordat: a consumer needs Group and Topics")
 	}
+	if options.BatchRecords < 0 || options.BatchRecords > 10_000 {
+		return errors.New("concordat: BatchRecords must be 1 to 10000")
+	}
+	options.BatchRecords = cmp.Or(options.BatchRecords, 1)
 	options.Name = cmp.Or(options.Name, options.Group)
 	options.Log = cmp.Or(options.Log, slog.Default()).With("consumer", options.Name)
 	c := &consumer[Tx]{

@@ -162,6 +162,7 @@ func (c eventCases[Tx]) run(t *testing.T) {
 	t.Run("a cursor counts only failures of the record", c.park)
 	t.Run("a parked record is applied from its row", c.retry)
 	t.Run("a consumer can choose its ids", c.chooseIDs)
+	t.Run("a batch skips duplicates, and fails as a whole", c.batch)
 	t.Run("Once lets old ids expire", c.trim)
 }
 
@@ -387,6 +388,65 @@ func (c eventCases[Tx]) failures(t *testing.T, vectors []failureVector, answers 
 		}
 	}
 	must(t, errorOf(c.db.Exec("DELETE FROM concordat_inbox_parked WHERE consumer = 'failing'")))
+}
+
+func (c eventCases[Tx]) batch(t *testing.T) {
+	must(t, errorOf(c.db.Exec("CREATE TABLE batched (id varchar(10) PRIMARY KEY)")))
+	quiet, _ := logged()
+	cursor := newService(c.store, quiet).Cursor("batching", "order", 0)
+	cursor.MaxAttempts = 1
+	must(t, cursor.Locate(t.Context(), &concordat.PartitionRange{}))
+	committed := make(chan string, 100)
+	// Each letter is the id of a record, and the row that its handler inserts.
+	take := func(ids string, afterY func(context.Context, Tx) error) (int, error) {
+		var batch []concordat.BatchRecord[Tx]
+		for i, id := range strings.Split(ids, "") {
+			record := concordat.Record{
+				Topic: "order", Offset: cursor.Offset + int64(i), Time: time.Now(), Headers: map[string]string{"id": "\xff" + id},
+			}
+			batch = append(batch, concordat.BatchRecord[Tx]{Record: record, Handle: func(ctx context.Context, tx Tx) error {
+				concordat.CurrentBranch(ctx).AfterCommit(func(context.Context) error { committed <- id; return nil })
+				if err := c.store.Query(ctx, &tx, nil, "INSERT INTO batched VALUES ('"+id+"')"); err != nil || id != "y" {
+					return err
+				}
+				return afterY(ctx, tx)
+			}})
+		}
+		return cursor.ProcessBatch(t.Context(), batch)
+	}
+	expect := func(ids string, wanted int, hooks string) {
+		t.Helper()
+		taken, err := take(ids, func(context.Context, Tx) error { return nil })
+		must(t, err)
+		equal(t, taken, wanted)
+		for _, id := range hooks {
+			equal(t, <-committed, string(id))
+		}
+	}
+	expect("aabac", 5, "abc")
+	expect("bcdd", 4, "d")
+	position := "SELECT concat(next_offset, ' ', skipped) FROM concordat_inbox_position WHERE consumer = 'batching'"
+	equal(t, column(t, c.db, position), []string{"9 5"})
+
+	failures := []func(context.Context, Tx) error{
+		func(ctx context.Context, tx Tx) error { _ = c.store.Query(ctx, &tx, nil, "ROLLBACK"); return nil },
+		func(context.Context, Tx) error { panic("a bug") },
+	}
+	if c.partitionColumn == "partition" {
+		failures = append(failures, func(ctx context.Context, tx Tx) error { return c.store.Query(ctx, &tx, nil, "COMMIT") })
+	}
+	for _, failure := range failures {
+		cursor = newService(c.store, quiet).Cursor("batching", "order", 0) // which knows of no failure
+		cursor.Offset, cursor.MaxAttempts = 9, 1
+		must(t, cursor.Locate(t.Context(), nil))
+		contains(t, errorOf(take("xyz", failure)), "in a batch")
+		equal(t, cursor.Offset, 9)
+	}
+	expect("xyzvw", 1, "x") // one attempt would have parked it
+	expect("yzvw", 1, "y")
+	expect("zvw", 1, "z")
+	expect("vw", 2, "vw")
+	equal(t, strings.Join(column(t, c.db, "SELECT id FROM batched ORDER BY id"), ""), "abcdvwxyz")
 }
 
 func (c eventCases[Tx]) chooseIDs(t *testing.T) {

@@ -25,8 +25,9 @@ config = {
     "session.timeout.ms": 10_000,
 }
 max_attempts = int(os.environ["MAX_ATTEMPTS"]) if os.environ.get("MAX_ATTEMPTS") else None  # None parks nothing
+batch_records = int(os.environ.get("BATCH_RECORDS", "1"))  # that may share a transaction
 # docs/operating/silent-machines.md explains the options that DATABASE_URL needs for a failover.
 with ConnectionPool(os.environ["DATABASE_URL"], min_size=1, timeout=5, reconnect_timeout=5) as pool:
-    consumer = Consumer(PsycopgStore(pool.connection), config, max_attempts=max_attempts)
+    consumer = Consumer(PsycopgStore(pool.connection), config, max_attempts=max_attempts, batch_records=batch_records)
     signal.signal(signal.SIGTERM, lambda *_: consumer.stop())
     consumer.run(["outbox.event.order"], ship)

@@ -271,7 +271,7 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
         members = record_at(cursor.offset, timestamp=(1, 1), key=None, value=value, headers=None)
         message = SimpleNamespace(**{name: lambda one=one: one for name, one in members.items()})
         with contextlib.suppress(Exception):
-            shop.wait(cursor.take(message, handler))
+            shop.wait(cursor.take([message], handler))
         shop.wait(cursor.locate(cursor.offset, cursor.checkpoint))
         return cursor.offset
 
@@ -300,6 +300,50 @@ def test_only_failures_of_the_record_count_as_attempts(shop):
     assert [take(mock.Mock(side_effect=NotBegun("no valid xid"))) for _ in range(2)] == [3, 4]
 
 
+def take_batch(shop, cursor, ids, *, after_y=(), swallows=False):
+    """Each letter is the id of a record, and the item that its handler inserts."""
+
+    def handler(tx, message):
+        item = message.value().decode()
+        return shop.effect(insert(item), *(after_y if item == "y" else ()), swallows=swallows)(tx, message)
+
+    numbered = enumerate(map(str.encode, ids), cursor.offset)
+    shop.wait(
+        cursor.take([message_at(at, value=one, headers=[("id", b"\xff" + one)]) for at, one in numbered], handler)
+    )
+
+
+def test_a_batch_skips_duplicates_and_fails_as_a_whole(shop):
+    cursor, _ = start_cursor(shop)
+    take_batch(shop, cursor, "aabac")
+    take_batch(shop, cursor, "bcdd")
+    assert shop.sql(
+        f"SELECT next_offset, skipped FROM concordat_inbox_position WHERE consumer = '{shop.consumer}'"
+    ) == [(9, 5)]
+
+    failures = [(insert("a"), False), ("ROLLBACK", True)]
+    for text, swallows in failures if shop.is_mysql else [*failures, (insert("a"), True), ("COMMIT", False)]:
+        with pytest.raises(Exception, match=r"(?i)duplicate|transaction|commit|concordat_batch"):
+            take_batch(shop, cursor, "xyz", after_y=[text], swallows=swallows)
+        assert (cursor.offset, cursor.single_until, len(shop.sql("SELECT id FROM item"))) == (9, 11, 4)
+    for one in "xyz":  # one attempt would have parked the first
+        take_batch(shop, cursor, one)
+    assert shop.sql("SELECT id FROM item ORDER BY id") == [(one,) for one in "abcdxyz"]
+    assert dict(re.findall(r'result="(\w+)"} ([1-9])', shop.events.metrics())) == {"handled": "7", "duplicate": "5"}
+
+
+@pytest.mark.parametrize("shop", ["sqlalchemy"], indirect=True)
+def test_a_session_is_flushed_between_the_handlers_of_a_batch(shop):
+    (cursor, _), flushes = start_cursor(shop), []
+
+    def handler(session, _):
+        flushes.append(session.flush.call_count if flushes else 0)
+        session.flush = mock.Mock(wraps=session.flush)
+
+    shop.wait(cursor.take([message_at(0), message_at(1)], handler))
+    assert flushes[1] > 0
+
+
 @on_both_servers
 def test_the_vectors_of_failures(shop):
     cursor, _ = start_cursor(shop)
@@ -308,9 +352,9 @@ def test_the_vectors_of_failures(shop):
         sql, repaired = case.get("mysql" if shop.is_mysql else "postgresql"), mock.Mock(return_value=None)
         failing = shop.effect(sql) if sql else mock.Mock(side_effect=errors[case["thrown"]])
         with contextlib.suppress(Exception):
-            shop.wait(cursor.take(message_at(offset), failing))
+            shop.wait(cursor.take([message_at(offset)], failing))
         assert cursor.offset == offset
-        shop.wait(cursor.take(message_at(offset), repaired))
+        shop.wait(cursor.take([message_at(offset)], repaired))
         assert repaired.called == case["waits"], case
 
 
@@ -335,9 +379,9 @@ def test_a_record_waits_for_a_paused_participant(shop):
             join()
         for kind, handler in (NotBegun, submit), (Aborted, mock.Mock(side_effect=joined.value)):
             with pytest.raises(kind, match="paused"):
-                shop.wait(cursor.take(message_at(0), handler))
+                shop.wait(cursor.take([message_at(0)], handler))
         request("POST", f"{registration}/resume", {}, "{}")
-        shop.wait(cursor.take(message_at(0), submit))
+        shop.wait(cursor.take([message_at(0)], submit))
         assert node.client.status("order-17").outcome == "committed"
 
 
@@ -355,8 +399,8 @@ def test_a_parked_record_is_applied_from_its_row(shop):
     message = message_at(3, value=b"", headers=[("a", None), ("a", b""), ("ü", b"\xff\0")])
     handler = mock.Mock(side_effect=[KeyError(), KeyError(), None])
     with pytest.raises(KeyError):
-        shop.wait(cursor.take(message, handler))
-    shop.wait(cursor.take(message, handler))
+        shop.wait(cursor.take([message], handler))
+    shop.wait(cursor.take([message], handler))
     assert shop.wait(cursor.store_error(OSError("a fetch has failed")))
     shop.sql("UPDATE concordat_inbox_state SET failing_since = '2020-01-01' WHERE error_offset = 4")
     shop.wait(state.maintain())
@@ -381,7 +425,7 @@ def test_a_consumer_can_choose_its_ids(shop, caplog):
         (cursor, _), handler = start_cursor(shop, id_of), mock.Mock()
         for value in (b"a", b"a", b"b", b"c"):
             message = message_at(cursor.offset, value=value, headers=[("id", b"7"), ("ce_id", b"7")])
-            shop.wait(cursor.take(message, handler))
+            shop.wait(cursor.take([message], handler))
         assert b"".join(call.args[1].value() for call in handler.call_args_list) == applied
     assert re.findall(r"id_conflicts_total{.*} (\d+)", shop.events.metrics()) == ["2"]
     assert caplog.text.count("id_of") == 1
@@ -392,7 +436,7 @@ def test_an_address_is_no_id(shop):
     """Python reuses addresses, so different records would count as duplicates."""
     (cursor, _), handler = start_cursor(shop, lambda message: message.value), mock.Mock()
     with pytest.raises(ValueError, match="the result of id_of has no stable text"):
-        shop.wait(cursor.take(message_at(cursor.offset, value=b"a"), handler))
+        shop.wait(cursor.take([message_at(cursor.offset, value=b"a")], handler))
     handler.assert_not_called()
 
 

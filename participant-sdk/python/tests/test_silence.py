@@ -111,7 +111,7 @@ def test_a_consumer_limits_only_its_own_statements(url):
         cursor = Cursor(ConsumerState(inbox, "limited", None), "limited", 0)
         run(cursor.locate(None, None, (0, 1)))
         message = Message(topic="limited", partition=0, offset=0, value=b"", timestamp=(1, 4_000_000_000_000))
-        run(cursor.take(message, lambda tx, _: limits.append(("handler", limit_of(tx)))))
+        run(cursor.take([message], lambda tx, _: limits.append(("handler", limit_of(tx)))))
         with pool.connection() as connection:
             assert (set(limits), limits[-1], limit_of(connection)) == ({10_000, ("handler", 0)}, 10_000, 0)
 

@@ -12,6 +12,7 @@ const consumer = new Consumer(new PgStore(pool), {
   groupId: process.env.CONSUMER ?? "shipping",
   fromBeginning: process.env.START !== "latest",
   maxAttempts: Number(process.env.MAX_ATTEMPTS) || undefined,
+  batchRecords: Number(process.env.BATCH_RECORDS) || undefined,
   sessionTimeout: 10_000,
 });
 

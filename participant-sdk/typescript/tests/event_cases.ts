@@ -191,7 +191,7 @@ export const testEvents = (
       for (const effect of [...outages.map((sql) => running(sql)), running(insert("d")), fail, fail, poison, poison]) {
         const value = effect === poison ? Buffer.alloc(9_000_000) : bytes("ff");
         const record = { ...consumed(Number(cursor.offset), "a"), key: null, value, headerEntries: [] };
-        await cursor.take(record, effect).catch(() => cursor.locate(cursor));
+        await cursor.take([record], effect).catch(() => cursor.locate(cursor));
       }
       const parked = `SELECT payload FROM concordat_inbox_parked WHERE consumer = '${consumer}' ORDER BY record_offset`;
       assert.deepEqual([cursor.offset, await cells(parked)], ["3", [bytes("ff"), null]]);
@@ -214,6 +214,36 @@ export const testEvents = (
       return { cursor, name, log, metric };
     };
 
+    await t.test("a batch skips duplicates, and fails as a whole", async () => {
+      const { cursor, name } = await startCursor();
+      await cells("DELETE FROM effect");
+      /** Each letter is the id of a record, and the row that its handler inserts. */
+      const take = (ids: string, afterY: (tx: unknown) => unknown = nothing) => {
+        const records = [...ids].map((id, at) => ({
+          ...consumed(Number(cursor.offset) + at, id),
+          headerEntries: [["id", Buffer.concat([bytes("ff"), Buffer.from(id)])]],
+        }));
+        return cursor.take(records, async (tx: unknown, { value }: ConsumedRecord) => {
+          await app.sql(tx, insert(String(value)));
+          if (String(value) === "y") await afterY(tx);
+        });
+      };
+      const effects = async () => (await cells("SELECT id FROM effect ORDER BY id")).join("");
+      await take("aabac");
+      await take("bcdd");
+      const position = await cells(
+        `SELECT next_offset, skipped FROM concordat_inbox_position WHERE consumer = '${name}'`,
+      );
+      assert.deepEqual(position.map(Number), [9, 5]);
+      const swallowing = (tx: unknown) => running(isMysql ? "ROLLBACK" : insert("a"))(tx).catch(nothing);
+      for (const failure of [running(insert("a")), swallowing, running("COMMIT")]) {
+        await assert.rejects(take("xyz", failure));
+        assert.deepEqual([cursor.offset, cursor.singleUntil, await effects()], ["9", 11n, "abcd"]);
+      }
+      for (const id of "xyz") await take(id); // one attempt would have parked the first
+      assert.equal(await effects(), "abcdxyz");
+    });
+
     await t.test("the vectors of failures", async () => {
       const errors = [new TryLater(), new OutcomeUnknown("xid", "no answer"), new Refused("no")];
       for (const [number, vector] of VECTORS.failures.entries()) {
@@ -224,8 +254,8 @@ export const testEvents = (
           sql = `CALL fail_${number}()`; // MySQL cannot prepare a SIGNAL
         }
         const failing = sql ? running(sql) : () => Promise.reject(errors.find(({ name }) => name === vector.thrown));
-        await assert.rejects(cursor.take(consumed(0, "a"), failing));
-        await cursor.take(consumed(0, "a"), nothing);
+        await assert.rejects(cursor.take([consumed(0, "a")], failing));
+        await cursor.take([consumed(0, "a")], nothing);
         assert.equal(await metric("parked_records"), vector.waits ? 0 : 1, sql ?? vector.thrown);
       }
     });
@@ -238,8 +268,8 @@ export const testEvents = (
         while (cursor.hasRetries) await cursor.retryNext(handler);
         return metric("parked_records");
       };
-      await assert.rejects(cursor.take(record, () => assert.fail()));
-      await cursor.take(record, nothing);
+      await assert.rejects(cursor.take([record], () => assert.fail()));
+      await cursor.take([record], nothing);
       assert.equal(await retry(() => assert.fail()), 1);
       const retried: ConsumedRecord[] = [];
       assert.deepEqual([await retry((_, one) => retried.push(one)), retried, cursor.offset], [0, [record], "1"]);
@@ -252,7 +282,7 @@ export const testEvents = (
       const applied = async (idOf?: (record: ConsumedRecord) => unknown) => {
         const [{ cursor, log, metric }, values] = [await startCursor({ idOf }), [] as string[]];
         for (const [offset, value] of [..."aabc"].entries())
-          await cursor.take(consumed(offset, value), () => values.push(value));
+          await cursor.take([consumed(offset, value)], () => values.push(value));
         return [values.join(""), (await metric("id_conflicts_total")) || 0, log.lines.length];
       };
       assert.deepEqual(await applied(), ["a", 2, 1]);
@@ -263,8 +293,8 @@ export const testEvents = (
         /idOf.* an array/,
       );
       const { cursor, metric } = await startCursor({ idOf: () => assert.fail("no id") });
-      await assert.rejects(cursor.take(consumed(0, "a"), nothing), /no id/);
-      await cursor.take(consumed(0, "a"), nothing);
+      await assert.rejects(cursor.take([consumed(0, "a")], nothing), /no id/);
+      await cursor.take([consumed(0, "a")], nothing);
       assert.equal(await metric("parked_records"), 1);
     });
 
@@ -276,10 +306,10 @@ export const testEvents = (
       const { cursor, metric } = await startCursor();
       for (const xid of ["valid", "valid", "not valid"])
         await assert.rejects(
-          cursor.take(consumed(0, "a"), () => client.submit(xid, { protocol: "saga", steps: [] })),
+          cursor.take([consumed(0, "a")], () => client.submit(xid, { protocol: "saga", steps: [] })),
           NotBegun,
         );
-      await cursor.take(consumed(0, "a"), nothing);
+      await cursor.take([consumed(0, "a")], nothing);
       assert.equal(await metric("parked_records"), 1);
     });
 

@@ -9,10 +9,12 @@ import re
 import subprocess
 from contextlib import closing
 
+import psycopg
 import pytest
 import released
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewPartitions
+from language import LANGUAGES
 from rights import printed_grants
 from stack import program
 from test_consumers import PARTITIONS, PATIENCE, SHIPMENT, TOPIC, shipping  # noqa: F401
@@ -27,6 +29,17 @@ BEGIN
     RAISE query_canceled USING MESSAGE = 'canceling statement due to statement timeout';
 END $$;
 CREATE TRIGGER slow BEFORE INSERT ON shipment FOR EACH ROW WHEN (new.order_id = 'slow') EXECUTE FUNCTION time_out()
+"""
+HOLD = """
+CREATE SEQUENCE turn;
+GRANT USAGE ON turn TO shop;
+ALTER TABLE shipment ADD COLUMN turn bigint DEFAULT nextval('turn');
+CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock(17);
+    RETURN new;
+END $$;
+CREATE TRIGGER held BEFORE INSERT ON shipment FOR EACH ROW WHEN (new.order_id = 'held') EXECUTE FUNCTION hold()
 """
 
 
@@ -191,6 +204,39 @@ def test_by_default_no_record_overtakes_a_failing_one(scenes):
     scenes.wait_for_shipment("later")
     assert scenes.sql("SELECT array_agg(order_id ORDER BY attempt) FROM shipment")[0] == ["unknown", "later"]
     scenes.shop.stop()
+
+
+@pytest.mark.parametrize("shipping", LANGUAGES, indirect=True)  # C++ ends a batch by the clock
+def test_a_batch_keeps_order_and_ids_through_a_kill_and_a_failure(scenes):
+    scenes.configure(MAX_ATTEMPTS="2")
+    scenes.sql(HOLD)
+
+    def send_together(*orders):
+        """The records are one batch of Kafka, so one fetch brings them all."""
+        producer = Producer(
+            {"bootstrap.servers": scenes.shop.bootstrap, "enable.idempotence": True, "linger.ms": 60_000}
+        )
+        producer.list_topics(TOPIC, PATIENCE)
+        for order in orders:
+            producer.produce(TOPIC, json.dumps({"order": order}), "lamp", partition=0, headers={"id": order})
+        assert producer.flush(PATIENCE) == 0
+
+    send_together("a", "b", "a", "held", "c")
+    with psycopg.connect(scenes.shop.cluster.url("shipping")) as holder:
+        holder.execute("SELECT pg_advisory_xact_lock(17)")
+        scenes.consumer.start()
+        scenes.wait(lambda: scenes.count("pg_locks WHERE objid = 17 AND NOT granted"), "the batch reaches its middle")
+        assert scenes.shipments() == []
+        scenes.consumer.kill()
+    assert scenes.shop.committed()[0] <= 0
+
+    scenes.consumer.start()
+    scenes.wait_for_shipment("c")
+    send_together("d", "b", "e", "unknown", "f", "d", "g")
+    scenes.wait_for_shipment("g")
+    scenes.shop.stop()
+    assert scenes.sql("SELECT array_agg(order_id ORDER BY turn) FROM shipment")[0] == ["a", "b", "held", *"cdefg"]
+    assert scenes.sql("SELECT array_agg(record_offset) FROM concordat_inbox_parked") == ([8],)
 
 
 def add_partition(scenes):

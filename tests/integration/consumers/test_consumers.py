@@ -27,7 +27,7 @@ SHIPMENT = "CREATE TABLE shipment (order_id text NOT NULL CONSTRAINT known CHECK
 
 
 class Shipping:
-    """Two replicas of one consumer, with their database and their topic."""
+    """Two replicas of one consumer, with their database and their topic. The first one has batches."""
 
     def __init__(self, language, cluster, broker, folder, variant="current"):
         self.cluster, self.random, self.orders = cluster, generator(language), 0
@@ -56,7 +56,8 @@ class Shipping:
             library.install()
             command, settings = library.command("consumer"), library.environment(**settings)
         command = ["env", *map("=".join, settings.items()), *command]
-        self.replicas = [Program(f"consumer {n}", command, folder / f"consumer-{n}.log") for n in (1, 2)]
+        commands = {1: ["env", "BATCH_RECORDS=50", *command[1:]], 2: command}
+        self.replicas = [Program(f"consumer {n}", words, folder / f"consumer-{n}.log") for n, words in commands.items()]
 
     def close(self):
         self.group.close()

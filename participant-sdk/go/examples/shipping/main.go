@@ -40,12 +40,14 @@ func main() {
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{})
 	brokers := kgo.SeedBrokers(strings.Split(os.Getenv("KAFKA_BROKERS"), ",")...)
 	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS")) // without it, no record is parked
+	batch, _ := strconv.Atoi(os.Getenv("BATCH_RECORDS"))   // without it, each record has its own transaction
 	options := franz.Options{
-		Group:       cmp.Or(os.Getenv("CONSUMER"), "shipping"),
-		Topics:      []string{"outbox.event.order"},
-		Kafka:       []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
-		StartAtEnd:  os.Getenv("START") == "latest",
-		MaxAttempts: attempts,
+		Group:        cmp.Or(os.Getenv("CONSUMER"), "shipping"),
+		Topics:       []string{"outbox.event.order"},
+		Kafka:        []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
+		StartAtEnd:   os.Getenv("START") == "latest",
+		MaxAttempts:  attempts,
+		BatchRecords: batch,
 	}
 	if err := franz.Consume(ctx, service, options, ship); err != nil {
 		log.Fatal(err)

@@ -34,7 +34,7 @@ func NewMySQLStore[Tx any](
 	transactor := func(isBare bool) TransactFunc[Tx] {
 		return func(ctx context.Context, work func(Transaction[Tx]) error) error {
 			return pool.transact(ctx, refuse, isBare, func(tx *MySQLTransaction) error {
-				access := TxAccess{Query: tx.query, MySQL: tx, Watch: &tx.watch}
+				access := TxAccess{Query: tx.query, Between: tx.Guard.between(tx.query), MySQL: tx, Watch: &tx.watch}
 				return work(openSQL(ctx, tx.sqlTransaction, handleOf, access, tx.closeHandle))
 			})
 		}

@@ -104,6 +104,7 @@ class _Consumer:
         max_attempts: int | None,
         keep_days: int,
         id_of: Callable[[Message], bytes | str | None] | None,
+        batch_records: int,
     ) -> None:
         policy = config.get("auto.offset.reset", "earliest")
         if not config.get("group.id") or policy not in (*_EARLIEST, *_LATEST):
@@ -113,6 +114,9 @@ class _Consumer:
                 raise ValueError(f"{setting} must be {value}: leave it out")
         if max_attempts is not None and max_attempts < 1:
             raise ValueError("max_attempts must be at least 1, or None")
+        if not 1 <= batch_records <= 10_000:
+            raise ValueError("batch_records must be 1 to 10000")
+        self._batch_records = batch_records
         self.metrics = Metrics()
         self._inbox = Inbox(store, self.metrics, keep_days)
         # The client must not jump to the end when Kafka has deleted its offset. With `error`, it would stop fetching
@@ -129,7 +133,7 @@ class _Consumer:
         self._is_stopped = False
 
     def stop(self) -> None:
-        """Makes `run` finish its record, commit the offsets and return. Any thread or signal handler may call it."""
+        """Makes `run` finish its records, commit the offsets and return. Any thread or signal handler may call it."""
         self._is_stopped = True
 
     async def _run(self, topics: Sequence[str], handler: Callable[[Any, Message], object]) -> None:
@@ -151,9 +155,8 @@ class _Consumer:
                 elif retrying := next((one for one in self._partitions.values() if one.cursor.has_retries), None):
                     await retrying.cursor.retry(retrying.rebuild, handler)
                     wait = 0
-                message = await self._ask(self._client.poll, wait)
-                if message is not None:
-                    await self._take(message, handler)
+                for messages in await self._ask(self._poll, wait):
+                    await self._take(messages, handler)
                 await self._state.maintain()
                 if time.monotonic() >= commit_at:
                     if self._moved() or time.monotonic() >= check_at:
@@ -171,7 +174,28 @@ class _Consumer:
             else function(*arguments)
         )
 
-    async def _take(self, message: Message, handler: Callable[[Any, Message], object]) -> None:
+    def _poll(self, wait: float) -> list[list[Message]]:
+        """Returns a batch of records that have arrived, and then by itself a message that does not fit into it."""
+        if (first := self._client.poll(wait)) is None:
+            return []
+        batch, key = [first], (first.topic(), first.partition())
+        partition, offset = self._partitions.get(key), first.offset() or 0
+        if first.error() is None and partition and partition.is_positioned and offset > partition.cursor.single_until:
+            while len(batch) < self._batch_records and (message := self._client.poll(0)) is not None:
+                wanted, offset = offset + 1, message.offset() or 0
+                if message.error() is not None or (message.topic(), message.partition()) != key or offset < wanted:
+                    return [batch, [message]]
+                if offset > wanted and not 0 <= self._first_offset(partition) <= wanted:  # see `_has_jumped`
+                    return [batch, [message]]
+                batch.append(message)
+        return [batch]
+
+    def _first_offset(self, partition: _Partition) -> int:
+        """Each fetch reports it, so it costs no request. It is negative if it is unknown."""
+        return self._client.get_watermark_offsets(partition.at(), cached=True)[0]
+
+    async def _take(self, messages: list[Message], handler: Callable[[Any, Message], object]) -> None:
+        message = messages[0]
         partition = self._partitions.get((message.topic(), message.partition()))
         if (problem := message.error()) is not None and problem.code() != KafkaError._PARTITION_EOF:
             if problem.fatal():
@@ -192,18 +216,18 @@ class _Consumer:
                     partition.read_to = message.offset() or 0
                 else:
                     partition.read_to = 0
-                    await partition.cursor.take(message, handler)
+                    await partition.cursor.take(messages, handler)
                     partition.pause = _SHORTEST_PAUSE
             except Exception as error:  # noqa: BLE001 - the cursor has counted the attempt
-                await partition.back_off(error, f"at offset {message.offset()}", message if problem is None else None)
+                step = f"{'in a batch ' if messages[1:] else ''}at offset {message.offset()}"
+                await partition.back_off(error, step, None if messages[1:] or problem is not None else message)
 
     async def _has_jumped(self, partition: _Partition, offset: int) -> bool:
         """Tells whether the client has gone to the earliest offset, so that the database must be asked again."""
         wanted = partition.cursor.offset or 0
         if offset <= wanted:  # the client's own lookup can overrule a seek. Only a shorter log explains it too
             return offset < wanted <= (await self._ask(self._range, partition))[1]
-        # Transactions and compaction leave gaps too. Each fetch reports the first offset, so they cost no request.
-        first = self._client.get_watermark_offsets(partition.at(), cached=True)[0]
+        first = self._first_offset(partition)  # transactions and compaction leave gaps too
         return wanted < (first if first >= 0 else (await self._ask(self._range, partition))[0])
 
     async def _resume(self, partition: _Partition) -> None:
@@ -334,6 +358,8 @@ class Consumer(_Consumer, Generic[Tx]):
         a failing record is repeated, and blocks its partition.
     keep_days: see `Events`.
     id_of: returns the id of a record, in place of its header. With an empty id, its position identifies the record.
+    batch_records: how many waiting records of a partition may share one transaction, up to 10,000. Their handlers
+        then share its locks and settings. If it fails, each record is tried alone.
     """
 
     def __init__(
@@ -345,8 +371,9 @@ class Consumer(_Consumer, Generic[Tx]):
         max_attempts: int | None = None,
         keep_days: int = KEEP_DAYS,
         id_of: Callable[[Message], bytes | str | None] | None = None,
+        batch_records: int = 1,
     ) -> None:
-        self._configure(Adapter(store, is_async=False), config, name, max_attempts, keep_days, id_of)
+        self._configure(Adapter(store, is_async=False), config, name, max_attempts, keep_days, id_of, batch_records)
 
     def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], object]) -> None:
         """Calls `handler(tx, record)` in a transaction for each new record, until `stop` or a fatal KafkaException."""
@@ -369,8 +396,9 @@ class AsyncConsumer(_Consumer, Generic[Tx]):
         max_attempts: int | None = None,
         keep_days: int = KEEP_DAYS,
         id_of: Callable[[Message], bytes | str | None] | None = None,
+        batch_records: int = 1,
     ) -> None:
-        self._configure(Adapter(store, is_async=True), config, name, max_attempts, keep_days, id_of)
+        self._configure(Adapter(store, is_async=True), config, name, max_attempts, keep_days, id_of, batch_records)
 
     async def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], Awaitable[object]]) -> None:
         """Awaits `handler(tx, record)` in a transaction for each new record, until `stop` or a cancellation."""

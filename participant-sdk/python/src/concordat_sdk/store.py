@@ -122,6 +122,7 @@ class Adapter:
         self._revisions = revisions_of(store)
         self.is_async = is_async
         self.has_guard = hasattr(store, "guard_work")
+        self._may_defer_writes = getattr(store, "_may_defer_writes", True)
         self.is_bound_to_thread = hasattr(store, "has_outer_transaction")
         self.is_ambient = self.is_bound_to_thread or hasattr(store, "enable_joining")
 

@@ -31,14 +31,17 @@ class Consumer {
 
   /** @param {Store<any>} store @param {ConsumerOptions} options */
   constructor(store, options) {
-    const { name = options.groupId, maxAttempts = Infinity, log = console, ...others } = options;
+    const { name = options.groupId, maxAttempts = Infinity, batchRecords = 1, log = console, ...others } = options;
     const { idOf, fromBeginning = true, keepDays = 8, partitionsConsumedConcurrently = 1, ...settings } = others;
     checkSpelling("consumer", options, log);
     if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
+    if (!Number.isInteger(batchRecords) || batchRecords < 1 || batchRecords > 10_000)
+      throw new TypeError("batchRecords must be 1 to 10000");
     if (!(partitionsConsumedConcurrently >= 1))
       throw new TypeError("partitionsConsumedConcurrently must be at least 1");
     const state = { client: new KafkaClient(settings), recentIds: new RecentIds(store, log), hadOffset: new Set() };
-    this.#member = { ...state, name, maxAttempts, fromBeginning, idOf, keepDays, log, store, isStopped: false };
+    const chosen = { name, maxAttempts, batchRecords, fromBeginning, idOf, keepDays };
+    this.#member = { ...state, ...chosen, log, store, isStopped: false };
     this.#concurrency = partitionsConsumedConcurrently;
   }
 

@@ -25,6 +25,11 @@ export interface ConsumerOptions extends BaseOptions, GroupOptions {
   name?: string | undefined;
   /** Parks a record after so many failures, and lets later ones overtake it. Default: `Infinity`, so it blocks. */
   maxAttempts?: number | undefined;
+  /**
+   * How many waiting records of a partition may share one transaction, up to 10,000. Their handlers then share its locks
+   * and settings. If it fails, each record is tried alone. Default: 1.
+   */
+  batchRecords?: number | undefined;
   /** With false, the consumer's first start on a topic skips the existing records. Default: true. */
   fromBeginning?: boolean | undefined;
   /** Each of them takes a connection of the pool. Default: 1. */

@@ -13,6 +13,7 @@ const { describeKafkaError } = require("./kafka_client.cjs");
  * @typedef {object} Membership
  * @property {Store<any>} store
  * @property {KafkaClient} client
+ * @property {number} batchRecords
  * @property {boolean} fromBeginning
  * @property {boolean} isStopped
  * @property {Set<string>} hadOffset names the cursors for which the group has had an offset. It outlasts assignments
@@ -118,12 +119,13 @@ class Partition {
     // Commit markers and aborted records would otherwise count as lag.
     if (fetched.records.length === 0) return this.#cursor.skipTo(fetched.next);
     while (this.#isActive && performance.now() < until) {
-      const record = fetched.records.shift();
-      if (!record) return;
+      const [first] = fetched.records;
+      if (!first) return;
+      const batch = fetched.records.splice(0, first.offset > this.#cursor.singleUntil ? this.#member.batchRecords : 1);
       try {
-        await this.#cursor.take(record, (tx) => handler(tx, record));
+        await this.#cursor.take(batch, handler);
       } catch (error) {
-        return this.#backOff(error, record);
+        return this.#backOff(error, batch);
       }
       this.#pause = SHORTEST_PAUSE;
     }
@@ -161,13 +163,13 @@ class Partition {
     this.#reading = { fetched: { records: [], next: BigInt(this.#cursor.offset ?? 0) }, isFetching: false };
   }
 
-  /** @param {unknown} error @param {ConsumedRecord} [record] */
-  async #backOff(error, record) {
+  /** @param {unknown} error @param {ConsumedRecord[]} records those of the failed transaction */
+  async #backOff(error, [record, second] = []) {
     const { log, store } = this.#member;
     const reason = error instanceof AggregateError ? describeKafkaError(error) : summarize(store, error);
-    const step = record ? ` at offset ${record.offset}` : "";
+    const step = record ? `${second ? " in a batch" : ""} at offset ${record.offset}` : "";
     log.warn(`${this.#cursor.name} fails${step}, and tries again in ${this.#pause} ms: ${reason}`);
-    await this.#cursor.fail(reason, record);
+    await this.#cursor.fail(reason, second ? undefined : record);
     [this.#reading, this.#locateAt] = [undefined, performance.now() + this.#pause];
     this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
   }

@@ -67,6 +67,8 @@ class Cursor {
   checkpoint = null;
   /** An operator has asked for the retry of parked records. */
   hasRetries = false;
+  /** A transaction with this offset has failed, so no batch may begin at or before it. */
+  singleUntil = -1n;
   #failed = { offset: "", attempts: 0, reason: "" };
   #store;
   #inbox;
@@ -92,39 +94,51 @@ class Cursor {
     if (reason === "lost") metricsOf(this.#store).count("rewinds", name);
   }
 
-  /** Processes a record, or parks it after the last attempt. @param {ConsumedRecord} message @param {(tx: any) => unknown} effect */
-  async take(message, effect) {
-    const [{ name }, offset] = [this.#settings, String(message.offset)];
-    const { delivery, failInstead } = this.#identify(message);
+  /**
+   * Processes records in one transaction, or parks a single one after its last attempt.
+   * @param {ConsumedRecord[]} messages at least one
+   * @param {Handler<any>} handler
+   */
+  async take(messages, handler) {
+    const [{ name, recentIds }, isSingle] = [this.#settings, messages.length === 1];
+    const [offset, last] = [String(messages[0]?.offset), messages.at(-1)?.offset ?? 0n];
+    const tasks = messages.map((message) => ({ message, result: "parked", ...this.#identify(message) }));
     if (this.#failed.offset !== offset) this.#failed = { offset, attempts: 0, reason: "" };
-    const parks = this.#failed.attempts >= this.#settings.maxAttempts;
+    const parks = isSingle && this.#failed.attempts >= this.#settings.maxAttempts;
     let [checkpoint, hasRun] = ["", false];
     /** @param {unknown} tx */
-    const noted = (tx) => {
-      hasRun = true;
-      return (failInstead ?? effect)(tx);
-    };
-    /** @param {unknown} tx */
     const work = async (tx) => {
-      const values = [...this.#place, offset, offset, this.checkpoint];
+      const values = [...this.#place, offset, String(last), this.checkpoint];
       checkpoint = String(await this.#inbox.call(tx, "inbox_advance", values));
-      if (parks) return this.#park(tx, delivery, message);
-      return this.#inbox.process(tx, delivery, noted, this.#settings);
+      const deliveries = tasks.map(({ delivery }) => delivery);
+      await this.#inbox.batch(tx, deliveries, async (verdicts) => {
+        for (const [at, task] of tasks.entries()) {
+          const effect = () => {
+            hasRun = true;
+            return (task.failInstead ?? handler)(tx, task.message);
+          };
+          if (parks) await this.#park(tx, task.delivery, task.message);
+          else task.result = await this.#inbox.process(tx, task.delivery, effect, this.#settings, verdicts[at]);
+        }
+      });
     };
     /** @type {unknown} */
     let handle;
     try {
-      const transaction = this.#inbox.onPrimary((tx) => work((handle = tx)));
-      const result = await this.#inbox.counted(name, transaction);
-      this.#settings.recentIds?.note(delivery, message, result);
+      await this.#inbox.onPrimary((tx) => work((handle = tx)));
     } catch (error) {
+      if (last > this.singleUntil) this.singleUntil = last;
+      if (!isSingle) throw error;
+      this.#inbox.countFailure(name, error);
       const known = explain(this.#store, error);
       const mustWait = (known && isOutage(known)) || asksToWait(error);
       if (hasRun && !mustWait && !traitsOf(this.#store).isBroken?.(handle))
         this.#failed = { offset, attempts: this.#failed.attempts + 1, reason: summarize(this.#store, error) };
       throw error;
     }
-    [this.offset, this.checkpoint, this.#failed.attempts] = [String(BigInt(offset) + 1n), checkpoint, 0];
+    [this.offset, this.checkpoint, this.#failed.attempts] = [String(last + 1n), checkpoint, 0];
+    this.#inbox.count(name, tasks);
+    for (const { delivery, message, result } of tasks) recentIds?.note(delivery, message, result);
     if (parks)
       this.#settings.log.error(
         `${this.name} has parked offset ${offset}, see \`concordat inbox parked --database URL\`: ${this.#failed.reason}`,
@@ -209,7 +223,6 @@ class Cursor {
     const headers = JSON.stringify(message.headerEntries.map((pair) => pair.map(toHex)));
     const rest = [Number(message.isAppendTime), headers.length <= room ? headers : null];
     await this.#inbox.call(tx, "inbox_park_record", [...values, ...rest]);
-    return "parked";
   }
 }
 

@@ -27,7 +27,17 @@ const MYSQL_HAS_TABLES =
 const IS_CURRENT = `SELECT concordat_revision() >= ${POSTGRES_REVISION} AND concordat_may_receive()
    AND has_table_privilege('concordat_inbox_state', 'UPDATE') AND has_table_privilege('concordat_inbox_retry', 'UPDATE')
    AND has_table_privilege('concordat_inbox_retention', 'UPDATE') AND $1::text = ''`;
+const RECEIVE_ALL = `SELECT string_agg(concordat_receive(
+    r->>0, r->>1, (r->>2)::int, (r->>3)::bigint, (r->>4)::bigint, decode(r->>5, 'hex'), decode(r->>6, 'hex'),
+    (r->>7)::bigint, (r->>8)::int, r->>9, (r->>10)::int, (r->>11)::bigint, (r->>12)::bigint, decode(r->>13, 'hex'),
+    decode(r->>14, 'hex'), (r->>15)::boolean)::text, '') FROM jsonb_array_elements($1::text::jsonb) r`;
+const ADD_SKIPPED = `UPDATE concordat_inbox_position SET skipped = skipped + $1
+ WHERE consumer = $2 AND topic = $3 AND partition = $4 RETURNING 1`;
+const GUARD = "DECLARE concordat_batch NO SCROLL CURSOR WITH HOLD FOR SELECT concordat_refuse_commit()";
 const AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: begin a transaction";
+
+/** @param {Value | Buffer} value */
+const asText = (value) => (Buffer.isBuffer(value) ? value.toString("hex") : value);
 
 class UnknownRecord extends Error {
   name = "UnknownRecord";
@@ -74,10 +84,9 @@ class Inbox {
   #send(tx, name, values) {
     if (this.#revisions) return this.#store.query(this.#revisions.call(name, values), [], tx);
     const marks = values.map((one, at) => (Buffer.isBuffer(one) ? `decode($${at + 1}, 'hex')` : `$${at + 1}`));
-    const texts = values.map((one) => (Buffer.isBuffer(one) ? one.toString("hex") : one));
     // Without values, some stores return nothing.
     if (values.length === 0) return this.#store.query(`SELECT concordat_${name}() WHERE $1::text = ''`, [""], tx);
-    return this.#store.query(`SELECT concordat_${name}(${marks.join(", ")})`, texts, tx);
+    return this.#store.query(`SELECT concordat_${name}(${marks.join(", ")})`, values.map(asText), tx);
   }
 
   /** Runs the task in a new transaction. @template T @param {(tx: any) => Promise<T>} task @returns {Promise<T>} */
@@ -160,14 +169,38 @@ class Inbox {
   }
 
   /**
+   * Runs the work with the verdicts for one partition's records, or without any if process() must ask for each.
+   * PostgreSQL stores all ids before the first effect, so a cursor keeps the handlers from committing them.
+   * @param {unknown} tx
+   * @param {Delivery[]} deliveries
+   * @param {(verdicts: number[]) => Promise<void>} work
+   */
+  async batch(tx, deliveries, work) {
+    if (deliveries.length === 1 || this.#revisions) return work([]);
+    const newest = deliveries.reduce((a, b) => (Number(b.place[4]) > Number(a.place[4]) ? b : a));
+    const movers = [deliveries[0], newest, deliveries.at(-1)];
+    const rows = deliveries.map((one) => [
+      ...one.forReceive(traitsOf(this.#store).nul).map(asText),
+      movers.includes(one),
+    ]);
+    const verdicts = Array.from(String(await this.#store.query(RECEIVE_ALL, [JSON.stringify(rows)], tx)), Number);
+    const skipped = deliveries.filter((one, at) => verdicts[at] === 1 && !movers.includes(one)).length;
+    if (skipped) await this.#store.query(ADD_SKIPPED, [skipped, ...newest.place.slice(0, 3)], tx);
+    await this.#store.query(GUARD, [], tx);
+    await work(verdicts);
+    await this.#store.query("CLOSE concordat_batch", [], tx);
+  }
+
+  /**
    * Runs the effect of a new record in `tx`, and returns the label of the result.
    * @param {unknown} tx
    * @param {Delivery} delivery
    * @param {Effect} effect
    * @param {OnceOptions} options
+   * @param {number} [verdict] that of batch()
    */
-  async process(tx, delivery, effect, options) {
-    const verdict = await this.#receive(tx, delivery);
+  async process(tx, delivery, effect, options, verdict) {
+    verdict ??= await this.#receive(tx, delivery);
     if (verdict === 0) return this.#apply(tx, effect);
     if (verdict === 1) return "duplicate";
     if (verdict !== 2) throw new TypeError("the store's query() has not returned the verdict of the inbox");
@@ -179,16 +212,15 @@ class Inbox {
     return new Doubts(this.#store, options, "once()").raise("unknown-record", problem, UnknownRecord);
   }
 
-  /** Counts the result of a record's transaction. @param {string} consumer @param {Promise<string>} transaction */
-  async counted(consumer, transaction) {
-    const metrics = metricsOf(this.#store);
-    try {
-      metrics.count("records", consumer, await transaction);
-      metrics.count("batches", consumer);
-    } catch (error) {
-      metrics.count("records", consumer, error instanceof UnknownRecord ? "unknown" : "failed");
-    }
-    return transaction;
+  /** Counts the records of a transaction that has committed. @param {string} consumer @param {{ result: string }[]} records */
+  count(consumer, records) {
+    for (const { result } of records) metricsOf(this.#store).count("records", consumer, result);
+    metricsOf(this.#store).count("batches", consumer);
+  }
+
+  /** @param {string} consumer @param {unknown} error */
+  countFailure(consumer, error) {
+    metricsOf(this.#store).count("records", consumer, error instanceof UnknownRecord ? "unknown" : "failed");
   }
 
   /** @param {unknown} tx @param {Effect} effect */
@@ -252,7 +284,11 @@ async function once(store, consumer, record, effect, options = {}) {
   checkSwitches(options);
   checkSpelling("once", options, options.log);
   const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
-  const result = await inbox.counted(consumer, inbox.once(delivery, effect, options));
+  const result = await inbox.once(delivery, effect, options).catch((error) => {
+    inbox.countFailure(consumer, error);
+    throw error;
+  });
+  inbox.count(consumer, [{ result }]);
   if (inbox.mayTrim) await inbox.upkeep.trim(options.log ?? console);
   return result === "handled";
 }

@@ -21,7 +21,7 @@ const NAMES = {
   saga: ["timeout", "metadata", "signal"],
   event: ["id", "key", "type", "headers", "strict", "maxPayloadBytes", "json", "log"],
   once: ONCE,
-  consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently", "idOf"],
+  consumer: [...ONCE, "name", "maxAttempts", "fromBeginning", "partitionsConsumedConcurrently", "idOf", "batchRecords"],
 };
 
 /**

@@ -429,7 +429,7 @@ interface EventCases {
         Inbox inbox = inbox(metrics);
         Cursor cursor = started(inbox, "row", null);
         var record = consumed(0, 7);
-        cursor.process(record, FAILING);
+        cursor.process(List.of(record), FAILING);
         retry(cursor, FAILING);
         inbox.upkeep().measure("row");
         assertThat(metrics.text()).contains("parked_records{consumer=\"row\"} 1");
@@ -447,11 +447,54 @@ interface EventCases {
                         "blocked_seconds{consumer=\"row\"} 0");
     }
 
+    /** Each letter is the id of a record, and the row that its handler inserts. */
+    private static void take(Cursor cursor, String ids, Events.Effect afterY) throws Exception {
+        List<ConsumerRecord<byte[], byte[]>> batch = new ArrayList<>();
+        for (char id : ids.toCharArray()) {
+            batch.add(consumed(cursor.position().offset() + batch.size(), id));
+        }
+        cursor.process(
+                batch,
+                (connection, one) -> {
+                    char id = (char) one.value()[0];
+                    Databases.execute(connection, "INSERT INTO batched VALUES ('" + id + "')");
+                    if (id == 'y') {
+                        afterY.run(connection);
+                    }
+                });
+    }
+
+    @Test
+    default void aBatchSkipsDuplicatesAndFailsAsAWhole() throws Exception {
+        sql().execute("CREATE TABLE batched (id varchar(10) PRIMARY KEY)");
+        Cursor cursor =
+                started(inbox(new Metrics()), "batching", one -> new byte[] {-1, one.value()[0]});
+        take(cursor, "aabac", null);
+        take(cursor, "bcdd", null);
+        String position =
+                "SELECT concat(next_offset, ' ', skipped) FROM concordat_inbox_position WHERE consumer = 'batching'";
+        assertThat(sql().queryForObject(position, String.class)).isEqualTo("9 5");
+
+        String effects = "SELECT id FROM batched ORDER BY id";
+        String end = new Database(database()).use(Database::isMysql) ? "ROLLBACK" : "COMMIT";
+        for (String failure : List.of("INSERT INTO batched VALUES ('a')", end)) {
+            assertThatThrownBy(() -> take(cursor, "xyz", same -> Databases.execute(same, failure)))
+                    .isInstanceOf(SQLException.class);
+            assertThat(sql().queryForList(effects, String.class)).hasSize(4);
+        }
+        assertThat(List.of(cursor.mayBeginBatch(11), cursor.mayBeginBatch(12)))
+                .containsExactly(false, true);
+        for (String id : List.of("x", "y", "z")) { // one attempt would have parked the first
+            take(cursor, id, same -> {});
+        }
+        assertThat(String.join("", sql().queryForList(effects, String.class))).isEqualTo("abcdxyz");
+    }
+
     private static List<Integer> applied(Cursor cursor) throws Exception {
         List<Integer> values = new ArrayList<>();
         for (int value : List.of(1, 1, 2)) {
             cursor.process(
-                    consumed(cursor.position().offset(), value),
+                    List.of(consumed(cursor.position().offset(), value)),
                     (connection, one) -> values.add(value));
         }
         return values;
@@ -492,18 +535,20 @@ interface EventCases {
                         : "SELECT pg_terminate_backend(pg_backend_pid())";
         assertThatThrownBy(() ->
                         cursor.process(
-                                record, (connection, one) -> Databases.execute(connection, end)))
+                                List.of(record),
+                                (connection, one) -> Databases.execute(connection, end)))
                 .isInstanceOf(SQLException.class);
         if (store.use(Database::isMysql)) {
             for (int number : List.of(3, 1020, 1206, 3100, 3101, 3572)) {
                 String signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = " + number;
                 InboxConsumer.Handler effect =
                         (connection, one) -> Databases.execute(connection, signal);
-                assertThatThrownBy(() -> cursor.process(record, effect)).matches(Outages::isOutage);
+                assertThatThrownBy(() -> cursor.process(List.of(record), effect))
+                        .matches(Outages::isOutage);
             }
         }
-        assertThatThrownBy(() -> cursor.process(record, FAILING)).hasMessage("no credit");
-        cursor.process(record, FAILING);
+        assertThatThrownBy(() -> cursor.process(List.of(record), FAILING)).hasMessage("no credit");
+        cursor.process(List.of(record), FAILING);
         assertThat(cursor.position().offset()).isEqualTo(5);
         assertThat(
                         sql().queryForObject(

@@ -102,7 +102,9 @@ def borrowed(driver: Any) -> None:
 @contextlib.contextmanager
 def unlimited() -> Iterator[None]:
     """Surrounds a handler, whose statements have only the limits of the application."""
-    loan = _loan.get() or _Loan()
+    if (loan := _loan.get()) is None:
+        yield
+        return
     loan.close()
     token = _loan.set(None)
     try:

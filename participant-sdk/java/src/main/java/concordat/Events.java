@@ -14,6 +14,7 @@ import concordat.internal.shared.Tracing;
 
 import java.sql.Connection;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
@@ -117,7 +118,8 @@ public final class Events {
                     inbox.trimIfDue(hasJoined);
                 };
         try {
-            return unchecked(() -> inbox.once(scope, consumer, identity, effect));
+            List<Inbox.Task> tasks = List.of(new Inbox.Task(identity, effect));
+            return unchecked(() -> inbox.once(scope, consumer, tasks))[0];
         } catch (RuntimeException e) {
             listeners.noteFailure(consumer, identity, e);
             throw e;

@@ -34,6 +34,7 @@ public final class InboxConsumer implements AutoCloseable {
     private final Handler handler;
     private String name;
     private int maxAttempts;
+    private int batchRecords = 1;
     private Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf; // null takes the id header
     private PollLoop loop; // null unless it runs
     private Thread thread;
@@ -75,6 +76,19 @@ public final class InboxConsumer implements AutoCloseable {
     }
 
     /**
+     * Sets how many waiting records of a partition may share one transaction, before the start.
+     * Their handlers then share its locks, settings and hooks. If it fails, each record is tried
+     * alone. The default is 1. Kafka's `max.poll.records` also limits a batch.
+     */
+    public synchronized InboxConsumer batchRecords(int count) {
+        if (count < 1 || count > 10_000) {
+            throw new IllegalArgumentException("batchRecords must be 1 to 10000");
+        }
+        batchRecords = count;
+        return this;
+    }
+
+    /**
      * Sets the function that returns a record's id, in place of its id header, before the start. A
      * record whose id is null or empty is identified by its position.
      */
@@ -88,7 +102,7 @@ public final class InboxConsumer implements AutoCloseable {
     public synchronized InboxConsumer start() {
         if (loop == null) {
             Cursor.Owner owner = new Cursor.Owner(inbox, name, maxAttempts, idOf, new RecentIds());
-            loop = new PollLoop(settings, topics, owner, handler);
+            loop = new PollLoop(settings, topics, owner, handler, batchRecords);
             thread = new Thread(loop, "concordat-consumer-" + name);
             thread.setDaemon(false);
             thread.start();
@@ -96,7 +110,7 @@ public final class InboxConsumer implements AutoCloseable {
         return this;
     }
 
-    /** Finishes the current record, commits the offsets and leaves the group. Waits up to 30 s. */
+    /** Finishes its transaction, commits the offsets and leaves the group. Waits up to 30 s. */
     @Override
     public synchronized void close() {
         if (loop != null) {

@@ -8,7 +8,7 @@ import logging
 import math
 import time
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from concordat_sdk import metrics
@@ -22,6 +22,8 @@ HEALTH_INTERVAL = 5  # seconds
 CONFLICT_LOG_INTERVAL = 60
 REMEMBERED_IDS = 1024
 GAUGES = {"parked": metrics.PARKED, "blocked_seconds": metrics.BLOCKED, "lost_offsets": metrics.LOST}
+
+Taken = tuple[Any, Record | None, str]  # a message, its record unless it is parked, and its result
 
 
 class ConsumerState:
@@ -57,10 +59,15 @@ class ConsumerState:
         with silence.limited():
             await self.inbox.trim()
 
-    def compare(self, record: Record, content: int, result: str) -> None:
+    def note(self, taken: Sequence[Taken]) -> None:
+        """Counts the messages of a committed transaction."""
+        self.inbox.count(self.name, *(result for _, _, result in taken))
+        for message, record, result in taken:
+            if record and record.id:
+                self._compare(record, hash((message.key(), message.value())), result)
+
+    def _compare(self, record: Record, content: int, result: str) -> None:
         """Reports a duplicate that differs from the handled record. `content` is the hash of key and payload."""
-        if not record.id:
-            return
         identity = hash((record.topic, record.headers.get("ce_source"), record.id))
         if result == "handled":
             self._contents[identity] = content

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import logging
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
 from concordat_sdk import errors, metrics
 from concordat_sdk._internal import silence
 from concordat_sdk._internal.database import PING
-from concordat_sdk._internal.events.consumer_state import ConsumerState
+from concordat_sdk._internal.events.consumer_state import ConsumerState, Taken
 from concordat_sdk._internal.events.inbox import span
 from concordat_sdk.exchange import is_xid
 from concordat_sdk.results import NotBegun, OutcomeUnknown
@@ -36,6 +37,7 @@ class Cursor:
         self.offset: int | None = None
         self.checkpoint: str | None = None
         self.has_retries = False
+        self.single_until = -1  # a transaction with this offset has failed, so no batch may begin at or before it
         self._state = state
         self._inbox = state.inbox
         self._consumer = state.name
@@ -83,36 +85,36 @@ class Cursor:
                     self.has_retries = False
                     return
                 message = rebuild(json.loads(row))
-                result = await self._process(tx, message, handler)
-            self._inbox.count(self._consumer, result)
+                taken = await self._process(tx, [message], handler)
+            self._state.note(taken)
         except Exception as error:  # noqa: BLE001 - a handler can raise anything
             self._inbox.count_failure(self._consumer, error)
             log.warning("%s fails to retry a parked record: %s", self.name, errors.describe(error))
             self.has_retries = message is not None and await self.store_error(error, message)
 
-    async def take(self, message: Any, handler: Callable[[Any, Any], object]) -> None:
-        """Processes a message of confluent-kafka, or parks it after the last attempt."""
-        offset = message.offset()
+    async def take(self, messages: Sequence[Any], handler: Callable[[Any, Any], object]) -> None:
+        """Processes messages of confluent-kafka in one transaction, or parks a single one after its last attempt."""
+        offset, last, is_single = messages[0].offset(), messages[-1].offset(), len(messages) == 1
         if offset != self._failed_offset:
             self._attempts = 0
+        parks = is_single and self._attempts == self._state.max_attempts
         self._blames_record = is_committing = False
         try:
             async with self._transaction() as tx:
-                checkpoint = await self._inbox.call(tx, "inbox_advance", *self._place, offset, offset, self.checkpoint)
-                result = await (
-                    self._park(tx, message)
-                    if self._attempts == self._state.max_attempts
-                    else self._process(tx, message, handler)
-                )
+                checkpoint = await self._inbox.call(tx, "inbox_advance", *self._place, offset, last, self.checkpoint)
+                taken = await (self._park(tx, messages[0]) if parks else self._process(tx, messages, handler))
                 is_committing = True
         except Exception as error:
+            self.single_until = max(self.single_until, last)
+            if not is_single:
+                raise
             self._inbox.count_failure(self._consumer, error)
             if self._blames_record and not _is_outage(error) and not (is_committing and self._looks_lost(error)):
                 self._failed_offset, self._attempts, self._reason = offset, self._attempts + 1, errors.describe(error)
             raise
-        self.offset, self.checkpoint, self._attempts = offset + 1, checkpoint, 0
-        self._inbox.count(self._consumer, result)
-        if result == "parked":
+        self.offset, self.checkpoint, self._attempts = last + 1, checkpoint, 0
+        self._state.note(taken)
+        if parks:
             log.error(
                 "%s has parked offset %d, see `concordat inbox parked --database URL`: %s",
                 self.name,
@@ -120,26 +122,30 @@ class Cursor:
                 self._reason,
             )
 
-    async def _process(self, tx: Any, message: Any, handler: Callable[[Any, Any], object]) -> str:
-        async def effect(_: object) -> None:
+    async def _process(self, tx: Any, messages: Sequence[Any], handler: Callable[[Any, Any], object]) -> list[Taken]:
+        async def effect(message: Any, _: object) -> None:
             self._blames_record = True
             with silence.unlimited():
                 await resolved(handler(tx, message))
 
         self._blames_record = True  # the client cannot read a header whose name is not UTF-8, and id_of can fail
-        record, content = self._state.read(message), hash((message.key(), message.value()))
+        records = [self._state.read(one) for one in messages]
         self._blames_record = False
+        taken: list[Taken] = []
         try:
-            with span(self._consumer, record):
-                result = await self._inbox.process(tx, self._consumer, record, effect)
+            async with self._inbox.batch(tx, self._consumer, records) as verdicts:
+                for message, record, verdict in zip(messages, records, verdicts, strict=True):
+                    with span(self._consumer, record):
+                        apply = functools.partial(effect, message)
+                        result = await self._inbox.process(tx, self._consumer, record, apply, verdict)
+                    taken.append((message, record, result))
         except Exception as error:
             if self._looks_lost(error) and not await self._answers(tx):  # an OSError may be the handler's own
                 self._blames_record = False
             raise
-        self._state.compare(record, content, result)
-        return result
+        return taken
 
-    async def _park(self, tx: Any, message: Any) -> str:
+    async def _park(self, tx: Any, message: Any) -> list[Taken]:
         parts, headers, room = [None, message.key(), message.value()], None, LONGEST_STATEMENT
         with contextlib.suppress(Exception):  # the headers or id_of may be what has failed
             pairs = message.headers() or ()
@@ -159,7 +165,7 @@ class Cursor:
         time_type, time_ms = message.timestamp()
         values = (*self._place, message.offset(), time_ms, *parts, self._reason.encode()[:LONGEST_REASON])
         await self._inbox.call(tx, "inbox_park_record", *values, int(time_type == LOG_APPEND_TIME), headers)
-        return "parked"
+        return [(message, None, "parked")]
 
     async def _call(self, function: str, *values: Value | bytes) -> Any:
         """Calls a function for this partition, in a transaction of its own."""

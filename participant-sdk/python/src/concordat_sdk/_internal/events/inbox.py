@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import json
 import time
 import weakref
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import schema_floor, tracing
+from concordat_sdk._internal import schema_floor, silence, tracing
 from concordat_sdk._internal.database import PING
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
@@ -26,6 +27,13 @@ TRIM_INTERVAL = 60  # seconds
 IS_CURRENT = f"""SELECT concordat_revision() >= {schema_floor.POSTGRES_REVISION} AND concordat_may_receive()
    AND has_table_privilege('concordat_inbox_state', 'UPDATE') AND has_table_privilege('concordat_inbox_retry', 'UPDATE')
    AND has_table_privilege('concordat_inbox_retention', 'UPDATE')"""
+RECEIVE_ALL = """SELECT string_agg(concordat_receive(
+    r->>0, r->>1, (r->>2)::int, (r->>3)::bigint, (r->>4)::bigint, decode(r->>5, 'hex'), decode(r->>6, 'hex'),
+    (r->>7)::bigint, (r->>8)::int, r->>9, (r->>10)::int, (r->>11)::bigint, (r->>12)::bigint, decode(r->>13, 'hex'),
+    decode(r->>14, 'hex'), (r->>15)::boolean)::text, '') FROM jsonb_array_elements(%s::text::jsonb) r"""
+ADD_SKIPPED = """UPDATE concordat_inbox_position SET skipped = skipped + %s
+ WHERE consumer = %s AND topic = %s AND partition = %s"""
+GUARD = "DECLARE concordat_batch NO SCROLL CURSOR WITH HOLD FOR SELECT concordat_refuse_commit()"
 AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: turn autocommit off"
 
 _savepoints = itertools.count()  # on MySQL a savepoint replaces an older one with its name
@@ -81,10 +89,11 @@ class Inbox:
         except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
             warn_once(f"the inbox cannot delete old ids, and tries again each minute: {describe(error)}")
 
-    def count(self, consumer: str, result: str) -> None:
-        """Counts a record whose transaction has committed."""
+    def count(self, consumer: str, *results: str) -> None:
+        """Counts the records of a transaction that has committed."""
         self.metrics.record(metrics.BATCHES, consumer)
-        self.metrics.record(metrics.RECORDS, consumer, result)
+        for result in results:
+            self.metrics.record(metrics.RECORDS, consumer, result)
 
     def count_failure(self, consumer: str, error: BaseException) -> None:
         """Counts a record whose transaction has failed."""
@@ -132,16 +141,43 @@ class Inbox:
                 raise RuntimeError(schema_floor.TOO_OLD) from error
             raise
 
-    async def process(self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:
+    @contextlib.asynccontextmanager
+    async def batch(self, tx: Any, consumer: str, records: Sequence[Record]) -> AsyncIterator[Sequence[str | None]]:
+        """Yields a verdict for each record of one partition, or None where `process` must ask for it.
+
+        PostgreSQL stores all ids before the first effect, so a cursor keeps the handlers from committing them.
+        """
+        if len(records) == 1 or self.store.is_mysql():
+            yield [None] * len(records)
+            return
+        movers = (records[0], max(records, key=lambda one: one.time_ms), records[-1])
+        rows = [[*one.for_receive(consumer, self._keep_days), one in movers] for one in records]
+        answer = await self.store.query(RECEIVE_ALL, [json.dumps(rows, ensure_ascii=False, default=bytes.hex)], tx)
+        verdicts = [RESULTS[int(digit)] for digit in answer]
+        if skipped := sum(verdicts[at] == "duplicate" and one not in movers for at, one in enumerate(records)):
+            await self.store.query(ADD_SKIPPED, [skipped, consumer, records[0].topic, records[0].partition], tx)
+        await self.store.query(GUARD, (), tx)
+        with silence.unlimited():  # once for all handlers, because it takes several system calls
+            yield verdicts
+        await self.store.query("CLOSE concordat_batch", (), tx)
+
+    async def process(
+        self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object], verdict: str | None = None
+    ) -> str:
         """Runs the effect of a new record in `tx`, and returns handled or duplicate. Raises UnknownRecord."""
         store, savepoint = self.store, f"concordat_inbox_{next(_savepoints)}"
-        result = await self._receive(tx, consumer, record)
+        result = verdict or await self._receive(tx, consumer, record)
         if result == "handled":
             if store.is_mysql():
                 await store.query(f"SAVEPOINT {savepoint}", (), tx)
             await resolved(effect(tx))
             # This fails if the effect has swallowed an error that has ended the transaction.
-            await (mysql.require_transaction(store, tx, savepoint) if store.is_mysql() else store.query(PING, (), tx))
+            if store.is_mysql():
+                await mysql.require_transaction(store, tx, savepoint)
+            elif not verdict:
+                await store.query(PING, (), tx)
+            elif store._may_defer_writes or await store.has_autocommit(tx):  # the next handler must see those writes
+                await store.query("MOVE 0 IN concordat_batch", (), tx)
         elif result == "unknown":
             problem = (
                 f"the inbox cannot know whether {consumer} has processed offset {record.offset} of "

@@ -21,6 +21,7 @@ class Record:
             is_append_time = _field(record, "timestamp_type") == 1
             time = _field(record, "time_ms") if time is None else time
         self.topic, self.partition, self.offset = (_field(record, name) for name in ("topic", "partition", "offset"))
+        self.time_ms = time
         self._place: list[Value] = [self.topic, self.partition, self.offset, time]
         if None in self._place:
             raise TypeError("a record needs a topic, a partition, an offset and a timestamp")

@@ -23,7 +23,8 @@ public class Shipping {
             Events events,
             ConsumerFactory<?, ?> kafka,
             JdbcClient database,
-            @Value("${MAX_ATTEMPTS:0}") int maxAttempts) {
+            @Value("${MAX_ATTEMPTS:0}") int maxAttempts,
+            @Value("${BATCH_RECORDS:1}") int batchRecords) {
         ObjectMapper json = new ObjectMapper();
         return new InboxConsumer(
                         events,
@@ -37,7 +38,8 @@ public class Shipping {
                                                     order, "the event names no order"))
                                     .update();
                         })
-                .maxAttempts(maxAttempts);
+                .maxAttempts(maxAttempts)
+                .batchRecords(batchRecords);
     }
 
     public static void main(String[] args) {

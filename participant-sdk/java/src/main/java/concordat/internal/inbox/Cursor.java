@@ -2,17 +2,18 @@ package concordat.internal.inbox;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.Events;
 import concordat.InboxConsumer;
 import concordat.Transactions;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
+import concordat.internal.inbox.Inbox.Task;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 
 import java.lang.System.Logger.Level;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
@@ -31,8 +32,6 @@ public final class Cursor {
             Function<ConsumerRecord<byte[], byte[]>, byte[]> idOf,
             RecentIds recentIds) {}
 
-    private record Task(InboxRecord identity, Events.Effect effect) {}
-
     private final Owner owner;
     private final Inbox inbox;
     private final String consumer;
@@ -42,6 +41,7 @@ public final class Cursor {
     private boolean hasRetries;
     private long failedOffset = -1;
     private int attempts;
+    private long singleUntil = -1;
 
     public Cursor(Owner owner, String topic, int partition) {
         this.owner = owner;
@@ -111,24 +111,32 @@ public final class Cursor {
         }
     }
 
-    /** Handles or parks the next record. After an exception, locate and read from the position. */
-    public void process(ConsumerRecord<byte[], byte[]> record, InboxConsumer.Handler handler)
+    /** Returns false for the records of a transaction that has failed. */
+    public boolean mayBeginBatch(long offset) {
+        return offset > singleUntil;
+    }
+
+    /**
+     * Handles the next records in one transaction, or parks a single one after its last attempt.
+     * After an exception, locate and read from the position.
+     */
+    public void process(List<ConsumerRecord<byte[], byte[]>> records, InboxConsumer.Handler handler)
             throws Exception {
-        Task task = taskOf(record, handler);
-        long offset = record.offset();
+        List<Task> tasks = records.stream().map(one -> taskOf(one, handler)).toList();
+        long offset = records.getFirst().offset();
+        long last = records.getLast().offset();
         try {
-            boolean isNew =
-                    inbox.once(
-                            body -> advance(offset, offset, body),
-                            consumer,
-                            task.identity,
-                            task.effect);
-            if (owner.recentIds.isConflict(
-                    consumer, task.identity, isNew, record.key(), record.value())) {
-                inbox.metrics.countIdConflict(consumer);
+            boolean[] areNew = inbox.once(body -> advance(offset, last, body), consumer, tasks);
+            for (int i = 0; i < areNew.length; i++) {
+                ConsumerRecord<byte[], byte[]> one = records.get(i);
+                if (owner.recentIds.isConflict(
+                        consumer, tasks.get(i).record(), areNew[i], one.key(), one.value())) {
+                    inbox.metrics.countIdConflict(consumer);
+                }
             }
         } catch (Throwable thrown) {
-            if (Outages.isOutage(thrown) || owner.maxAttempts == 0) {
+            singleUntil = Math.max(singleUntil, last);
+            if (records.size() > 1 || Outages.isOutage(thrown) || owner.maxAttempts == 0) {
                 throw thrown;
             }
             attempts = failedOffset == offset ? attempts + 1 : 1;
@@ -136,7 +144,8 @@ public final class Cursor {
             if (attempts < owner.maxAttempts) {
                 throw thrown;
             }
-            Parking row = ParkedRecords.toRow(task.identity, record);
+            InboxRecord identity = tasks.getFirst().record();
+            Parking row = ParkedRecords.toRow(identity, records.getFirst());
             advance(
                     offset,
                     offset,
@@ -146,7 +155,7 @@ public final class Cursor {
                     Level.ERROR,
                     consumer
                             + " has parked "
-                            + task.identity
+                            + identity
                             + ": see concordat inbox parked --database URL",
                     thrown);
         }
@@ -179,11 +188,7 @@ public final class Cursor {
                 if (row != null) {
                     found.set(ParkedRecords.fromRow(topic, partition, row));
                     Task task = taskOf(found.get(), handler);
-                    inbox.once(
-                            body -> body.run(connection, flush),
-                            consumer,
-                            task.identity,
-                            task.effect);
+                    inbox.once(body -> body.run(connection, flush), consumer, List.of(task));
                 }
             });
             hasRetries = found.get() != null;

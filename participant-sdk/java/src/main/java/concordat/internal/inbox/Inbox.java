@@ -18,6 +18,8 @@ import concordat.internal.shared.Failure;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
+import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 
@@ -27,6 +29,9 @@ public final class Inbox {
     public interface Scope {
         void run(Transactions.Body body) throws Exception;
     }
+
+    /** A record and its effect. */
+    public record Task(InboxRecord record, Events.Effect effect) {}
 
     private final Dialects dialects;
     private final Transactions store;
@@ -59,23 +64,29 @@ public final class Inbox {
         }
     }
 
-    /** Returns true if the effect has run. {@link Outages} can judge what it throws. */
-    public boolean once(Scope scope, String consumer, InboxRecord record, Events.Effect effect)
-            throws Exception {
-        Delivery delivery = new Delivery(consumer, record, effect);
-        String result = "failed";
+    /**
+     * Runs the tasks in one transaction, and returns whether each effect has run. For a single
+     * task, {@link Outages} can judge what it throws. Several tasks must be of one partition.
+     */
+    public boolean[] once(Scope scope, String consumer, List<Task> tasks) throws Exception {
+        Delivery delivery = new Delivery(consumer, tasks);
         try {
             scope.run(delivery);
-            result = delivery.hasBegun ? "handled" : "duplicate";
-            return delivery.hasBegun;
-        } catch (Exception e) {
-            if (!delivery.hasBegun || delivery.hasEnded && Failure.of(e).hasUnknownEffect()) {
-                Outages.mark(e);
+        } catch (Throwable thrown) {
+            if (tasks.size() == 1) {
+                metrics.countRecord(consumer, delivery.isUnknown ? "unknown" : "failed");
+                if (thrown instanceof Exception e
+                        && (!delivery.hasBegun[0]
+                                || delivery.hasEnded && Failure.of(e).hasUnknownEffect())) {
+                    Outages.mark(e);
+                }
             }
-            throw e;
-        } finally {
-            metrics.countRecord(consumer, delivery.isUnknown ? "unknown" : result);
+            throw thrown;
         }
+        for (boolean hasRun : delivery.hasBegun) {
+            metrics.countRecord(consumer, hasRun ? "handled" : "duplicate");
+        }
+        return delivery.hasBegun;
     }
 
     /**
@@ -158,47 +169,47 @@ public final class Inbox {
         return answer.get();
     }
 
-    /** One attempt at a record, and how far its effect has come. */
+    /** One attempt at some records, and how far their effects have come. */
     private final class Delivery implements Transactions.Body {
         private final String consumer;
-        private final InboxRecord record;
-        private final Events.Effect effect;
+        private final List<Task> tasks;
+        private final boolean[] hasBegun;
         private boolean isUnknown;
-        private boolean hasBegun;
         private boolean hasEnded;
 
-        Delivery(String consumer, InboxRecord record, Events.Effect effect) {
+        Delivery(String consumer, List<Task> tasks) {
             this.consumer = consumer;
-            this.record = record;
-            this.effect = effect;
+            this.tasks = tasks;
+            hasBegun = new boolean[tasks.size()];
         }
 
         @Override
         public void run(Connection connection, Runnable flush) throws Exception {
-            hasBegun = hasEnded = false; // a store may repeat its transaction
+            Arrays.fill(hasBegun, false); // a store may repeat its transaction
+            hasEnded = false;
             Dialect dialect = dialects.of(connection);
-            if (isNew(dialect, connection)) {
-                dialect.runIntact(
-                        connection,
-                        same -> {
-                            hasBegun = true;
-                            effect.run(same);
-                            flush.run();
-                        });
-                hasEnded = true;
-            }
+            List<InboxRecord> records = tasks.stream().map(Task::record).toList();
+            dialect.receive(
+                    connection,
+                    consumer,
+                    records,
+                    (at, verdict) -> {
+                        if (verdict == '2') {
+                            reportUnknown(records.get(at));
+                        } else if (verdict == '0') {
+                            dialect.runIntact(
+                                    connection,
+                                    same -> {
+                                        hasBegun[at] = true;
+                                        tasks.get(at).effect.run(same);
+                                        flush.run();
+                                    });
+                            hasEnded = true;
+                        }
+                    });
         }
 
-        private boolean isNew(Dialect dialect, Connection connection) throws SQLException {
-            Object[] values = record.receiveArguments(consumer, Database.isMysql(connection));
-            String verdict = dialect.callInbox(connection, "receive", values);
-            if (verdict.equals("2")) {
-                reportUnknown();
-            }
-            return verdict.equals("0");
-        }
-
-        private void reportUnknown() {
+        private void reportUnknown(InboxRecord record) {
             isUnknown = true;
             String text =
                     ("the inbox cannot know whether %s has processed %s: run concordat inbox settle "

@@ -67,6 +67,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private final boolean startsAtEnd;
     private final Cursor.Owner owner;
     private final InboxConsumer.Handler handler;
+    private final int batchRecords;
     private final Map<TopicPartition, Partition> partitions = new HashMap<>();
     // Partitions in which the group has had an offset. The set outlasts assignments.
     private final Set<TopicPartition> hadOffset = new HashSet<>();
@@ -79,7 +80,8 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
             Map<String, Object> settings,
             List<String> topics,
             Cursor.Owner owner,
-            InboxConsumer.Handler handler) {
+            InboxConsumer.Handler handler,
+            int batchRecords) {
         Map<String, Object> all = new HashMap<>(settings);
         String policy = Objects.toString(all.put("auto.offset.reset", "none"), "earliest");
         if (!Set.of("earliest", "latest").contains(policy)) {
@@ -90,11 +92,12 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         this.startsAtEnd = policy.equals("latest");
         this.owner = owner;
         this.handler = handler;
+        this.batchRecords = batchRecords;
         kafka = new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
         kafka.subscribe(topics, this);
     }
 
-    /** Ends the loop after the current record. Any thread may call it. */
+    /** Ends the loop after the current transaction. Any thread may call it. */
     public void stop() {
         running.countDown();
     }
@@ -230,12 +233,18 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         long begun = now();
         for (TopicPartition name : records.partitions()) {
             Partition partition = partitions.get(name);
-            for (ConsumerRecord<byte[], byte[]> record : records.records(name)) {
+            List<ConsumerRecord<byte[], byte[]>> waiting = records.records(name);
+            for (int at = 0; at < waiting.size(); ) {
+                ConsumerRecord<byte[], byte[]> first = waiting.get(at);
                 if (!partition.isReading || !hasTime(begun)) {
-                    kafka.seek(name, record.offset());
+                    kafka.seek(name, first.offset());
                     break;
                 }
-                if (attempt(partition, record, () -> partition.cursor.process(record, handler))) {
+                int most = partition.cursor.mayBeginBatch(first.offset()) ? batchRecords : 1;
+                var batch = waiting.subList(at, Math.min(at + most, waiting.size()));
+                at += batch.size();
+                Step step = () -> partition.cursor.process(batch, handler);
+                if (attempt(partition, batch.size() == 1 ? first : null, step)) {
                     partition.backOffMs = 0;
                 }
             }

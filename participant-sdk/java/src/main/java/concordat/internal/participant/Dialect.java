@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 
 import concordat.Events;
 import concordat.Refused;
+import concordat.internal.events.InboxRecord;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
@@ -161,6 +162,22 @@ public interface Dialect {
      * after an error, checks the tables and the privileges. {@link #outdated} counts as an outage.
      */
     String callInbox(Connection connection, String function, Object... values) throws SQLException;
+
+    /** Acts on the digit that concordat_receive() has returned for the record at an index. */
+    interface Receiver {
+        void accept(int at, char verdict) throws Exception;
+    }
+
+    /** Stores the ids of one partition's records, and passes each verdict on in their order. */
+    default void receive(
+            Connection connection, String consumer, List<InboxRecord> records, Receiver receiver)
+            throws Exception {
+        for (int at = 0; at < records.size(); at++) {
+            Object[] values =
+                    records.get(at).receiveArguments(consumer, Database.isMysql(connection));
+            receiver.accept(at, callInbox(connection, "receive", values).charAt(0));
+        }
+    }
 
     /** Runs the effect, and throws if it has caught an error that cost it its transaction. */
     void runIntact(Connection connection, Events.Effect effect) throws Exception;

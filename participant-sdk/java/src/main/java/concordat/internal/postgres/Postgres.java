@@ -7,6 +7,7 @@ import concordat.Events;
 import concordat.Refused;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.participant.Blockers;
@@ -539,6 +540,17 @@ public final class Postgres implements Dialect {
         } catch (SQLException e) {
             mayConsume = false; // a restore may have brought an older schema
             throw e;
+        }
+    }
+
+    @Override
+    public void receive(
+            Connection connection, String consumer, List<InboxRecord> records, Receiver receiver)
+            throws Exception {
+        if (records.size() == 1) {
+            Dialect.super.receive(connection, consumer, records, receiver);
+        } else {
+            InboxBatch.receive(this, connection, consumer, records, receiver);
         }
     }
 
