@@ -188,6 +188,7 @@ def test_an_operator_sees_and_resolves_what_a_consumer_cannot_apply(scenes):
 def test_by_default_no_record_overtakes_a_failing_one(scenes):
     """A sequence counts the attempts, because a rollback does not undo it."""
     scenes.consumer.command.remove("MAX_ATTEMPTS=10")
+    scenes.configure(BATCH_RECORDS="1")
     scenes.sql("CREATE SEQUENCE attempt; GRANT USAGE ON attempt TO shop")
     scenes.sql("ALTER TABLE shipment ADD COLUMN attempt bigint DEFAULT nextval('attempt')")
     for order in ("unknown", "later"):

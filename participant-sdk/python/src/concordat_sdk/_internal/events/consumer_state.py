@@ -23,7 +23,7 @@ CONFLICT_LOG_INTERVAL = 60
 REMEMBERED_IDS = 1024
 GAUGES = {"parked": metrics.PARKED, "blocked_seconds": metrics.BLOCKED, "lost_offsets": metrics.LOST}
 
-Taken = tuple[Any, Record | None, str]  # a message, its record unless it is parked, and its result
+Taken = tuple[int, Record | None, str]  # the hash of key and payload, the record unless it is parked, and the result
 
 
 class ConsumerState:
@@ -62,9 +62,9 @@ class ConsumerState:
     def note(self, taken: Sequence[Taken]) -> None:
         """Counts the messages of a committed transaction."""
         self.inbox.count(self.name, *(result for _, _, result in taken))
-        for message, record, result in taken:
+        for content, record, result in taken:
             if record and record.id:
-                self._compare(record, hash((message.key(), message.value())), result)
+                self._compare(record, content, result)
 
     def _compare(self, record: Record, content: int, result: str) -> None:
         """Reports a duplicate that differs from the handled record. `content` is the hash of key and payload."""

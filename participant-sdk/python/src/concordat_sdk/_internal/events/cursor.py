@@ -135,10 +135,11 @@ class Cursor:
         try:
             async with self._inbox.batch(tx, self._consumer, records) as verdicts:
                 for message, record, verdict in zip(messages, records, verdicts, strict=True):
+                    content = hash((message.key(), message.value()))  # the handler may replace them
                     with span(self._consumer, record):
                         apply = functools.partial(effect, message)
                         result = await self._inbox.process(tx, self._consumer, record, apply, verdict)
-                    taken.append((message, record, result))
+                    taken.append((content, record, result))
         except Exception as error:
             if self._looks_lost(error) and not await self._answers(tx):  # an OSError may be the handler's own
                 self._blames_record = False
@@ -165,7 +166,7 @@ class Cursor:
         time_type, time_ms = message.timestamp()
         values = (*self._place, message.offset(), time_ms, *parts, self._reason.encode()[:LONGEST_REASON])
         await self._inbox.call(tx, "inbox_park_record", *values, int(time_type == LOG_APPEND_TIME), headers)
-        return [(message, None, "parked")]
+        return [(0, None, "parked")]
 
     async def _call(self, function: str, *values: Value | bytes) -> Any:
         """Calls a function for this partition, in a transaction of its own."""
