@@ -1,5 +1,6 @@
 // The two ways into a joined transaction: as its caller, and as an endpoint.
-const { AsyncResource, randomUUIDv7 } = require("../shared/builtins.cjs");
+const { AsyncResource } = require("../shared/builtins.cjs");
+const { orderedXid } = require("../shared/xids.cjs");
 const {
   currentContext,
   currentScope,
@@ -133,7 +134,7 @@ class Joining {
     checkSpelling("transaction", options, this.#options.log);
     const [scope, isolation] = [currentScope(), checkIsolation(options.isolation)];
     if (scope?.part) return this.#nest(scope.part, (tx) => awaitQueries(work(tx)), isolation);
-    const xid = this.group?.newXid() ?? randomUUIDv7();
+    const xid = this.group?.newXid() ?? orderedXid();
     if (currentContext()?.store) throw new NotBegun(xid, NESTED);
     if (scope?.opened !== undefined) scope.opened += 1;
     try {

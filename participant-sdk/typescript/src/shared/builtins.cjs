@@ -1,6 +1,6 @@
 // What the package uses of Node.js. A bundle that is an ES module has no `require`.
 const { AsyncLocalStorage, AsyncResource } = process.getBuiltinModule("node:async_hooks");
-const { createHash, createHmac, randomUUID, randomUUIDv7, timingSafeEqual } = process.getBuiltinModule("node:crypto");
+const { createHash, createHmac, randomUUID, timingSafeEqual } = process.getBuiltinModule("node:crypto");
 const { EventEmitter } = process.getBuiltinModule("node:events");
 const { readFileSync } = process.getBuiltinModule("node:fs");
 const { readFile } = process.getBuiltinModule("node:fs/promises");
@@ -32,7 +32,6 @@ exports.isIP = isIP;
 exports.join = join;
 exports.promisify = promisify;
 exports.randomUUID = randomUUID;
-exports.randomUUIDv7 = randomUUIDv7;
 exports.readFile = readFile;
 exports.readFileSync = readFileSync;
 exports.subscribeToRequests = subscribeToRequests;

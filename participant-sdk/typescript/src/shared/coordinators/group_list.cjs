@@ -1,5 +1,6 @@
 // A list of coordinator groups, and the rules by which an xid belongs to one of them.
-const { createHash, randomUUIDv7 } = require("../builtins.cjs");
+const { createHash } = require("../builtins.cjs");
+const { orderedXid } = require("../xids.cjs");
 const { baseUrls } = require("../http_calls.cjs");
 const { Exchange } = require("./exchange.cjs");
 const { Interactive } = require("./interactive.cjs");
@@ -70,7 +71,7 @@ class GroupList {
     const request = (what, limit) =>
       (others.get(groupNameIn(what.path.split("/")[3] ?? "") ?? "") ?? first).request(what, limit);
     return new Interactive({ deadline: first.deadline, request }, () => {
-      const xid = randomUUIDv7();
+      const xid = orderedXid();
       return this.placed(this.ranked(xid)[0], xid);
     });
   }

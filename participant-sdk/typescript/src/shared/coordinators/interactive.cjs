@@ -1,5 +1,5 @@
 // The requests of an interactive saga. Each of them may be repeated.
-const { randomUUIDv7 } = require("../builtins.cjs");
+const { orderedXid } = require("../xids.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, markedBy } = require("../outcomes.cjs");
 const { duration, isFinal, reasonOf } = require("./exchange.cjs");
 
@@ -34,7 +34,7 @@ class Interactive {
   #exchange;
 
   /** @param {Pick<Exchange, "request" | "deadline">} exchange @param {() => string} [newXid] for a joined transaction */
-  constructor(exchange, newXid = randomUUIDv7) {
+  constructor(exchange, newXid = orderedXid) {
     this.#exchange = exchange;
     this.newXid = newXid;
   }
