@@ -442,6 +442,72 @@ EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
     RETURN md5(payload);
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_enter(the_xid text, the_branch integer, call text, payload text, work text DEFAULT NULL) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    body    jsonb := call;
+    wanted  bigint := body ->> 'epoch';
+    here    text := concordat_digest(payload);
+    told    text := body || jsonb_build_object('digest', here);
+    its_use text := CASE WHEN body ->> 'use' IS NOT NULL AND concordat_has_identity() THEN body ->> 'use' END;
+    stored  text;
+    branch  concordat_branch;
+    is_same boolean;
+    known   record;
+    ignored text;
+BEGIN
+    INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+    VALUES (the_xid, the_branch, wanted, told, coalesce(work, here)) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        IF its_use IS NULL OR concordat_begin_use(the_xid, the_branch, its_use) THEN
+            ignored := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+            RETURN NULL;
+        END IF;
+    END IF;
+    SELECT * INTO branch FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) FOR UPDATE;
+    IF NOT FOUND THEN -- concordat_forget() has just removed it
+        RETURN concordat_later();
+    END IF;
+    is_same := branch.payload IS NULL OR branch.payload IN (work, here) OR coalesce(branch.context::jsonb ->> 'digest' = here, false);
+    IF branch.payload IS NOT NULL AND concordat_is_one_phase(call) <> concordat_is_one_phase(branch.context) THEN
+        -- The C++ SDK of 0.5.0 stores a commit in one phase as a prepare without a capability.
+        is_same := is_same AND concordat_is_one_phase(call) AND coalesce(branch.context::jsonb ->> 'capability', '') = '';
+    END IF;
+    known := concordat_state(the_xid, the_branch);
+    IF its_use IS NOT NULL THEN
+        stored := CASE WHEN branch.context IS NULL THEN concordat_keep_use(the_xid, the_branch, its_use)
+                       ELSE concordat_stored_use(the_xid, the_branch) END;
+        told := concordat_next_context(coalesce(branch.context, told), told, stored);
+    END IF;
+    IF right(stored, 16) <> right(its_use, 16) THEN -- nothing of this call is kept; a step that was done repeats its outcome
+        is_same := is_same AND concordat_is_one_phase(call) AND known.state <> 'unknown';
+        SELECT branch.context, NULL, NULL INTO told, work, here;
+    END IF;
+    -- An ended reservation has dropped its payload. Another one must not take its place.
+    IF branch.payload IS NULL AND branch.context::jsonb ->> 'digest' <> here THEN
+        told := branch.context;
+        work := NULL;
+        here := NULL;
+    END IF;
+    UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
+        context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
+     WHERE (b.xid, b.branch) = (the_xid, the_branch);
+    IF branch.epoch > wanted THEN
+        RETURN concordat_with_use('{"status": 409, "reason": "a later epoch has been seen"}', the_xid, the_branch, call);
+    END IF;
+    IF known.state = 'unknown' AND is_same THEN
+        RETURN NULL;
+    ELSIF is_same OR known.state = 'aborted' THEN
+        RETURN concordat_answer_call('prepare', the_xid, the_branch, NULL, '', call);
+    ELSIF known.state = 'unknown' THEN
+        RETURN concordat_answer_call('prepare', the_xid, the_branch,
+            'another payload was submitted under this xid before: begin a new transaction', '', call);
+    END IF;
+    RETURN concordat_with_use((
+        '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}'::jsonb
+        || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END)::text, the_xid, the_branch, call);
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_record(the_xid text, the_branch integer, call text, work text, the_epoch bigint, the_use text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN

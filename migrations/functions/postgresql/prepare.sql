@@ -64,6 +64,12 @@ BEGIN
         is_same := is_same AND concordat_is_one_phase(call) AND known.state <> 'unknown';
         SELECT branch.context, NULL, NULL INTO told, work, here;
     END IF;
+    -- An ended reservation has dropped its payload. Another one must not take its place.
+    IF branch.payload IS NULL AND branch.context::jsonb ->> 'digest' <> here THEN
+        told := branch.context;
+        work := NULL;
+        here := NULL;
+    END IF;
     UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
         context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
      WHERE (b.xid, b.branch) = (the_xid, the_branch);

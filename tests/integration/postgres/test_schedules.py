@@ -19,6 +19,10 @@ def test_every_schedule_follows_the_model(database, kind, reserves):
     assert (database.prepared(), subject.in_doubt()) == ([], [])
 
 
+def test_another_payload_does_not_replace_that_of_an_ended_reservation(database):
+    Schedule(Functions(database, reserves=True), 3952986930).run()
+
+
 def test_the_thin_functions_follow_the_model(database):
     test_every_schedule_follows_the_model(database, ThinFunctions, reserves=False)
 
