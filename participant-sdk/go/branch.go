@@ -41,7 +41,7 @@ type ActiveBranch struct {
 
 // branchDatabase is the open transaction of a branch, without the type of its store.
 type branchDatabase interface {
-	publish(ctx context.Context, event Event) error
+	publish(ctx context.Context, events []Event) error
 	fence(ctx context.Context, lock string, token int64) error
 }
 
@@ -80,8 +80,14 @@ func (b *ActiveBranch) AfterAbort(hook func(context.Context) error) {
 // Publish writes an event to the outbox, in the transaction of the branch. It fails if the event is invalid, if the
 // database reports an error, or if the participant's function has returned.
 func (b *ActiveBranch) Publish(ctx context.Context, event Event) error {
+	return b.PublishAll(ctx, []Event{event})
+}
+
+// PublishAll is like [ActiveBranch.Publish] for each event in turn, but needs few statements. If one event is invalid,
+// it writes none.
+func (b *ActiveBranch) PublishAll(ctx context.Context, events []Event) error {
 	if database := b.running(); database != nil {
-		return database.publish(ctx, event)
+		return database.publish(ctx, events)
 	}
 	return errNoBranch
 }

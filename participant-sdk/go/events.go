@@ -57,35 +57,46 @@ func Tombstone() Payload { return Payload{} }
 // Publish writes an event to the outbox, in an open transaction of the application. It fails if the event is invalid,
 // or if the database reports an error. A participant's function can use [ActiveBranch.Publish] instead.
 func (p *Participants[Tx]) Publish(ctx context.Context, tx Tx, event Event) error {
-	return p.protocol.publish(ctx, tx, event)
+	return p.protocol.publish(ctx, tx, []Event{event})
 }
 
-func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
+func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, all []Event) (err error) {
+	rows := make([]events.Event, len(all))
+	for i, event := range all {
+		if rows[i], err = p.rowOf(ctx, event); err != nil {
+			return err
+		}
+	}
+	if adapters.HasAutocommit(tx) {
+		return fmt.Errorf("concordat: %w", p.doubts.Raise(autocommit))
+	}
+	for len(rows) > 0 && err == nil {
+		count := events.InOneInsert(rows)
+		err, rows = p.db.Publish(ctx, queryOf(p.store, &tx), rows[:count]), rows[count:]
+	}
+	return err
+}
+
+func (p *protocol[Tx]) rowOf(ctx context.Context, event Event) (row events.Event, _ error) {
 	payload, isExplicit := shared.As[Payload](shared.Indirect(reflect.ValueOf(event.Payload)))
 	if _, isBytes := event.Payload.([]byte); isBytes {
-		return errors.New("concordat: bare bytes would become base64 in JSON: use concordat.Bytes or concordat.JSON")
+		return row, errors.New("concordat: bare bytes would become base64 in JSON: use concordat.Bytes or concordat.JSON")
 	} else if !isExplicit {
 		payload = JSON(event.Payload)
 	}
 	if payload.err != nil {
-		return fmt.Errorf("concordat: the payload of the event cannot be encoded: %w", payload.err)
+		return row, fmt.Errorf("concordat: the payload of the event cannot be encoded: %w", payload.err)
 	}
 	if trace := p.options.Propagator.trace(ctx); trace != nil && event.Headers["traceparent"] == "" {
 		headers := maps.Clone(trace)
 		maps.Copy(headers, event.Headers)
 		event.Headers = headers
 	}
-	row := events.Event{
+	row = events.Event{
 		ID: event.ID, Topic: event.Topic, Key: event.Key, Type: event.Type, Headers: event.Headers,
 		Payload: payload.value,
 	}
-	if err := row.Check(p.options.MaxPayloadBytes); err != nil {
-		return err
-	}
-	if adapters.HasAutocommit(tx) {
-		return fmt.Errorf("concordat: %w", p.doubts.Raise(autocommit))
-	}
-	return p.db.Publish(ctx, queryOf(p.store, &tx), row)
+	return row, row.Check(p.options.MaxPayloadBytes)
 }
 
 func (p *protocol[Tx]) warnOnce(subject any, text string) {

@@ -228,6 +228,6 @@ func (w *localWork[Tx]) lend() Tx {
 	return w.handle
 }
 
-func (w *localWork[Tx]) publish(ctx context.Context, event Event) error {
-	return w.protocol.publish(ctx, w.take(), event)
+func (w *localWork[Tx]) publish(ctx context.Context, events []Event) error {
+	return w.protocol.publish(ctx, w.take(), events)
 }

@@ -86,7 +86,7 @@ class Postgres(Dialect):
         """The key, the payload and the trace of each."""
         return self.sql(
             "SELECT convert_from(key, 'UTF8'), convert_from(payload, 'UTF8'), headers ->> 'traceparent' "
-            f"FROM concordat_outbox WHERE topic = '{topic}'"
+            f"FROM concordat_outbox WHERE topic = '{topic}' ORDER BY id"
         )
 
     def prepare(self, xid, call, statement):
@@ -185,7 +185,7 @@ class Mysql(Dialect):
     def events(self, topic):
         return self.sql(
             "SELECT CONVERT(event_key USING utf8mb4), CONVERT(payload USING utf8mb4), "
-            f"JSON_VALUE(headers, '$.traceparent') FROM concordat_outbox WHERE topic = '{topic}'"
+            f"JSON_VALUE(headers, '$.traceparent') FROM concordat_outbox WHERE topic = '{topic}' ORDER BY id"
         )
 
     def prepare(self, xid, call, statement):

@@ -178,10 +178,10 @@ class Store:
         replica.port, replica.url, replica.service = port, f"http://127.0.0.1:{port}", None
         return replica
 
-    def register(self, node, url=None):
+    def register(self, node, url=None, name=None):
         """With the id of its database, as a service registers itself. Only then do its parts carry their votes."""
         body, headers = {"base_url": url or self.url}, {"Concordat-Database": self.dialect.database_id()}
-        repeat(lambda: call("PUT", f"{node}/v1/participants/{self.participant}", body, 60, headers))
+        repeat(lambda: call("PUT", f"{node}/v1/participants/{name or self.participant}", body, 60, headers))
 
     def draw_secret(self, node):
         """For a service that registers itself, and so has no secret file."""

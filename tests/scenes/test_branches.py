@@ -60,6 +60,20 @@ def test_an_event_is_published_with_the_commit_and_its_trace(play):
         assert (key, json.loads(payload), parent.split("-")[1]) == ("commit", {"text": "a \\ ü"}, trace)
 
 
+def test_many_events_keep_their_order_and_an_invalid_one_stops_all(play):
+    @play
+    def _(store):
+        topic, xid = new_id(), new_id()
+        payloads = [{"number": number, "text": "? $1 %s ' \\ ü"} for number in range(2 * 128 + 7)]
+        action = ["publish-all", topic, "key"]
+        store.prepare(xid, *([*action, some] for some in (payloads[:-1], [], payloads[-1:])))
+        store.end("commit", xid)
+        assert [json.loads(payload) for _, payload, _ in store.dialect.events(topic)] == payloads
+        too_large = [*payloads, {"text": "x" * 900_000}]
+        answer = store.work("commit-one-phase", new_id(), ["try", [*action, too_large]])
+        assert (answer.member("outcome"), len(store.dialect.events(topic))) == ("committed", len(payloads)), answer.text
+
+
 def test_a_record_takes_effect_once(play):
     @play
     def _(store):

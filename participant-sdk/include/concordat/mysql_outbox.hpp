@@ -13,7 +13,9 @@
 #include <concordat/mysql.hpp>
 #include <concordat/outbox_message.hpp>
 
+#include <span>
 #include <string>
+#include <vector>
 
 namespace concordat::outbox {
 
@@ -25,5 +27,9 @@ publish(MysqlTransaction& transaction, const Message& message);
 /// decision, so publish in its `confirm`.
 CONCORDAT_OF_MYSQL [[nodiscard]] std::expected<std::string, PublishError>
 publish(const MysqlBranch& branch, const Message& message);
+
+/// The same for each message in turn, but with few statements. If one is invalid, it adds none.
+CONCORDAT_OF_MYSQL [[nodiscard]] std::expected<std::vector<std::string>, PublishError>
+publish_all(const MysqlBranch& branch, std::span<const Message> messages);
 
 } // namespace concordat::outbox

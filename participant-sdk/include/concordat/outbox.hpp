@@ -23,7 +23,9 @@
 #include <concordat/statement.hpp>
 #include <concordat/strict.hpp>
 
+#include <span>
 #include <string>
+#include <vector>
 
 namespace concordat::outbox {
 
@@ -36,6 +38,10 @@ publish(pqxx::transaction_base& transaction, const Message& message);
 // event id is the message's, or one that the database makes and nobody learns here.
 CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<Statement, PublishError>
 statement(const Message& message);
+
+// Few statements for many messages. Add them in their order.
+CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::vector<Statement>, PublishError>
+statements(std::span<const Message> messages);
 
 // Wakes a relay that has gone to sleep for want of rows: worth up to 50 ms of latency for a service
 // that publishes rarely. Call it after the commit, on a connection without an open transaction; at

@@ -23,23 +23,34 @@ MysqlValue bytes_or_null(const std::optional<std::string>& bytes) {
     return bytes ? MysqlValue(MysqlBytes{*bytes}) : MysqlValue(nullptr);
 }
 
+std::expected<std::vector<std::string>, PublishError>
+add_inserts(auto& transaction, std::span<const Message> messages) {
+    std::vector<std::string> ids;
+    auto inserts = inserts_for<MysqlStatement>(
+        messages,
+        "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) VALUES ",
+        [&ids](MysqlStatement& insert, const Message& message, std::optional<std::string> headers) {
+            auto& id = ids.emplace_back(message.event_id.empty() ? random_uuid() : message.event_id);
+            std::ranges::transform(id, id.begin(), [](char c) {
+                return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+            });
+            insert.sql += "(?, ?, ?, ?, ?, ?)";
+            insert.values.insert(insert.values.end(),
+                                 {id, message.topic, bytes_or_null(message.key),
+                                  MysqlBytes{message.type}, std::move(headers),
+                                  bytes_or_null(message.payload)});
+        });
+    if (!inserts) {
+        return std::unexpected(inserts.error());
+    }
+    for (MysqlStatement& insert : *inserts) {
+        transaction.add(std::move(insert));
+    }
+    return ids;
+}
+
 std::expected<std::string, PublishError> add_insert(auto& transaction, const Message& message) {
-    if (const auto checked = check(message); !checked) {
-        return std::unexpected(checked.error());
-    }
-    const auto headers = headers_json(message);
-    if (!headers) {
-        return std::unexpected(headers.error());
-    }
-    std::string event_id = message.event_id.empty() ? random_uuid() : message.event_id;
-    std::ranges::transform(event_id, event_id.begin(), [](char c) {
-        return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    transaction.add({"INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, "
-                     "payload) VALUES (?, ?, ?, ?, ?, ?)",
-                     {event_id, message.topic, bytes_or_null(message.key), MysqlBytes{message.type},
-                      *headers, bytes_or_null(message.payload)}});
-    return event_id;
+    return add_inserts(transaction, {&message, 1}).transform([](auto&& ids) { return ids.front(); });
 }
 
 } // namespace
@@ -52,6 +63,11 @@ std::expected<std::string, PublishError> publish(MysqlTransaction& transaction,
 std::expected<std::string, PublishError> publish(const MysqlBranch& branch,
                                                  const Message& message) {
     return add_insert(branch, message);
+}
+
+std::expected<std::vector<std::string>, PublishError>
+publish_all(const MysqlBranch& branch, std::span<const Message> messages) {
+    return add_inserts(branch, messages);
 }
 
 } // namespace concordat::outbox

@@ -12,8 +12,11 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <bit>
 #include <expected>
+#include <span>
 #include <string_view>
+#include <vector>
 
 namespace concordat::outbox {
 
@@ -130,6 +133,36 @@ headers_json(const Message& message) {
         return text;
     }
     return text_of(object);
+}
+
+// INSERTs for the messages, in their order. `add_row(statement, message, headers)` extends the one
+// that begins with `start`. Each has a power of two of rows, which leaves few texts to prepare.
+template <class Insert>
+std::expected<std::vector<Insert>, PublishError>
+inserts_for(std::span<const Message> messages, std::string_view start, const auto& add_row) {
+    constexpr std::size_t max_rows = 128;
+    constexpr std::size_t max_bytes = 1'000'000; // MySQL limits the size of a statement
+    const auto add_bytes = [](std::size_t sum, const Message& message) {
+        return sum + (message.payload ? message.payload->size() : 0);
+    };
+    std::vector<Insert> inserts;
+    while (!messages.empty()) {
+        auto rows = messages.first(std::bit_floor(std::min(messages.size(), max_rows)));
+        while (rows.size() > 1 && std::ranges::fold_left(rows, 0UZ, add_bytes) > max_bytes) {
+            rows = rows.first(rows.size() / 2);
+        }
+        Insert& insert = inserts.emplace_back(std::string(start));
+        for (const Message& message : rows) {
+            auto headers = check(message).and_then([&] { return headers_json(message); });
+            if (!headers) {
+                return std::unexpected(headers.error());
+            }
+            insert.sql += insert.values.empty() ? "" : ", ";
+            add_row(insert, message, std::move(*headers));
+        }
+        messages = messages.subspan(rows.size());
+    }
+    return inserts;
 }
 
 } // namespace concordat::outbox

@@ -85,18 +85,22 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
 }
 
 std::expected<Statement, PublishError> statement(const Message& message) {
-    if (auto checked = check(message); !checked) {
-        return std::unexpected(checked.error());
-    }
-    auto headers = headers_json(message);
-    if (!headers) {
-        return std::unexpected(headers.error());
-    }
-    return Statement{
-        "INSERT INTO concordat_outbox (event_id, topic, key, type, headers, payload) VALUES "
-        "(coalesce($1, gen_random_uuid()), $2, $3, $4, $5, $6)",
-        {message.event_id.empty() ? std::nullopt : std::optional(message.event_id), message.topic,
-         as_text(message.key), message.type, std::move(*headers), as_text(message.payload)}};
+    return statements({&message, 1}).transform([](auto&& all) { return std::move(all.front()); });
+}
+
+std::expected<std::vector<Statement>, PublishError> statements(std::span<const Message> messages) {
+    return inserts_for<Statement>(
+        messages,
+        "INSERT INTO concordat_outbox (event_id, topic, key, type, headers, payload) VALUES ",
+        [](Statement& insert, const Message& message, std::optional<std::string> headers) {
+            const std::size_t n = insert.values.size();
+            insert.sql += fmt::format("(coalesce(${}, gen_random_uuid()), ${}, ${}, ${}, ${}, ${})",
+                                      n + 1, n + 2, n + 3, n + 4, n + 5, n + 6);
+            auto id = message.event_id.empty() ? std::nullopt : std::optional(message.event_id);
+            insert.values.insert(insert.values.end(),
+                                 {std::move(id), message.topic, as_text(message.key), message.type,
+                                  std::move(headers), as_text(message.payload)});
+        });
 }
 
 bool wake(PqxxConnection& connection) noexcept {

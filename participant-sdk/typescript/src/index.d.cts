@@ -233,6 +233,8 @@ export interface CurrentBranch {
   header(name: string): string | undefined;
   /** Adds an event to the outbox, in the transaction of the work. Returns its id. Rejects after the function's end. */
   publish(topic: string, payload: unknown, options?: EventOptions): Promise<string>;
+  /** The same for each event in turn, but with few statements. If one event is invalid, none is written. */
+  publishAll(events: Iterable<{ topic: string; payload: unknown } & EventOptions>): Promise<string[]>;
   /** Rejects with SQLSTATE LK409 if this database has seen a newer token of the lock. Await it before the writes. */
   fence(lock: string, token: number | bigint | string): Promise<void>;
   /** Runs the hook in this process once the work has committed. A crash loses it. Its error is logged. */

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +18,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 )
 
-// dialect has the messages of one branch. The first value is its name, and the second the UPDATE.
+// dialect has the messages of one branch. The first value is its name, and the second its work.
 type dialect struct{ driver, source, prepare, commit string }
 
 func dialectOf(database string) dialect {
@@ -42,6 +43,8 @@ func main() {
 	rows := flag.Int64("rows", 1, "rows for each branch")
 	prepares := flag.Bool("prepare", true, "false commits each branch at once")
 	duration := flag.Duration("time", time.Second, "the measured window")
+	work := flag.String("work", "UPDATE stock SET quantity = quantity - 1 WHERE sku = '{branch}{row}' AND quantity >= 1",
+		"the statements of a branch, in which {branch} becomes a or b, and {row} a number")
 	flag.Parse()
 
 	ctx, messages := context.Background(), dialectOf(*database)
@@ -51,8 +54,7 @@ func main() {
 		number := transactions.Add(1)
 		for _, letter := range "ab" {
 			name := fmt.Sprintf("alone-%c%d", letter, number)
-			update := fmt.Sprintf("UPDATE stock SET quantity = quantity - 1 WHERE sku = '%c%d' AND quantity >= 1",
-				letter, number%*rows)
+			update := strings.NewReplacer("{branch}", string(letter), "{row}", fmt.Sprint(number%*rows)).Replace(*work)
 			if *prepares {
 				must(connection.ExecContext(ctx, fmt.Sprintf(messages.prepare, name, update)))
 				must(connection.ExecContext(ctx, fmt.Sprintf(messages.commit, name)))
@@ -77,5 +79,6 @@ func main() {
 		})
 	}
 	running.Wait()
-	fmt.Printf("{\"per_second\": %f}\n", float64(transactions.Load())/time.Since(began).Seconds())
+	count := transactions.Load()
+	fmt.Printf(`{"per_second": %f, "committed": %d}`, float64(count)/time.Since(began).Seconds(), count+int64(*clients))
 }

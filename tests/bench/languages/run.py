@@ -32,6 +32,7 @@ TITLES = {"cpp": "C++", "go": "Go", "java": "Java", "typescript": "TypeScript", 
 STORES = {
     "postgresql": {"cpp": "statements", "go": "pgx", "java": "jdbc", "typescript": "pg", "python": "asyncpg"},
     "mysql": {
+        "cpp": "statements-mysql",
         "go": "sql-mysql",
         "java": "jdbc-mysql",
         "typescript": "mysql2-mysql",

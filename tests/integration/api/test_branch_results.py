@@ -208,7 +208,8 @@ def test_a_service_adds_keys_and_only_an_operator_removes_them(api, make_partici
 
     service = {"Concordat-Database": "1" * 16}
     assert keys_after(headers=service, metadata_keys=["tenant"]) == ["tenant"]
-    assert keys_after("?renew=true", service, metadata_keys=["region"]) == ["region", "tenant"]
+    keys_after("?renew=true", service, metadata_keys=["region"])  # the node answers before it has logged the change
+    wait_until(lambda: api("GET", path).member("metadata_keys") == ["region", "tenant"], "the renewal adds its key")
     assert keys_after(headers=service) == keys_after() == ["region", "tenant"]
     for given, right in (("tenant,shop", ["shop", "tenant"]), ("", None)):
         assert command(api.url, "participant", "set", orders.name, "--metadata-keys", given).returncode == 0

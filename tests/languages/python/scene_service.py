@@ -141,6 +141,9 @@ class Scenes:
                 fail(*arguments)
             case "publish", [topic, key, payload]:
                 await resolved(sdk.current_branch().publish(topic, payload, key=key))
+            case "publish-all", [topic, key, payloads]:
+                events = ({"topic": topic, "payload": payload, "key": key} for payload in payloads)
+                await resolved(sdk.current_branch().publish_all(events))
             case "fence", [lock, token]:
                 await resolved(sdk.current_branch().fence(lock, token))
             case "describe", _:

@@ -151,6 +151,8 @@ class Actor {
       later: (milliseconds) => Promise.reject(new TryLater(milliseconds)),
       fail: (kind, detail) => FAILURES[kind]!(detail),
       publish: (topic, key, payload) => currentBranch().publish(topic, payload, { key }),
+      "publish-all": (topic, key, payloads: unknown[]) =>
+        currentBranch().publishAll(payloads.map((payload) => ({ topic, payload, key }))),
       call: this.call,
       fence: (lock, token) => currentBranch().fence(lock, token),
       echo: (value) => value,

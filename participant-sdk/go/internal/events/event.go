@@ -17,6 +17,8 @@ const (
 	maxKeyBytes     = 4096
 	maxTypeBytes    = 255
 	maxHeadersBytes = 8192
+	maxInsertRows   = 128
+	maxInsertBytes  = 1_000_000 // of payloads: MySQL limits the size of a statement
 )
 
 var (
@@ -56,10 +58,24 @@ func (e Event) Check(maxPayloadBytes int) error {
 	return nil
 }
 
-// Values returns the parameters of the INSERT: id, topic, key, type, headers and payload.
-func (e Event) Values() []any {
-	id := cmp.Or(strings.ToLower(e.ID), uuid.NewV4().String())
-	return []any{id, e.Topic, BytesOf(e.Key), e.Type, shared.NilIfEmpty(e.headersJSON()), Nullable(e.Payload)}
+// InOneInsert returns how many of the first rows one INSERT takes. A power of two leaves few statements to prepare.
+func InOneInsert(rows []Event) int {
+	count, bytes := 1, 0
+	for i, row := range rows[:min(len(rows), maxInsertRows)] {
+		if bytes += len(row.Payload); i+1 == 2*count && bytes <= maxInsertBytes {
+			count *= 2
+		}
+	}
+	return count
+}
+
+// Values returns the parameters of the INSERT: the id, topic, key, type, headers and payload of each row.
+func Values(rows []Event) (values []any) {
+	for _, e := range rows {
+		id, headers := cmp.Or(strings.ToLower(e.ID), uuid.NewV4().String()), shared.NilIfEmpty(e.headersJSON())
+		values = append(values, id, e.Topic, BytesOf(e.Key), e.Type, headers, Nullable(e.Payload))
+	}
+	return values
 }
 
 func (e Event) headersJSON() string {

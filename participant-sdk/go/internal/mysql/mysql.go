@@ -263,10 +263,10 @@ func (db *Database) Tally(
 		key.XID, key.Branch, ballot, shared.MustJSON(votes), nil))
 }
 
-func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error {
-	const insert = "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) " +
-		"VALUES (?, ?, ?, ?, ?, ?)"
-	return tx(ctx, nil, insert, event.Values()...)
+func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, rows []events.Event) error {
+	insert := "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) " +
+		"VALUES (?, ?, ?, ?, ?, ?)" + strings.Repeat(", (?, ?, ?, ?, ?, ?)", len(rows)-1)
+	return tx(ctx, nil, insert, events.Values(rows)...)
 }
 
 func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {

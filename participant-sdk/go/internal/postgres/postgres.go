@@ -333,10 +333,14 @@ func (db *Database) ReservationsInDoubt(
 	return found, err
 }
 
-func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error {
-	insert := "INSERT INTO " + db.qualified("outbox") + " (event_id, topic, key, type, headers, payload) " +
-		"VALUES ($1::text::uuid, $2, $3, $4, $5::text::jsonb, $6) RETURNING 1"
-	return tx(ctx, new(int), insert, event.Values()...)
+func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, rows []events.Event) error {
+	marks := make([]string, len(rows))
+	for i := range marks {
+		n := 6 * i
+		marks[i] = fmt.Sprintf("($%d::text::uuid, $%d, $%d, $%d, $%d::text::jsonb, $%d)", n+1, n+2, n+3, n+4, n+5, n+6)
+	}
+	insert := "INSERT INTO " + db.qualified("outbox") + " (event_id, topic, key, type, headers, payload) VALUES "
+	return tx(ctx, new(int), insert+strings.Join(marks, ", ")+" RETURNING 1", events.Values(rows)...)
 }
 
 // LetPublish serves tests whose functions run under another role.

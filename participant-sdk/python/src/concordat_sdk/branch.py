@@ -6,14 +6,14 @@ import contextlib
 import contextvars
 import functools
 import inspect
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator, Mapping
 from typing import Any, TypeVar
 from uuid import UUID
 
 from concordat_sdk._internal import numbers
 from concordat_sdk._internal.contexts import in_present_context
 from concordat_sdk._internal.database import Database
-from concordat_sdk._internal.events.outbox import Event
+from concordat_sdk._internal.events.outbox import Event, write_in_branch
 from concordat_sdk._internal.inner.blocks import inner_block
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -82,9 +82,20 @@ class Branch:
         A blocking service gets the event's id. An asynchronous service gets an awaitable for the id. If it does not
         await it, the event is written after the function.
         """
-        event = Event(topic, payload, key, type, headers, self._headers, id)
+        event = Event(topic, payload, key, type, headers, id, call=self._headers)
         event.check(max_payload_bytes)
         return self._state.send(functools.partial(event.write_in_branch, self._state.database))
+
+    def publish_all(self, events: Iterable[Mapping[str, Any]], *, max_payload_bytes: int | None = None) -> Any:
+        """Does the same as `publish` for each event in turn, but needs few statements. Returns the list of their ids.
+
+        An event is a dict with `topic` and `payload`. It may have `key`, `type`, `headers` and `id`. If one event is
+        invalid, none is written.
+        """
+        checked = [Event(**event, call=self._headers) for event in events]
+        for event in checked:
+            event.check(max_payload_bytes)
+        return self._state.send(functools.partial(write_in_branch, checked, self._state.database))
 
     def fence(self, lock: str, token: int) -> Any:
         """Fails the work with SQLSTATE LK409 if the database has seen a newer token of the lock. Call it before writes.

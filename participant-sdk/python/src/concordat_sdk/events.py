@@ -69,7 +69,7 @@ class Events(_Events, Generic[Tx]):
         A `Payload` says what is sent. Bytes are sent as they are, and other values as JSON. Raises ValueError for an
         invalid event, and in autocommit mode. The event carries the active trace.
         """
-        return run(self._publish(tx, Event(topic, payload, key, type, headers, {}, id)))
+        return run(self._publish(tx, Event(topic, payload, key, type, headers, id, call={})))
 
     def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], object]) -> bool:
         """Calls `function(tx, record)` in a new transaction, unless the consumer has processed the record before.
@@ -106,7 +106,7 @@ class AsyncEvents(_Events, Generic[Tx]):
         id: UUID | str | None = None,
     ) -> str:
         """Writes an event in the open transaction `tx`, and returns its id. See `Events.publish`."""
-        return await self._publish(tx, Event(topic, payload, key, type, headers, {}, id))
+        return await self._publish(tx, Event(topic, payload, key, type, headers, id, call={}))
 
     async def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], Awaitable[object]]) -> bool:
         """Awaits `function(tx, record)` in a new transaction, unless the record is a duplicate. See `Events.once`."""

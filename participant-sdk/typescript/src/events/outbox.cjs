@@ -11,8 +11,12 @@ const { Payload, asBytes, toBytes } = require("./payload.cjs");
 const { TOPIC } = require("./records.cjs");
 
 /** @import { EventOptions, Store } from "../index.cjs" */
+/** @typedef {{ texts: (string | null)[], bytes: ReturnType<typeof toBytes>[] }} Row */
 
 const MAX_PAYLOAD = 900_000;
+const MAX_INSERT_ROWS = 128;
+const MAX_INSERT_BYTES = 1_000_000; // of payloads: MySQL limits the size of a statement
+const MARKS = "(?::text::uuid, ?, ?, ?::text::jsonb, decode(?, 'hex'), decode(?, 'hex'))";
 const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
@@ -81,28 +85,54 @@ class OutboxEvent {
       throw new RangeError("the key of an event may have 4096 bytes, its type 255, and its headers 8192");
   }
 
-  /** Returns the event's id. @param {unknown} tx @param {string} [schema] quoted */
-  async write(tx, schema) {
-    const [store, { topic, value, key, type, headers }] = [this.#store, this.#row];
+  /** Returns the ids of the events. @param {OutboxEvent[]} events @param {unknown} tx @param {string} [schema] quoted */
+  static async write(events, tx, schema) {
+    const [first] = events;
+    if (!first) return [];
+    const store = first.#store;
     if (knownAutocommit(store, tx) ?? (await askForAutocommit(store, tx)))
-      this.#doubts.raise("autocommit", AUTOCOMMIT, TypeError);
-    const id = this.#row.id?.toLowerCase() ?? randomUUID();
-    const [texts, bytes] = [[id, topic, type, headers], [value, key].map(toBytes)];
-    const start = `INSERT INTO ${schema ? `${schema}.` : ""}concordat_outbox (event_id, topic, type, headers, payload`;
-    if (store.dialect === "mysql") {
-      await store.query(`${start}, event_key) VALUES (${[...texts, ...bytes].map(literal).join(", ")})`, [], tx);
-    } else {
-      const sql = `${start}, key) VALUES ($1::text::uuid, $2, $3, $4::text::jsonb, decode($5, 'hex'), decode($6, 'hex'))`;
-      await store.query(sql, [...texts, ...bytes.map((one) => one?.toString("hex") ?? null)], tx);
+      first.#doubts.raise("autocommit", AUTOCOMMIT, TypeError);
+    const rows = events.map((event) => {
+      const { id, topic, value, key, type, headers } = event.#row;
+      return { texts: [id?.toLowerCase() ?? randomUUID(), topic, type, headers], bytes: [value, key].map(toBytes) };
+    });
+    for (let written = 0; written < rows.length;) {
+      const next = inOneInsert(rows.slice(written, written + MAX_INSERT_ROWS));
+      await insert(store, tx, next, schema);
+      written += next.length;
     }
-    return id;
+    return rows.map(({ texts }) => String(texts[0]));
   }
+}
+
+/** Returns the first rows for one INSERT. A power of two leaves few statements to prepare. @param {Row[]} rows */
+function inOneInsert(rows) {
+  let some = rows.slice(0, 2 ** Math.floor(Math.log2(rows.length)));
+  while (some.length > 1 && some.reduce((sum, { bytes }) => sum + (bytes[0]?.length ?? 0), 0) > MAX_INSERT_BYTES)
+    some = some.slice(0, some.length / 2);
+  return some;
+}
+
+/** @param {Store<any>} store @param {unknown} tx @param {Row[]} rows @param {string} [schema] */
+function insert(store, tx, rows, schema) {
+  const start = `INSERT INTO ${schema ? `${schema}.` : ""}concordat_outbox (event_id, topic, type, headers, payload`;
+  if (store.dialect === "mysql") {
+    const lists = rows.map(({ texts, bytes }) => `(${[...texts, ...bytes].map(literal).join(", ")})`);
+    return store.query(`${start}, event_key) VALUES ${lists.join(", ")}`, [], tx);
+  }
+  let count = 0;
+  const marks = Array(rows.length)
+    .fill(MARKS)
+    .join(", ")
+    .replaceAll("?", () => `$${++count}`);
+  const values = rows.flatMap(({ texts, bytes }) => [...texts, ...bytes.map((one) => one?.toString("hex") ?? null)]);
+  return store.query(`${start}, key) VALUES ${marks}`, values, tx);
 }
 
 /** @type {typeof import("../index.cjs").publish} */
 async function publish(store, tx, topic, payload, options) {
   if (!tx) throw new TypeError("publish() needs the transaction that the event belongs to");
-  return new OutboxEvent(store, topic, payload, options).write(tx);
+  return String((await OutboxEvent.write([new OutboxEvent(store, topic, payload, options)], tx))[0]);
 }
 
 exports.OutboxEvent = OutboxEvent;

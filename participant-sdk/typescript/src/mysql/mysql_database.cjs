@@ -1,5 +1,6 @@
 // Calls Concordat's procedures in MySQL and MariaDB. docs/reference/contract.md has the protocol, and PgDatabase
 // describes the methods.
+const { OutboxEvent } = require("../events/outbox.cjs");
 const { outsideBranch } = require("../shared/context.cjs");
 const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
@@ -306,9 +307,9 @@ class MysqlDatabase {
     await this.store.query(this.#revisions.call("fenced", [lock, token]), [], tx);
   }
 
-  /** @param {unknown} tx @param {import("../events/outbox.cjs").OutboxEvent} event */
-  publish(tx, event) {
-    return event.write(tx);
+  /** @param {unknown} tx @param {OutboxEvent[]} events */
+  publish(tx, events) {
+    return OutboxEvent.write(events, tx);
   }
 
   async close() {

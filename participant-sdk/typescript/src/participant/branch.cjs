@@ -35,6 +35,14 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
     if (typeof hook !== "function") throw new TypeError("a hook must be a function");
     hooks.push(hook);
   };
+  /** @type {CurrentBranch["publishAll"]} */
+  const publishAll = async (events) => {
+    checkWorking();
+    const checked = Array.from(events, ({ topic, payload: value, ...options }) => {
+      return new OutboxEvent(database.store, topic, value, { json, log, ...options });
+    });
+    return asLibrary("plain", () => database.publish(tx, checked));
+  };
   return {
     xid,
     branch,
@@ -50,11 +58,8 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
       checkWorking();
       await runFence(lock, () => database.fence(tx, lock, String(token)));
     },
-    async publish(topic, event, options) {
-      checkWorking();
-      const checked = new OutboxEvent(database.store, topic, event, { json, log, ...options });
-      return asLibrary("plain", () => database.publish(tx, checked));
-    },
+    publish: async (topic, event, options) => String((await publishAll([{ ...options, topic, payload: event }]))[0]),
+    publishAll,
   };
 }
 

@@ -359,6 +359,14 @@ private:
             publish(branch, {.topic = action.at(1),
                              .key = action.at(2).get<std::string>(),
                              .payload = action.at(3).dump()});
+        } else if (name == "publish-all") {
+            std::vector<outbox::Message> messages;
+            for (const auto& payload : action.at(3)) {
+                messages.push_back({.topic = action.at(1),
+                                    .key = action.at(2).get<std::string>(),
+                                    .payload = payload.dump()});
+            }
+            publish_all(branch, messages);
         } else {
             run_statement(branch, name, action);
         }
@@ -432,6 +440,16 @@ private:
 
     static void publish(const MysqlBranch& branch, const outbox::Message& message) {
         value_of(outbox::publish(branch, message));
+    }
+
+    static void publish_all(const PostgresBranch& branch, std::span<const outbox::Message> all) {
+        for (Statement& statement : value_of(outbox::statements(all))) {
+            branch.add(std::move(statement));
+        }
+    }
+
+    static void publish_all(const MysqlBranch& branch, std::span<const outbox::Message> all) {
+        value_of(outbox::publish_all(branch, all));
     }
 
     /// Through the application's pool. On PostgreSQL it opens a connection for each use.

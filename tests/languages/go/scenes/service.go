@@ -132,6 +132,12 @@ func (s *service[Tx]) perform(ctx context.Context, tx Tx, a action) error {
 	case "publish":
 		event := concordat.Event{Topic: a[1].(string), Key: a[2].(string), Payload: a[3]}
 		return concordat.CurrentBranch(ctx).Publish(ctx, event)
+	case "publish-all":
+		var events []concordat.Event
+		for _, payload := range a[3].([]any) {
+			events = append(events, concordat.Event{Topic: a[1].(string), Key: a[2].(string), Payload: payload})
+		}
+		return concordat.CurrentBranch(ctx).PublishAll(ctx, events)
 	default:
 		return fail(a)
 	}

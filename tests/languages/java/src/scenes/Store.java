@@ -26,6 +26,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.time.LocalDate;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -268,6 +269,13 @@ class Store {
                             .publish(
                                     Event.of(text, action.path(3))
                                             .withKey(action.path(2).asText()));
+            case "publish-all" -> {
+                List<Event> events = new ArrayList<>();
+                for (JsonNode payload : action.path(3)) {
+                    events.add(Event.of(text, payload).withKey(action.path(2).asText()));
+                }
+                Branch.current().publishAll(events);
+            }
             default -> performInFramework(connection, name, text);
         }
     }

@@ -10,6 +10,7 @@ import concordat.internal.shared.Json;
 
 import java.sql.Connection;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
@@ -149,6 +150,15 @@ public final class Branch {
     public UUID publish(Event event) {
         checkOpen();
         return worker.events().publish(connection, event);
+    }
+
+    /**
+     * Does the same as {@link #publish} for each event in turn, but needs few statements. If one
+     * event is invalid, it writes none.
+     */
+    public List<UUID> publishAll(List<Event> events) {
+        checkOpen();
+        return worker.events().publishAll(connection, events);
     }
 
     /**

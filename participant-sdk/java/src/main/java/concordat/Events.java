@@ -83,16 +83,28 @@ public final class Events {
      * @throws IllegalStateException the event is invalid, or the database has rejected it
      */
     public UUID publish(Connection connection, Event event) {
+        return publishAll(connection, List.of(event)).getFirst();
+    }
+
+    List<UUID> publishAll(Connection connection, List<Event> events) {
+        List<OutboxRow> rows = events.stream().map(event -> rowOf(connection, event)).toList();
+        return unchecked(() -> {
+            for (int written = 0; written < rows.size(); ) {
+                List<OutboxRow> next = OutboxRow.inOneInsert(rows.subList(written, rows.size()));
+                dialects.of(connection).publish(connection, next);
+                written += next.size();
+            }
+            return rows.stream().map(OutboxRow::id).toList();
+        });
+    }
+
+    private OutboxRow rowOf(Connection connection, Event event) {
         Map<String, String> headers = new HashMap<>(event.headers());
         if (!headers.containsKey(Tracing.PARENT)) {
             headers.putAll(Tracing.headers());
         }
         OutboxRules.Content content = Payload.of(event.payload()).encode(codec);
-        return unchecked(() -> {
-            OutboxRow row = rules.rowOf(event, content, headers, connection.getAutoCommit());
-            dialects.of(connection).publish(connection, row);
-            return row.id();
-        });
+        return unchecked(() -> rules.rowOf(event, content, headers, connection.getAutoCommit()));
     }
 
     /**

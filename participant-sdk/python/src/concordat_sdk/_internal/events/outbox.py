@@ -20,10 +20,18 @@ MAX_PAYLOAD = 900_000
 RESERVED = ("id", "ce_id", "outbox-created-at")
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 AUTOCOMMIT = "publish() got a connection in autocommit mode, so the event would commit alone: begin a transaction"
-INSERT = """INSERT INTO {}concordat_outbox (event_id, topic, payload, key, type, headers)
-VALUES (%s::text::uuid, %s, decode(%s, 'hex'), decode(%s, 'hex'), %s, %s::text::jsonb)"""
-MYSQL_INSERT = """INSERT INTO concordat_outbox (event_id, topic, payload, event_key, type, headers)
-VALUES (%s, %s, UNHEX(%s), UNHEX(%s), %s, %s)"""
+INSERT = (
+    "INSERT INTO {}concordat_outbox (event_id, topic, payload, key, type, headers) VALUES ",
+    "(%s::text::uuid, %s, decode(%s, 'hex'), decode(%s, 'hex'), %s, %s::text::jsonb)",
+)
+MYSQL_INSERT = (
+    "INSERT INTO concordat_outbox (event_id, topic, payload, event_key, type, headers) VALUES ",
+    "(%s, %s, UNHEX(%s), UNHEX(%s), %s, %s)",
+)
+MAX_INSERT_ROWS = 128
+MAX_INSERT_BYTES = 1_000_000  # of payloads: MySQL limits the size of a statement
+
+type Row = tuple[str, str, str | None, str | None, str, str | None]
 
 
 class Event:
@@ -33,11 +41,12 @@ class Event:
         self,
         topic: str,
         payload: Any,
-        key: object,
-        type: str,
-        headers: Mapping[str, str] | None,
-        call: Mapping[str, str],
+        key: object = None,
+        type: str = "",
+        headers: Mapping[str, str] | None = None,
         id: uuid.UUID | str | None = None,
+        *,
+        call: Mapping[str, str],
     ) -> None:
         if not isinstance(payload, Payload):
             payload = Payload.bytes(payload) if isinstance(payload, BYTES) else Payload.text(codec.encode(payload))
@@ -78,15 +87,31 @@ class Event:
             raise TypeError("publish() needs the connection or the session of the open transaction")
         if await store.has_autocommit(tx) and not await has_transaction(store, tx):
             raise ValueError(doubts.note("autocommit", AUTOCOMMIT))
-        return await self._insert(store, tx, "")
+        return (await _insert([self], store, tx, ""))[0]
 
     async def write_in_branch(self, database: Database, tx: Any) -> str:
         """Writes the event in the transaction of a branch, and returns its id."""
-        return await self._insert(database.store, tx, f"{(await database.schema_info()).schema}.")
+        return (await write_in_branch([self], database, tx))[0]
 
-    async def _insert(self, store: Adapter, tx: Any, schema: str) -> str:
-        event_id = self._id or str(uuid.uuid4())
+    def row(self) -> Row:
+        """Returns the parameters of the INSERT."""
         payload, key = (None if one is None else one.hex() for one in (self._payload, self._key))
-        statement = MYSQL_INSERT if store.is_mysql() else INSERT.format(schema)
-        await store.query(statement, (event_id, self._topic, payload, key, self._type, self._headers), tx)
-        return event_id
+        return self._id or str(uuid.uuid4()), self._topic, payload, key, self._type, self._headers
+
+
+async def write_in_branch(events: list[Event], database: Database, tx: Any) -> list[str]:
+    """Writes the events in the transaction of a branch, and returns their ids."""
+    return await _insert(events, database.store, tx, f"{(await database.schema_info()).schema}.")
+
+
+async def _insert(events: list[Event], store: Adapter, tx: Any, schema: str) -> list[str]:
+    start, marks = MYSQL_INSERT if store.is_mysql() else INSERT
+    rows, written = [event.row() for event in events], 0
+    while some := rows[written : written + MAX_INSERT_ROWS]:
+        count = 1 << len(some).bit_length() - 1  # a power of two leaves few statements to prepare
+        while count > 1 and sum(len(row[2] or "") for row in some[:count]) > 2 * MAX_INSERT_BYTES:
+            count //= 2
+        statement = start.format(schema) + ", ".join([marks] * count)
+        await store.query(statement, [value for row in some[:count] for value in row], tx)
+        written += count
+    return [row[0] for row in rows]

@@ -389,9 +389,10 @@ public final class Mysql implements Dialect {
     }
 
     @Override
-    public void publish(Connection connection, OutboxRow row) throws SQLException {
-        try (PreparedStatement insert = Database.own(connection).prepareStatement(PUBLISH)) {
-            Database.bind(insert, row.values());
+    public void publish(Connection connection, List<OutboxRow> rows) throws SQLException {
+        String sql = PUBLISH + ", (?, ?, ?, ?, ?, ?)".repeat(rows.size() - 1);
+        try (PreparedStatement insert = Database.own(connection).prepareStatement(sql)) {
+            Database.bind(insert, OutboxRow.values(rows));
             insert.executeUpdate();
         }
     }

@@ -155,7 +155,7 @@ public interface Dialect {
      */
     void fence(Connection connection, String lock, long token) throws Exception;
 
-    void publish(Connection connection, OutboxRow row) throws SQLException;
+    void publish(Connection connection, List<OutboxRow> rows) throws SQLException;
 
     /**
      * Calls a function of the inbox, and returns its text or null. The first call, and the first

@@ -519,13 +519,14 @@ public final class Postgres implements Dialect {
     }
 
     @Override
-    public void publish(Connection connection, OutboxRow row) throws SQLException {
+    public void publish(Connection connection, List<OutboxRow> rows) throws SQLException {
         String insert =
                 "INSERT INTO "
                         + qualified("outbox")
                         + " (event_id, topic, key, type, headers, payload)"
-                        + " VALUES (?::uuid, ?, ?, ?, ?::jsonb, ?) RETURNING 1";
-        Database.query(connection, insert, row.values());
+                        + " VALUES (?::uuid, ?, ?, ?, ?::jsonb, ?)"
+                        + ", (?::uuid, ?, ?, ?, ?::jsonb, ?)".repeat(rows.size() - 1);
+        Database.queryAll(connection, insert, OutboxRow.values(rows));
     }
 
     @Override
