@@ -1,9 +1,10 @@
 """What one branch of a library costs PostgreSQL in instructions, from the record to the commit.
 
-    build/venv/bin/python tests/bench/branch_costs.py [--released]
+    build/venv/bin/python tests/bench/branch_costs.py [--released] [--wal]
 
 The statements are those of the Go library, on the wire protocol. The server runs under Cachegrind, so load does not
 change the figures. With --released, the functions and the statements are those of the last release.
+--wal measures the log instead: the bytes that Concordat adds to a branch after a checkpoint, with both kinds of xids.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import json
 import re
 import subprocess
 import sys
+import uuid
 from collections.abc import Callable
 from pathlib import Path
 
@@ -43,9 +45,10 @@ CALL = json.dumps(
     separators=(",", ":"),
 )
 PAYLOAD = '{"sku":"a1","quantity":1}'
-FILL = f"""
+STOCK = """
     CREATE TABLE stock (sku text PRIMARY KEY, quantity bigint NOT NULL) WITH (fillfactor = 50);
-    INSERT INTO stock SELECT n, 1000000 FROM generate_series(0, 9999) n;
+    INSERT INTO stock SELECT n, 1000000 FROM generate_series(0, 9999) n"""
+FILL = f"""{STOCK};
     CREATE TEMP TABLE earlier AS SELECT lpad(to_hex(n), 32, '0') xid FROM generate_series(1, {EARLIER_BRANCHES}) n;
     INSERT INTO concordat_branch (xid, branch, context, payload) SELECT xid, 0, '{CALL}', '{WORK}' FROM earlier;
     INSERT INTO concordat_outcome (xid, branch, outcome) SELECT xid, 0, 'committed' FROM earlier;
@@ -126,13 +129,42 @@ def start_counting(server: PostgresCluster) -> None:
     server.start("-p", counting)
 
 
+def wal_bytes(server: PostgresCluster, schema: str, is_released: bool, new_xid: Callable[[], uuid.UUID]) -> int:
+    """Clean-up keeps the outcomes for 30 days, and the other rows of a branch for one."""
+    database, outcomes, counted = new_xid.__name__, 600_000, 1000
+    server.create_database(database)
+    server.execute(database, f"{schema}; {STOCK}")
+    session = Session(server.url(database), is_released)
+    with session.connection.cursor().copy("COPY concordat_outcome (xid, branch, outcome) FROM STDIN") as rows:
+        for _ in range(outcomes):
+            rows.write_row((new_xid().hex, 0, "committed"))
+    session.send(f"INSERT INTO concordat_use (xid, branch, first_use) SELECT xid, 0, '{USE}' FROM concordat_outcome")
+    session.send(f"INSERT INTO concordat_branch (xid, branch) SELECT xid, 0 FROM concordat_use LIMIT {outcomes // 30}")
+
+    def written_by(way: Callable[[list[str]], None]) -> int:
+        session.send("ANALYZE; CHECKPOINT")
+        [(before,)] = session.send("SELECT pg_current_wal_insert_lsn()")
+        way([new_xid().hex for _ in range(counted)])
+        [(written,)] = session.send("SELECT pg_current_wal_insert_lsn() - %s::pg_lsn", before)
+        return int(written)
+
+    return (written_by(session.alone) - written_by(session.bare)) // counted
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--released", action="store_true", help="measure the last release")
-    is_released = parser.parse_args().released
+    parser.add_argument("--wal", action="store_true", help="measure the bytes of the log")
+    chosen = parser.parse_args()
+    is_released = chosen.released
     schema = (SOURCE / "migrations/participant.sql").read_text(encoding="utf-8")
     if is_released:
         schema = subprocess.check_output(["git", "show", f"{LAST}:migrations/participant.sql"], cwd=SOURCE, text=True)
+    if chosen.wal:
+        with PostgresCluster(settings={"fsync": "off", "autovacuum": "off", "full_page_writes": "on"}) as server:
+            for title, new_xid in (("random xids", uuid.uuid4), ("xids that begin with the time", uuid.uuid7)):
+                print(f"{wal_bytes(server, schema, is_released, new_xid):>12,}  {title}", flush=True)
+        return
     settings = {"fsync": "off", "autovacuum": "off", "full_page_writes": "off", "jit": "off"}
     with PostgresCluster(max_connections=20, settings=settings) as server:
         server.create_database("costs")

@@ -1,7 +1,7 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --pooled | --production] [--peer-url http://127.0.0.1:9000/orders]
+        [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --pooled | --production | --round-trips] [--peer-url http://127.0.0.1:9000/orders]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
 `POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its two branches straight to the leader
@@ -13,6 +13,7 @@ in turns; the round with the median share counts. publish.py lists the programs 
 --waits compares the default wait of a submission to the leader with "wait_for": "decision", in turns.
 --before compares with the node and the services of another build directory, in turns.
 --production uses the settings of `concordat init`: three nodes, TLS and tokens.
+--round-trips counts PostgreSQL's answers for each order. It needs perf, and the right to trace.
 --peer-url names another coordinator's service that runs already, with databases of its own. It gets each order as a POST, in turns.
 """
 
@@ -20,12 +21,13 @@ from __future__ import annotations
 
 import argparse
 import json
+import signal
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import median
 
@@ -135,6 +137,15 @@ class Bench:
         usual, decision = (median(run["latency_ms"]["p50"] for run in runs) for runs in zip(*pairs, strict=True))
         return f"{clients} clients, {protocol}: {rates}; p50 {usual:.1f} ms, decision {decision:.1f} ms"
 
+    def round_trips(self, send: Send, clients: int, protocol: str) -> float:
+        send(self, clients, protocol)  # opens the connections
+        sessions = self.postgres.execute("postgres", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'client backend'")
+        counting = ["perf", "stat", "-x,", "-e", "syscalls:sys_enter_sendto", "-p", ",".join(str(pid) for pid, in sessions)]
+        with subprocess.Popen(counting, stderr=subprocess.PIPE, text=True) as perf:
+            committed = send(replace(self, warm_up=0), clients, protocol)["committed"]
+            perf.send_signal(signal.SIGINT)
+            return int(perf.communicate()[1].strip().partition(",")[0]) / committed
+
     def reads(self, rounds: int) -> list[tuple[float, float]]:
         """Returns the rates of query() and of libpq, a pair for each round."""
         return list(map(tuple, figures_of("reads_bench", self.postgres.url(Shop.INVENTORY), ROWS, self.seconds, rounds)))
@@ -200,6 +211,7 @@ def main() -> None:
     set_up = parser.add_mutually_exclusive_group()
     set_up.add_argument("--by-hand", action="store_true", help="compare with two services without a coordinator")
     set_up.add_argument("--reads", action="store_true", help="compare query() with libpq")
+    set_up.add_argument("--round-trips", action="store_true", help="count the round trips to PostgreSQL")
     set_up.add_argument("--waits", action="store_true", help="compare the default wait with that for the decision")
     set_up.add_argument("--production", action="store_true", help="three nodes, TLS and tokens")
     set_up.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
@@ -212,6 +224,10 @@ def main() -> None:
     with start(chosen.seconds) as bench:
         if chosen.reads:
             print(f"query(): {compared(bench.reads(chosen.rounds), 'libpq')}")
+            return
+        if chosen.round_trips:
+            for load in loads:
+                print(f"{load[0]} clients, {load[1]}: {bench.round_trips(send, *load):.1f} round trips", flush=True)
             return
         if chosen.waits:
             for load in loads:

@@ -180,7 +180,7 @@ public:
     BranchWorkSession(Session& session, const SessionPool& pool, Queries claim,
                       StatementObserver observe)
         : WorkSession(session, pool.style(), std::move(claim), std::move(observe)),
-          options_(pool.options()) {}
+          pool_(pool) {}
 
     [[nodiscard]] store::Hooks take_hooks() { return std::exchange(hooks_, {}); }
 
@@ -199,22 +199,29 @@ private:
         };
         const MysqlResult raised =
             run({"SELECT 1 FROM concordat_fence WHERE name = ? AND token >= ?", {lock, token}});
-        if (raised.rows.empty()) {
-            const auto other = Session::open(options_);
+        const auto open = [this] {
+            auto other = Session::open(pool_.options());
             if (!other) {
                 fail_for_now(other.error());
             }
-            if (const auto done = (*other)->ask({procedure("concordat_fence")}); !done) {
+            return std::move(*other);
+        };
+        const auto raise = [&](Session& other) {
+            if (const auto done = other.ask({procedure("concordat_fence")}); !done) {
                 if (done.error().is_lost) {
                     fail_for_now(done.error());
                 }
                 fail(done.error());
             }
+            return true;
+        };
+        if (raised.rows.empty()) {
+            pool_.spares().use(open, raise);
         }
         call(procedure("concordat_fenced"));
     }
 
-    const MysqlOptions& options_;
+    const SessionPool& pool_;
     store::Hooks hooks_;
 };
 

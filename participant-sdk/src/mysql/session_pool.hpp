@@ -5,6 +5,7 @@
 // Threading: any thread. Errors: SqlError, with no effect.
 
 #include "participant-sdk/src/mysql/session.hpp"
+#include "participant-sdk/src/store/spare_connections.hpp"
 
 #include <array>
 #include <condition_variable>
@@ -46,6 +47,7 @@ public:
     void close_idle();
 
     [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
+    [[nodiscard]] store::SpareConnections<Session>& spares() const noexcept { return spares_; }
     [[nodiscard]] Style style() const noexcept { return style_; }
 
 private:
@@ -64,6 +66,7 @@ private:
     const Style style_;
     std::mutex mutex_;
     std::array<Share, 2> shares_;
+    mutable store::SpareConnections<Session> spares_;
 };
 
 } // namespace concordat::mysql

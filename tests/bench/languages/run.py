@@ -187,12 +187,13 @@ class Bench:
 
 
 @contextmanager
-def server_of(kind: str) -> Iterator[Any]:
+def server_of(kind: str, sync_ms: int = 0) -> Iterator[Any]:
     if kind == "mysql":
         with MysqlServer(kind, "--max-connections=500") as mysql:
             yield mysql
     else:
-        with PostgresCluster(max_connections=400, max_prepared_transactions=400) as postgres:
+        slow = {"commit_delay": 1000 * sync_ms, "commit_siblings": 0}
+        with PostgresCluster(max_connections=400, max_prepared_transactions=400, settings=slow) as postgres:
             create_template(postgres)
             yield postgres
 
@@ -251,6 +252,7 @@ def main() -> None:
     parser.add_argument("--clients", type=int, nargs="+", default=[32])
     parser.add_argument("--seconds", type=float, default=3, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--sync-ms", type=int, default=0, help="PostgreSQL waits so long before each sync of its log")
     parser.add_argument("--no-batches", action="store_true", help="only the C++ SDK gets batches")
     parser.add_argument(
         "--uvloop", action="store_true", help="also measure Python's inventory with uvloop and httptools"
@@ -259,7 +261,7 @@ def main() -> None:
     chosen = parser.parse_args()
     print(f"machine: {machine()}", flush=True)
     for kind in chosen.databases:
-        with server_of(kind) as server:
+        with server_of(kind, chosen.sync_ms) as server:
             for way in chosen.ways:
                 with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
                     compare(Bench(kind, server, way, Path(folder), stack), chosen)

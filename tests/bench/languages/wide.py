@@ -100,12 +100,15 @@ def fill(database: Any) -> None:
 
 
 def processor_ms(pid: int) -> float:
-    """Of the process and its children, also those that have ended."""
-    ticks = 0
-    for one in (pid, *Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split()):
+    """Of the process and its children, also those that have ended. It starts again if one ends meanwhile."""
+    children = Path(f"/proc/{pid}/task/{pid}/children")
+    while True:
+        listed = children.read_text(encoding="ascii")
         with suppress(FileNotFoundError, ProcessLookupError):
-            ticks += sum(map(int, Path(f"/proc/{one}/stat").read_text().rpartition(")")[2].split()[11:15]))
-    return 1000 * ticks / os.sysconf("SC_CLK_TCK")
+            lines = [Path(f"/proc/{one}/stat").read_text() for one in (pid, *listed.split())]
+            if listed == children.read_text(encoding="ascii"):
+                ticks = sum(int(field) for line in lines for field in line.rpartition(")")[2].split()[11:15])
+                return 1000 * ticks / os.sysconf("SC_CLK_TCK")
 
 
 def bare_load(kind: str, server: Any, pid: int, folder: Path) -> Callable[[Case, float], Figures]:

@@ -138,13 +138,18 @@ public:
     }
 
     void run_apart(const Statement& statement) override {
-        const auto other = session_.open_another();
-        if (!other) {
-            throw NoConnection(other.error().message);
-        }
-        check((*other)->execute(
-                  {{"BEGIN ISOLATION LEVEL READ COMMITTED"}, command_of(statement), {"COMMIT"}}),
-              statement.sql);
+        const auto open = [this] {
+            auto other = session_.open_another();
+            if (!other) {
+                throw NoConnection(other.error().message);
+            }
+            return std::move(*other);
+        };
+        session_.spares().use(open, [&](Connection& other) {
+            const Command begin{"BEGIN ISOLATION LEVEL READ COMMITTED"};
+            check(other.execute({begin, command_of(statement), {"COMMIT"}}), statement.sql);
+            return other.reset();
+        });
     }
 
     // A nontransaction sends what it is given and nothing of its own: neither a BEGIN nor, when it

@@ -124,6 +124,7 @@ LibpqConnection::open(const ConnectionSettings& settings) {
 std::expected<std::unique_ptr<LibpqConnection>, SqlError> LibpqConnection::open_another() const {
     ConnectionSettings other = opened_with_;
     other.url = other.decision_url.empty() ? other.url : other.decision_url;
+    other.spares.reset(); // they would own themselves
     return open(other);
 }
 

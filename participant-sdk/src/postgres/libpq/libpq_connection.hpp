@@ -37,6 +37,7 @@ public:
     open(const ConnectionSettings& settings);
     /// With the same settings, on the route for decisions if there is one.
     [[nodiscard]] std::expected<std::unique_ptr<LibpqConnection>, SqlError> open_another() const;
+    [[nodiscard]] auto& spares() const noexcept { return *opened_with_.spares; }
 
     [[nodiscard]] Backend backend() const override {
         return {.process = PQbackendPID(handle()), .lock_timeout = settings_.lock_timeout};

@@ -3,6 +3,7 @@
 // The settings that the SDK needs in its sessions, whatever the defaults of server and role are.
 
 #include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/store/spare_connections.hpp"
 
 #include <chrono>
 #include <expected>
@@ -23,6 +24,9 @@ struct ConnectionSettings {
     /// Who waits for an answer when it is asked to stop gives the session up.
     std::stop_token stop{};
     std::string decision_url{}; ///< for a second session, which must not wait for the first
+    /// Such sessions. All copies of these settings share them.
+    std::shared_ptr<store::SpareConnections<Connection>> spares =
+        std::make_shared<store::SpareConnections<Connection>>();
 };
 
 /// The text for PQconnectdb(), or why there is none.

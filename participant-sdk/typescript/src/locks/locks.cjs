@@ -2,6 +2,7 @@
 const { AsyncLocalStorage, randomUUID } = require("../shared/builtins.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
+const { keepingAgents } = require("../shared/http_calls.cjs");
 const { checkSpelling } = require("../shared/options.cjs");
 const { markedBy } = require("../shared/outcomes.cjs");
 const { ignore, unlessAborted } = require("../shared/waiting.cjs");
@@ -67,7 +68,7 @@ class Locks {
     if (typeof owner !== "string" || !NAME.test(owner)) throw new TypeError("owner must match [A-Za-z0-9._:/-]{1,128}");
     if (!(ttl >= 1000 && ttl <= 60_000)) throw new TypeError("ttl must be from 1000 to 60000 milliseconds");
     // Each request has its own limit, and even the last moment of a lease is worth an attempt.
-    this.#exchange = new Exchange(coordinators, { token, tokenFile, tls, deadline: 0 });
+    this.#exchange = new Exchange(coordinators, { token, tokenFile, tls, deadline: 0 }, keepingAgents());
     this.#options = { ...options, ttl, deadline };
   }
 

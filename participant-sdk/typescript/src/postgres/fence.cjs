@@ -4,7 +4,24 @@ const { unavailable } = require("../shared/failures.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 const { fenceStatements } = require("./statements.cjs");
 
-/** @import { Store, Value } from "../index.cjs" */
+/** @import { Connection, Store, Value } from "../index.cjs" */
+
+const LIFETIME = 1000; // in which a connection serves further calls, so that it does not outlive a fail-over for long
+
+/** @typedef {{ connection: Connection, isOld: boolean }} Spare */
+/** The idle connections of each store. @type {WeakMap<object, Set<Spare>>} */
+const spares = new WeakMap();
+
+/** @param {Connection} connection @param {Set<Spare>} idle */
+function spareOf(connection, idle) {
+  const spare = { connection, isOld: false };
+  const expire = () => {
+    spare.isOld = true;
+    if (idle.delete(spare)) connection.close().catch(ignore);
+  };
+  setTimeout(expire, LIFETIME).unref();
+  return spare;
+}
 
 /**
  * Runs a statement that may wait for a prepared branch, and so must not take a connection for decisions.
@@ -14,8 +31,18 @@ const { fenceStatements } = require("./statements.cjs");
  */
 async function runApart(store, sql, values) {
   if (!store.openConnection) return store.query(sql, values);
-  const connection = await store.openConnection().catch((error) => Promise.reject(unavailable(store, error)));
-  return connection.query(sql, values).finally(() => connection.close().catch(ignore));
+  const idle = spares.get(store) ?? new Set();
+  spares.set(store, idle);
+  let spare = idle.values().find((one) => !one.connection.isBroken?.());
+  if (spare) idle.delete(spare);
+  else spare = spareOf(await store.openConnection().catch((error) => Promise.reject(unavailable(store, error))), idle);
+  try {
+    await spare.connection.query(sql, values);
+    if (!spare.isOld) idle.add(spare);
+  } finally {
+    if (!idle.has(spare)) await spare.connection.close().catch(ignore);
+  }
+  return undefined;
 }
 
 /**

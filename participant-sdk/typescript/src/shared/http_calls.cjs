@@ -1,4 +1,4 @@
-// Requests to coordinators and to other participants: no proxies, no redirects, one connection each.
+// Requests to coordinators and to other participants: no proxies, no redirects, and by default one connection each.
 const { http, https } = require("./builtins.cjs");
 const { isObject } = require("./json.cjs");
 
@@ -19,7 +19,15 @@ const { isObject } = require("./json.cjs");
  * @property {number} [timeout] milliseconds
  * @property {AbortSignal | undefined} [signal]
  * @property {SecureContextOptions | undefined} [tls]
+ * @property {Agents | undefined} [agents] for requests that are safe to repeat, because a node may close a connection
  */
+/** @typedef {ReturnType<typeof keepingAgents>} Agents */
+
+/** They keep an idle connection for a second. */
+function keepingAgents() {
+  const options = { keepAlive: true, timeout: 1000 };
+  return { http: new http.Agent(options), https: new https.Agent(options) };
+}
 
 /** @param {string} text @returns {Record<string, any>} */
 function parseObject(text) {
@@ -41,7 +49,7 @@ const noResponse = (why, isSent = false) => ({ status: 0, text: "", body: {}, wh
  * @param {RequestOptions} options
  * @returns {Promise<HttpResponse>}
  */
-function request(method, url, { headers = {}, body, timeout = 3000, signal, tls }) {
+function request(method, url, { headers = {}, body, timeout = 3000, signal, tls, agents }) {
   if (signal?.aborted) return Promise.resolve(noResponse("the call was cancelled"));
   const { host, protocol } = new URL(url);
   const isTls = protocol === "https:";
@@ -49,7 +57,8 @@ function request(method, url, { headers = {}, body, timeout = 3000, signal, tls 
     "Content-Type": "application/json",
     "Content-Length": Buffer.byteLength(body),
   };
-  const options = { method, headers: { ...content, ...headers }, agent: false, signal: AbortSignal.timeout(timeout) };
+  const agent = agents?.[isTls ? "https" : "http"] ?? false;
+  const options = { method, headers: { ...content, ...headers }, agent, signal: AbortSignal.timeout(timeout) };
   return new Promise((resolve) => {
     let isSent = false;
     const fail = (/** @type {NodeJS.ErrnoException} */ error) => {
@@ -58,7 +67,10 @@ function request(method, url, { headers = {}, body, timeout = 3000, signal, tls 
     };
     // `request` is looked up for each call, because OpenTelemetry may patch it after this module has loaded.
     const outgoing = (isTls ? https : http).request(url, { ...options, ...tls });
-    outgoing.on("socket", (socket) => socket.once(isTls ? "secureConnect" : "connect", () => (isSent = true)));
+    outgoing.on("socket", (socket) => {
+      isSent = outgoing.reusedSocket;
+      if (!isSent) socket.once(isTls ? "secureConnect" : "connect", () => (isSent = true));
+    });
     outgoing.on("error", fail);
     outgoing.on("response", (incoming) => readResponse(incoming, host).then(resolve, fail));
     const cancel = () => outgoing.destroy(new Error("the call was cancelled"));
@@ -84,5 +96,6 @@ const baseUrls = (urls) =>
   });
 
 exports.baseUrls = baseUrls;
+exports.keepingAgents = keepingAgents;
 exports.noResponse = noResponse;
 exports.request = request;

@@ -102,6 +102,7 @@ func openMySQL(store settings) library[*sql.Tx] {
 
 func openSQL(db *sql.DB, store settings) library[*sql.Tx] {
 	db.SetMaxOpenConns(poolSize)
+	db.SetMaxIdleConns(poolSize)
 	return library[*sql.Tx]{
 		store:   concordat.SQL(db),
 		migrate: func() error { return errorOf(db.Exec(addLabel)) },

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -16,6 +17,7 @@ from concordat_sdk.store import Adapter, DecisionConnection, Value, resolved
 MAX_CONNECTIONS = 8
 USUAL_CONNECTIONS = 4  # further ones stay open only while they are needed
 WAIT_SECONDS = 5
+SPARE_SECONDS = 1  # for which `query_apart` reuses a connection, so that it does not outlive a fail-over for long
 NO_CONNECTIONS = "on MySQL decisions must not use the pool of the work: give the store open_decision_connection()"
 
 Job = Callable[[Any], Any]  # it gets the connection, and may return an awaitable
@@ -41,6 +43,7 @@ class DecisionConnections:
         self._refusals = 0  # counts the jobs that got no connection
         self._idle: list[DecisionConnection] = []
         self._busy: list[DecisionConnection] = []
+        self._spares: list[tuple[float, DecisionConnection]] = []  # of `query_apart`, each with the end of its time
         self._withheld: list[float] = []  # for each slot whose connection the server has refused, the time of that
         self._needed_until = 0.0  # of the connections beyond the usual ones
 
@@ -51,6 +54,7 @@ class DecisionConnections:
     async def use(self, job: Job) -> Any:
         """Like `query`, for several statements on one connection."""
         with beside_work(), own_rows.unlimited():
+            await self._close_spares(time.monotonic())  # the polls of recovery come by here
             return await self._use_any(job)
 
     async def _use_any(self, job: Job) -> Any:
@@ -81,18 +85,35 @@ class DecisionConnections:
                 self._slots.release()
 
     async def query_apart(self, sql: str, values: Sequence[Value], fallback: Adapter) -> Any:
-        """Runs SQL that may wait for a decision: on a new connection, or else on the pool of `fallback`."""
+        """Runs SQL that may wait for a decision: on a further connection, or else on the pool of `fallback`."""
         with beside_work(), own_rows.unlimited():
-            connection = await self._open(Unavailable)
-            if connection is None:
-                return await fallback.query(sql, values, None)
+            await self._close_spares(time.monotonic())
+            connection: DecisionConnection | None
             try:
-                return await resolved(connection.query(sql, values))
+                until, connection = self._spares.pop()
+            except IndexError:
+                until, connection = time.monotonic() + SPARE_SECONDS, None
+            if (connection := connection or await self._open(Unavailable)) is None:
+                return await fallback.query(sql, values, None)
+            is_kept = False
+            try:
+                result = await resolved(connection.query(sql, values))
+                if is_kept := self.keeps_idle:
+                    self._spares.append((until, connection))
+                return result
             finally:
-                await _close(connection)
+                if not is_kept:
+                    await _close(connection)
+
+    async def _close_spares(self, now: float) -> None:
+        for spare in [one for one in self._spares.copy() if one[0] < now]:
+            with contextlib.suppress(ValueError):  # another thread has taken it
+                self._spares.remove(spare)
+                await _close(spare[1])
 
     async def close_idle(self) -> None:
         """Closes the connections that are not in use."""
+        await self._close_spares(math.inf)
         while connection := self._take_idle():
             await _close(connection)
 

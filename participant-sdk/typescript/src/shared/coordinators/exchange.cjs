@@ -4,7 +4,7 @@ const { Token } = require("../token.cjs");
 const { traceHeaders } = require("../tracing.cjs");
 const { ignore } = require("../waiting.cjs");
 
-/** @import { HttpResponse } from "../http_calls.cjs" */
+/** @import { Agents, HttpResponse } from "../http_calls.cjs" */
 /** @import { ClientOptions } from "../../index.cjs" */
 
 /**
@@ -50,17 +50,19 @@ class Exchange {
   #nodes;
   #token;
   #tls;
+  #agents;
   #shortestAttempt;
   #preferred = 0; // the node that gets the next request
   #probeAt = 0;
 
-  /** @param {Iterable<string>} coordinators @param {ClientOptions} options */
-  constructor(coordinators, { token, tokenFile, tls, deadline = 30_000 }) {
+  /** @param {Iterable<string>} coordinators @param {ClientOptions} options @param {Agents} [agents] */
+  constructor(coordinators, { token, tokenFile, tls, deadline = 30_000 }, agents) {
     this.deadline = deadline;
     this.#nodes = baseUrls(coordinators);
     if (this.#nodes.length === 0) throw new TypeError("a client needs the URL of a coordinator");
     this.#token = new Token({ token, tokenFile });
     this.#tls = tls;
+    this.#agents = agents;
     this.#shortestAttempt = Math.min(SHORTEST_ATTEMPT, deadline / 4);
   }
 
@@ -81,6 +83,7 @@ class Exchange {
       timeout,
       signal,
       tls: this.#tls,
+      agents: this.#agents,
     });
   }
 

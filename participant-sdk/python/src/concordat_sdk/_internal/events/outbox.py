@@ -28,7 +28,7 @@ MYSQL_INSERT = (
     "INSERT INTO concordat_outbox (event_id, topic, payload, event_key, type, headers) VALUES ",
     "(%s, %s, UNHEX(%s), UNHEX(%s), %s, %s)",
 )
-MAX_INSERT_ROWS = 128
+MAX_INSERT_ROWS = 64  # a longer text would exceed LONGEST_CACHED, and be read again for each statement
 MAX_INSERT_BYTES = 1_000_000  # of payloads: MySQL limits the size of a statement
 
 type Row = tuple[str, str, str | None, str | None, str, str | None]
