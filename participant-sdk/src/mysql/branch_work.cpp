@@ -179,8 +179,7 @@ class BranchWorkSession final : public WorkSession {
 public:
     BranchWorkSession(Session& session, const SessionPool& pool, Queries claim,
                       StatementObserver observe)
-        : WorkSession(session, pool.style(), std::move(claim), std::move(observe)),
-          pool_(pool) {}
+        : WorkSession(session, pool.style(), std::move(claim), std::move(observe)), pool_(pool) {}
 
     [[nodiscard]] store::Hooks take_hooks() { return std::exchange(hooks_, {}); }
 
@@ -213,10 +212,11 @@ private:
                 }
                 fail(done.error());
             }
-            return true;
+            return other.reset();
         };
+        const auto is_alive = [](const Session& other) { return !other.was_closed(); };
         if (raised.rows.empty()) {
-            pool_.spares().use(open, raise);
+            pool_.spares().use(open, is_alive, raise);
         }
         call(procedure("concordat_fenced"));
     }

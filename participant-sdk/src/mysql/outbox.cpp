@@ -30,7 +30,8 @@ add_inserts(auto& transaction, std::span<const Message> messages) {
         messages,
         "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) VALUES ",
         [&ids](MysqlStatement& insert, const Message& message, std::optional<std::string> headers) {
-            auto& id = ids.emplace_back(message.event_id.empty() ? random_uuid() : message.event_id);
+            auto& id =
+                ids.emplace_back(message.event_id.empty() ? random_uuid() : message.event_id);
             std::ranges::transform(id, id.begin(), [](char c) {
                 return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
             });
@@ -50,7 +51,9 @@ add_inserts(auto& transaction, std::span<const Message> messages) {
 }
 
 std::expected<std::string, PublishError> add_insert(auto& transaction, const Message& message) {
-    return add_inserts(transaction, {&message, 1}).transform([](auto&& ids) { return ids.front(); });
+    return add_inserts(transaction, {&message, 1}).transform([](auto&& ids) {
+        return ids.front();
+    });
 }
 
 } // namespace

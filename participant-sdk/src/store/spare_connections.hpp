@@ -17,10 +17,10 @@ template <class Connection>
 class SpareConnections {
 public:
     /// `open()` returns a new connection. `job(connection)` returns whether that can serve again.
-    /// Both may throw.
-    void use(const auto& open, const auto& job) {
+    /// Both may throw. `is_alive(connection)` tells whether an idle one is still open.
+    void use(const auto& open, const auto& is_alive, const auto& job) {
         Spare spare = take();
-        if (!spare.connection) {
+        if (!spare.connection || !is_alive(*spare.connection)) {
             spare = {open(), Clock::now() + lifetime};
         }
         if (job(*spare.connection)) {

@@ -166,6 +166,19 @@ test("a function has a typed payload, an event and hooks", () =>
     await pool.query("DELETE FROM concordat_outbox");
   }));
 
+test("a list of events is written whole, even if the handler does not await it", () =>
+  withOrders(async () => {
+    const events = [1, 2, 3, 4, 5, 6, 7].map((payload) => ({ topic: "orders", payload }));
+    const service = new Participants(store).on("orders", async (client) => {
+      currentBranch()
+        .publishAll(events)
+        .catch(() => {});
+      await client.query("SELECT 1");
+    });
+    await new Rehearsal(service).step("orders", {});
+    assert.equal((await rows("DELETE FROM concordat_outbox RETURNING id")).length, events.length);
+  }));
+
 test("a reservation is confirmed or released, and a payload that does not fit leaves nothing to release", () =>
   withOrders(async () => {
     const [service, Order] = [new Participants(store), z.object({ order: z.string() })];

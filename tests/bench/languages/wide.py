@@ -56,7 +56,7 @@ class Case:
 
     def clients(self) -> int:
         """A short run would end within the first large transactions of many clients."""
-        return 16 if len(json.dumps(self.payload)) < 2000 else 3
+        return 16 if len(json.dumps(self.payload)) < 500 else 3
 
     def prepares(self) -> bool:
         return self.protocol in ("2pc", "3pc") and "reserve" not in self.payload

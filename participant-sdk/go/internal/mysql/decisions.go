@@ -66,9 +66,10 @@ func (d *Decisions) SetPool(second *adapters.MySQLPool) {
 	d.second, d.isOwn = second, false
 }
 
-// KeepIdle sets how many connections the package's own pool keeps. d may be nil.
+// KeepIdle sets how many connections the second pool keeps, because each new one parses the procedures again. The
+// application closes the connections of a pool that it has opened. d may be nil.
 func (d *Decisions) KeepIdle(connections int) {
-	if d != nil && d.isOwn {
+	if d != nil && d.second != nil && (d.isOwn || connections > 0) {
 		d.idle.Store(int32(connections))
 		d.second.SetMaxIdleConns(connections)
 	}

@@ -13,7 +13,7 @@ from uuid import UUID
 from concordat_sdk._internal import numbers
 from concordat_sdk._internal.contexts import in_present_context
 from concordat_sdk._internal.database import Database
-from concordat_sdk._internal.events.outbox import Event, write_in_branch
+from concordat_sdk._internal.events.outbox import Event, write_all
 from concordat_sdk._internal.inner.blocks import inner_block
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -95,7 +95,7 @@ class Branch:
         checked = [Event(**event, call=self._headers) for event in events]
         for event in checked:
             event.check(max_payload_bytes)
-        return self._state.send(functools.partial(write_in_branch, checked, self._state.database))
+        return self._state.send(functools.partial(write_all, checked, self._state.database))
 
     def fence(self, lock: str, token: int) -> Any:
         """Fails the work with SQLSTATE LK409 if the database has seen a newer token of the lock. Call it before writes.

@@ -145,7 +145,10 @@ public:
             }
             return std::move(*other);
         };
-        session_.spares().use(open, [&](Connection& other) {
+        const auto is_alive = [](Connection& other) {
+            return dynamic_cast<LibpqConnection&>(other).is_alive();
+        };
+        session_.spares().use(open, is_alive, [&](Connection& other) {
             const Command begin{"BEGIN ISOLATION LEVEL READ COMMITTED"};
             check(other.execute({begin, command_of(statement), {"COMMIT"}}), statement.sql);
             return other.reset();

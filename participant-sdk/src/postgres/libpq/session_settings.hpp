@@ -24,7 +24,7 @@ struct ConnectionSettings {
     /// Who waits for an answer when it is asked to stop gives the session up.
     std::stop_token stop{};
     std::string decision_url{}; ///< for a second session, which must not wait for the first
-    /// Such sessions. All copies of these settings share them.
+    /// The idle second sessions. All copies of these settings share them.
     std::shared_ptr<store::SpareConnections<Connection>> spares =
         std::make_shared<store::SpareConnections<Connection>>();
 };

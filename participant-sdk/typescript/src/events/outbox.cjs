@@ -85,7 +85,7 @@ class OutboxEvent {
       throw new RangeError("the key of an event may have 4096 bytes, its type 255, and its headers 8192");
   }
 
-  /** Returns the ids of the events. @param {OutboxEvent[]} events @param {unknown} tx @param {string} [schema] quoted */
+  /** Returns their ids. @param {OutboxEvent[]} events @param {unknown} tx @param {string} [schema] quoted */
   static async write(events, tx, schema) {
     const [first] = events;
     if (!first) return [];

@@ -1,6 +1,5 @@
 // Calls Concordat's procedures in MySQL and MariaDB. docs/reference/contract.md has the protocol, and PgDatabase
 // describes the methods.
-const { OutboxEvent } = require("../events/outbox.cjs");
 const { outsideBranch } = require("../shared/context.cjs");
 const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
@@ -307,9 +306,9 @@ class MysqlDatabase {
     await this.store.query(this.#revisions.call("fenced", [lock, token]), [], tx);
   }
 
-  /** @param {unknown} tx @param {OutboxEvent[]} events */
-  publish(tx, events) {
-    return OutboxEvent.write(events, tx);
+  /** The tables are in the connection's database. */
+  async schema() {
+    return undefined;
   }
 
   async close() {

@@ -55,6 +55,8 @@ class Attempt {
   isControlled = false;
   /** @type {Hooks} */
   hooks = { afterCommit: [], afterAbort: [] };
+  /** Lists of events take several statements, between which the work must not end. @type {Promise<unknown>[]} */
+  lists = [];
   /** @type {WorkCalls | undefined} */
   calls;
   /** The handle of the work. @type {unknown} */
@@ -184,6 +186,7 @@ class Attempt {
       const background = part?.surroundings ? undefined : part;
       await runInContext({ ...part?.surroundings, store, tx, branch, lender, work: lender, background }, async () => {
         await this.#plan.work(tx);
+        if (this.lists.length > 0) await Promise.allSettled(this.lists);
         if (part) await lender?.guard.idle(() => part.hasOpenTransaction);
         await control.beforeCommit?.();
         part?.close();

@@ -41,7 +41,9 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
     const checked = Array.from(events, ({ topic, payload: value, ...options }) => {
       return new OutboxEvent(database.store, topic, value, { json, log, ...options });
     });
-    return asLibrary("plain", () => database.publish(tx, checked));
+    const written = asLibrary("plain", async () => OutboxEvent.write(checked, tx, await database.schema()));
+    if (checked.length > 1) attempt.lists.push(written);
+    return written;
   };
   return {
     xid,

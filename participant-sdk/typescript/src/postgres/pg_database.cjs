@@ -1,5 +1,4 @@
 // Calls Concordat's SQL functions in PostgreSQL, each on the kind of connection that it belongs on.
-const { OutboxEvent } = require("../events/outbox.cjs");
 const { Refused, Unavailable, describe, otherDatabase } = require("../shared/errors.cjs");
 const { explain, isUnavailable, showsLoss, unavailable } = require("../shared/failures.cjs");
 const {
@@ -369,9 +368,9 @@ class PgDatabase {
     return fence(this.store, (await this.info()).schema, tx, lock, token);
   }
 
-  /** @param {unknown} tx @param {OutboxEvent[]} events */
-  async publish(tx, events) {
-    return OutboxEvent.write(events, tx, (await this.info()).schema);
+  /** Returns the quoted schema of the tables. */
+  async schema() {
+    return (await this.info()).schema;
   }
 
   /**

@@ -85,25 +85,28 @@ class DecisionConnections:
                 self._slots.release()
 
     async def query_apart(self, sql: str, values: Sequence[Value], fallback: Adapter) -> Any:
-        """Runs SQL that may wait for a decision: on a further connection, or else on the pool of `fallback`."""
+        """Runs repeatable SQL that may wait for a decision: on a further connection, or else on `fallback`'s pool."""
         with beside_work(), own_rows.unlimited():
             await self._close_spares(time.monotonic())
-            connection: DecisionConnection | None
             try:
-                until, connection = self._spares.pop()
-            except IndexError:
-                until, connection = time.monotonic() + SPARE_SECONDS, None
-            if (connection := connection or await self._open(Unavailable)) is None:
+                return await self._query_spare(*self._spares.pop(), sql, values)
+            except Exception as error:
+                if not isinstance(error, IndexError) and not is_connection_lost(error, without_state=True):
+                    raise
+            if (connection := await self._open(Unavailable)) is None:
                 return await fallback.query(sql, values, None)
-            is_kept = False
-            try:
-                result = await resolved(connection.query(sql, values))
-                if is_kept := self.keeps_idle:
-                    self._spares.append((until, connection))
-                return result
-            finally:
-                if not is_kept:
-                    await _close(connection)
+            return await self._query_spare(time.monotonic() + SPARE_SECONDS, connection, sql, values)
+
+    async def _query_spare(self, until: float, spare: DecisionConnection, sql: str, values: Sequence[Value]) -> Any:
+        is_kept = False
+        try:
+            result = await resolved(spare.query(sql, values))
+            if is_kept := self.keeps_idle:
+                self._spares.append((until, spare))
+            return result
+        finally:
+            if not is_kept:
+                await _close(spare)
 
     async def _close_spares(self, now: float) -> None:
         for spare in [one for one in self._spares.copy() if one[0] < now]:

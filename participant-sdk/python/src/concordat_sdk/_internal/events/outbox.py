@@ -91,7 +91,7 @@ class Event:
 
     async def write_in_branch(self, database: Database, tx: Any) -> str:
         """Writes the event in the transaction of a branch, and returns its id."""
-        return (await write_in_branch([self], database, tx))[0]
+        return (await write_all([self], database, tx))[0]
 
     def row(self) -> Row:
         """Returns the parameters of the INSERT."""
@@ -99,7 +99,7 @@ class Event:
         return self._id or str(uuid.uuid4()), self._topic, payload, key, self._type, self._headers
 
 
-async def write_in_branch(events: list[Event], database: Database, tx: Any) -> list[str]:
+async def write_all(events: list[Event], database: Database, tx: Any) -> list[str]:
     """Writes the events in the transaction of a branch, and returns their ids."""
     return await _insert(events, database.store, tx, f"{(await database.schema_info()).schema}.")
 
