@@ -36,9 +36,10 @@ def replicated(servers: tuple[PostgresCluster, Standby]) -> Iterator[Database]:
 
 
 def waiting(database: Database) -> set[int]:
-    """The sessions that wait for the standby."""
+    """The sessions that wait for the standby. A new service may also be storing the database's id."""
     return {pid for (pid,) in database.execute(
-        f"SELECT pid FROM pg_stat_activity WHERE datname = '{database.name}' AND wait_event = 'SyncRep'")}
+        f"SELECT pid FROM pg_stat_activity WHERE datname = '{database.name}' AND wait_event = 'SyncRep' "
+        "AND strpos(query, 'concordat_identify') = 0")}
 
 
 def answered(calls: list[Future[Answer]]) -> list[Answer]:
