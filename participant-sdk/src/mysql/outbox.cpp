@@ -26,10 +26,10 @@ MysqlValue bytes_or_null(const std::optional<std::string>& bytes) {
 std::expected<std::vector<std::string>, PublishError>
 add_inserts(auto& transaction, std::span<const Message> messages) {
     std::vector<std::string> ids;
-    auto inserts = inserts_for<MysqlStatement>(
+    const auto inserts = inserts_for<MysqlStatement>(
         messages,
         "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) VALUES ",
-        [&ids](MysqlStatement& insert, const Message& message, std::optional<std::string> headers) {
+        [&ids](MysqlStatement& insert, const Message& message, const auto& headers) {
             auto& id =
                 ids.emplace_back(message.event_id.empty() ? random_uuid() : message.event_id);
             std::ranges::transform(id, id.begin(), [](char c) {
@@ -38,14 +38,14 @@ add_inserts(auto& transaction, std::span<const Message> messages) {
             insert.sql += "(?, ?, ?, ?, ?, ?)";
             insert.values.insert(insert.values.end(),
                                  {id, message.topic, bytes_or_null(message.key),
-                                  MysqlBytes{message.type}, std::move(headers),
+                                  MysqlBytes{message.type}, headers,
                                   bytes_or_null(message.payload)});
         });
     if (!inserts) {
         return std::unexpected(inserts.error());
     }
-    for (MysqlStatement& insert : *inserts) {
-        transaction.add(std::move(insert));
+    for (const MysqlStatement& insert : *inserts) {
+        transaction.add(insert);
     }
     return ids;
 }

@@ -166,10 +166,12 @@ test("a function has a typed payload, an event and hooks", () =>
     await pool.query("DELETE FROM concordat_outbox");
   }));
 
-test("a list of events is written whole, even if the handler does not await it", () =>
+test("a list of events is written whole or refused, even if the handler does not await it", () =>
   withOrders(async () => {
     const events = [1, 2, 3, 4, 5, 6, 7].map((payload) => ({ topic: "orders", payload }));
     const service = new Participants(store).on("orders", async (client) => {
+      for (const wrong of [events[0], [...events, { topic: "orders", value: 8 }]])
+        await assert.rejects(currentBranch().publishAll(wrong as never), TypeError);
       currentBranch()
         .publishAll(events)
         .catch(() => {});

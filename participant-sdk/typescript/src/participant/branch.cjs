@@ -38,7 +38,9 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
   /** @type {CurrentBranch["publishAll"]} */
   const publishAll = async (events) => {
     checkWorking();
-    const checked = Array.from(events, ({ topic, payload: value, ...options }) => {
+    const checked = [...events].map((event) => {
+      if (!("payload" in event)) throw new TypeError("each event of publishAll() needs a `payload`");
+      const { topic, payload: value, ...options } = event;
       return new OutboxEvent(database.store, topic, value, { json, log, ...options });
     });
     const written = asLibrary("plain", async () => OutboxEvent.write(checked, tx, await database.schema()));
