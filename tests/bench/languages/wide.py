@@ -39,7 +39,7 @@ class Case:
     title: str
     payload: dict[str, Any]
     bare: list[str]
-    protocol: str = "2pc"
+    protocol: str = "2pc"  # or a route of the service, which then gets the payload as one request
     has_result: bool = False
     rows: int = ROWS  # how many numbers {row} takes, in turn
 
@@ -47,8 +47,9 @@ class Case:
         text = json.dumps(self.payload).replace('"{token}"', str(time.time_ns() // 1000))
         payloads = [text.replace("{branch}", letter) for letter in "ab"]
         name = store.participant + "-seats" * ("reserve" in self.payload)
-        if self.protocol == "lock":
-            return ["--url", f"{store.url}/locks", "--request", text.replace("{branch}", uuid.uuid4().hex)]
+        if self.protocol.startswith("/"):
+            request = text.replace("{branch}", uuid.uuid4().hex).replace('"{row}"', "{row}")
+            return ["--url", store.url + self.protocol, "--request", request]
         if self.has_result:
             branches = [{"participant": name, "payload": json.loads(one), "result": True} for one in payloads]
             return ["--url", node, "--transaction", json.dumps({"branches": branches})]
@@ -86,10 +87,12 @@ def cases(kind: str) -> list[Case]:
         found += [Case(f"result, {size:,} bytes", {"do": [*sql(one), ["echo", "r" * size]]}, one, has_result=True)]
     found += [Case(f"payload, {size} kB", {"do": sql(one), "note": "n" * 500 * size}, one) for size in (1, 250)]
     lock = ["SELECT pg_advisory_lock({row})", "SELECT pg_advisory_unlock({row})"]
-    found += [Case("lock, once", ONCE, lock, "lock", rows=10**9)] * (kind != "mysql")  # it needs no database
+    found += [Case("lock, once", ONCE, lock, "/locks", rows=10**9)] * (kind != "mysql")  # it needs no database
     note = ["INSERT INTO note VALUES ('{row}')"]
     fenced = [["fence", "{branch}{row}", "{token}"], *sql(note)]
     found += [Case("lock, fence with a new token", {"do": fenced}, one + note, rows=10**9)]
+    record = {"topic": "{branch}", "partition": 0, "offset": "{row}", "time_ms": time.time_ns() // 10**6}
+    found += [Case("consumer, once", record | {"headers": {"id": "{branch}{row}"}}, note, "/once", rows=10**9)]
     return sorted([*found, events(1), events(EVENTS)], key=lambda case: case.title.partition(",")[0])
 
 
@@ -162,13 +165,14 @@ def measure(kind: str, server: Any, chosen: argparse.Namespace, folder: Path, st
     print_row(["", *loads])
     print_row(["---"] * (len(loads) + 1))
     for case in (one for one in everything if one.title.startswith(tuple(chosen.only))):
-        rounds = [[load(case, chosen.seconds) for load in loads.values()] for _ in range(chosen.rounds)]
-        cells = [case.title]
-        for runs in zip(*rounds, strict=True):
+        names = [name for name in loads if (name, case.protocol) != ("C++", "/once")]  # its inbox reads Kafka itself
+        rounds = [[loads[name](case, chosen.seconds) for name in names] for _ in range(chosen.rounds)]
+        cells = dict.fromkeys(loads, "")
+        for name, runs in zip(names, zip(*rounds, strict=True), strict=True):
             times = zip(*(one["cpu_ms_per_transaction"] for one in runs), strict=True)
             spent = " + ".join(f"{median(ms or 0 for ms in one):.2f}" for one in times)
-            cells.append(f"{median(one['per_second'] for one in runs):,.0f} ({spent})")
-        print_row(cells)
+            cells[name] = f"{median(one['per_second'] for one in runs):,.0f} ({spent})"
+        print_row([case.title, *cells.values()])
 
 
 def main() -> None:
