@@ -1,11 +1,14 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
-    build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
+    build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc saga pivot] [--seconds 8] [--rounds 3]
+        [--goods plenty|scarce|hot] [--sync-ms 0]
         [--to-leader] [--by-hand | --reads | --waits | --before BUILD | --pooled | --production | --round-trips] [--peer-url http://127.0.0.1:9000/orders]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. Each order is a
 `POST /orders` with an Idempotency-Key, as a customer sends it. --to-leader submits its two branches straight to the leader
 instead, and asks for no result.
+A `saga` has two steps with undos. With `pivot`, the order is a held step and the goods are the pivot. Both go to `saga_orders`,
+whose handler only queues statements. With --goods scarce, a fifth of the articles is sold out. With hot, all orders take one article.
 The ceiling sends the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run
 in turns; the round with the median share counts. publish.py lists the programs to build.
 --by-hand compares with two services that use prepared transactions without a coordinator.
@@ -28,6 +31,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -47,11 +51,13 @@ GOODS = '{"sku":"sku-{row}","quantity":1}'
 PROCESSES = ("PostgreSQL", "leader", "order", "inventory")
 LIMITS = {"max_connections": 400, "max_prepared_transactions": 400}
 ORDER_TABLES = ("customer_order", "concordat_outbox")
+SAGAS = ("saga", "pivot")
 
 
-def figures_of(name: str, *arguments: object) -> dict:
+def figures_of(name: str, *arguments: object, may_refuse: bool = False) -> dict:
     done = subprocess.run([program(name), *map(str, arguments)], stdout=subprocess.PIPE, text=True, check=False)
-    if done.returncode:
+    is_expected = may_refuse and done.returncode == 1 and list(json.loads(done.stdout)["errors"]) == ["status 409"]
+    if done.returncode and not is_expected:
         raise SystemExit(f"{name} failed with code {done.returncode}:\n{done.stdout}")
     return json.loads(done.stdout)
 
@@ -64,6 +70,9 @@ class Bench:
     seconds: float
     warm_up: float = 2
     orders_url: str = ""  # of the order service
+    sagas: Program | None = None  # takes the order service's place for SAGAS
+    sagas_url: str = ""
+    goods: str = "plenty"
     trust: Sequence[object] = ()  # the load generator's options for the CA
     token: Sequence[object] = ()  # and those for the token
 
@@ -71,6 +80,8 @@ class Bench:
         for database, table, name in ((Shop.ORDERS, "customer_balance", "customer"), (Shop.INVENTORY, "stock", "sku")):
             self.postgres.execute(
                 database, f"INSERT INTO {table} SELECT '{name}-' || n, 1000000000 FROM generate_series(0, {ROWS - 1}) n")
+        if self.goods == "scarce":
+            self.postgres.execute(Shop.INVENTORY, "UPDATE stock SET quantity = 0 WHERE right(sku, 1) IN ('0', '5')")
 
     def wait_until_settled(self) -> None:
         wait_until(lambda: not self.postgres.prepared_transactions(), "no prepared transaction is left")
@@ -84,18 +95,19 @@ class Bench:
                     self.postgres.execute(database, f"TRUNCATE {table} CASCADE")
         self.postgres.execute("postgres", "CHECKPOINT")
 
-    def alone(self, clients: int) -> dict:
+    def alone(self, clients: int, protocol: str = "2pc") -> dict:
         self.empty()
-        return figures_of("orders_ceiling", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
+        return figures_of("orders_ceiling", "--protocol", protocol, "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
                           "--warm-up", self.warm_up, "--pid", self.postgres.pid(), "--orders", self.postgres.url(Shop.ORDERS),
                           "--inventory", self.postgres.url(Shop.INVENTORY))
 
     def load(self, clients: int, url: str, *options: object) -> dict:
         self.empty()
-        processes = [self.postgres.pid(), self.leader().pid, *(service.pid for service in self.services)]
+        services = [self.sagas, *self.services[1:]] if self.sagas and url == self.sagas_url else self.services
+        processes = [self.postgres.pid(), self.leader().pid, *(service.pid for service in services)]
         return figures_of("concordat_load", "--clients", clients, "--seconds", self.seconds, "--rows", ROWS,
                           "--warm-up", self.warm_up, "--url", url, "--json", "-", *options,
-                          *(word for process in processes for word in ("--pid", process)))
+                          *(word for process in processes for word in ("--pid", process)), may_refuse=self.goods == "scarce")
 
     def orders(self, clients: int, protocol: str) -> dict:
         """Submits their transactions straight to the leader, and asks for no result."""
@@ -105,6 +117,10 @@ class Bench:
     def posts(self, clients: int, protocol: str, url: str = "") -> dict:
         """Sends them as customers do, by default to the order service."""
         body = ORDER.replace("{", f'{{"protocol":"{protocol}",', 1)
+        if self.goods == "hot":
+            body = body.replace("sku-{row}", "sku-0")
+        if protocol in SAGAS:
+            return self.load(clients, self.sagas_url, "--request", body)
         return self.load(clients, url or f"{self.orders_url}/orders", "--request", body, "--idempotency-key", *self.trust)
 
     @contextmanager
@@ -157,7 +173,7 @@ class Bench:
 
     def median_round(self, send: Send, clients: int, protocol: str, rounds: int) -> tuple[dict, dict]:
         """Returns the figures of the databases alone and of the orders, from the round with the median share."""
-        pairs = [(self.alone(clients), send(self, clients, protocol)) for _ in range(rounds)]
+        pairs = [(self.alone(clients, protocol), send(self, clients, protocol)) for _ in range(rounds)]
         return sorted(pairs, key=lambda pair: pair[1]["per_second"] / pair[0]["per_second"])[rounds // 2]
 
     def row(self, send: Send, clients: int, protocol: str, rounds: int) -> str:
@@ -174,8 +190,10 @@ Send = Callable[[Bench, int, str], dict]  # Bench.posts or Bench.orders
 
 
 @contextmanager
-def started(seconds: float, build: Path | None = None, is_pooled: bool = False) -> Iterator[Bench]:
-    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS) as postgres, ExitStack() as stack:
+def started(seconds: float, build: Path | None = None, is_pooled: bool = False, *,
+            with_sagas: bool = False, goods: str = "plenty", sync_ms: int = 0) -> Iterator[Bench]:
+    slow = {"commit_delay": 1000 * sync_ms, "commit_siblings": 0}
+    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**LIMITS, settings=slow) as postgres, ExitStack() as stack:
         with programs_of(build):
             cluster = Cluster(1, Path(folder))
             shop = Shop(cluster, postgres, Path(folder), in_a_hurry=False)
@@ -184,8 +202,17 @@ def started(seconds: float, build: Path | None = None, is_pooled: bool = False) 
         with cluster, closing(shop):
             cluster.start()
             shop.start()
-            bench = Bench(postgres, cluster.wait_for_leader, shop.services, seconds, orders_url=shop.orders_url)
+            bench = Bench(postgres, cluster.wait_for_leader, shop.services, seconds, orders_url=shop.orders_url, goods=goods)
             bench.fill()
+            if with_sagas:
+                address = f"127.0.0.1:{free_ports(1)[0]}"
+                with programs_of(build):
+                    command = [program("saga_orders"), "--listen", address, *shop.orders.command[3:]]
+                bench.sagas = Program("saga_orders", command, Path(folder) / "saga_orders.log")
+                bench.sagas_url = f"http://{address}/orders"
+                stack.callback(bench.sagas.kill)
+                bench.sagas.start()
+                bench.sagas.wait_for_url(f"http://{address}/readyz")
             yield bench
 
 
@@ -203,7 +230,9 @@ def started_for_production(seconds: float) -> Iterator[Bench]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 8, 32, 128])
-    parser.add_argument("--protocols", nargs="+", choices=["2pc", "3pc"], default=["2pc", "3pc"])
+    parser.add_argument("--protocols", nargs="+", choices=["2pc", "3pc", *SAGAS], default=["2pc", "3pc"])
+    parser.add_argument("--goods", choices=["plenty", "scarce", "hot"], default="plenty")
+    parser.add_argument("--sync-ms", type=int, default=0, help="PostgreSQL waits so long before each sync of its log")
     parser.add_argument("--seconds", type=float, default=8, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--peer-url", help="another coordinator's service, for comparison")
@@ -219,9 +248,12 @@ def main() -> None:
     chosen = parser.parse_args()
     loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]
     print(f"machine: {machine()}", flush=True)
-    start = started_for_production if chosen.production else started
+    with_sagas = any(protocol in SAGAS for protocol in chosen.protocols)
+    if (with_sagas or chosen.goods != "plenty" or chosen.sync_ms) and (chosen.production or chosen.to_leader or chosen.waits):
+        parser.error("sagas, --goods and --sync-ms do not go with --production, --to-leader or --waits")
+    start = partial(started, with_sagas=with_sagas, goods=chosen.goods, sync_ms=chosen.sync_ms)
     send = Bench.orders if chosen.to_leader else Bench.posts
-    with start(chosen.seconds) as bench:
+    with (started_for_production if chosen.production else start)(chosen.seconds) as bench:
         if chosen.reads:
             print(f"query(): {compared(bench.reads(chosen.rounds), 'libpq')}")
             return
@@ -239,7 +271,7 @@ def main() -> None:
                 print(f"{clients} clients: {compared(pairs, 'by hand')}", flush=True)
             return
         if chosen.before or chosen.pooled:
-            with started(chosen.seconds, chosen.before, chosen.pooled) as before:
+            with start(chosen.seconds, chosen.before, chosen.pooled) as before:
                 for load in loads:
                     pairs = [(send(bench, *load)["per_second"], send(before, *load)["per_second"]) for _ in range(chosen.rounds)]
                     print(f"{load[0]} clients, {load[1]}: {compared(pairs, 'pooled') if chosen.pooled else compared(pairs)}", flush=True)

@@ -33,12 +33,15 @@ std::chrono::milliseconds pause_of(const transport::Response& response) {
     return std::clamp(asked, shortest_pause, longest_pause);
 }
 
-bool says_committed(std::string_view body) {
-    return body.find(R"("outcome":"committed")") != std::string_view::npos ||
-           body.find(R"("outcome": "committed")") != std::string_view::npos;
-}
-
 } // namespace
+
+bool says_committed(const Options& options, int status, std::string_view body) {
+    if (!options.own_request.empty()) {
+        return status == 200 || status == 201; // the shop's 202 leaves the outcome open
+    }
+    return status == 200 && (body.contains(R"("outcome":"committed")") ||
+                             body.contains(R"("outcome": "committed")"));
+}
 
 // One transaction on its way. In the closed loop a client re-uses its object for the next one.
 struct Driver::Attempt {
@@ -182,8 +185,7 @@ void Driver::finished(const std::shared_ptr<Attempt>& attempt, transport::Client
         }
     } else if (result->status == 429 || result->status == 503) {
         refused(attempt, *result);
-    } else if (options_.own_request.empty() ? result->status == 200 && says_committed(result->body)
-                                            : result->status / 100 == 2) {
+    } else if (says_committed(options_, result->status, result->body)) {
         ended(attempt, "");
     } else {
         ended(attempt,

@@ -29,6 +29,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace concordat::bench {
@@ -42,6 +43,8 @@ struct DriverResult {
     std::map<std::string, std::uint64_t> errors; // by what went wrong
     std::chrono::nanoseconds window{0};
 };
+
+[[nodiscard]] bool says_committed(const Options& options, int status, std::string_view body);
 
 class Driver {
 public:

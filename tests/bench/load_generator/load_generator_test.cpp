@@ -1,6 +1,7 @@
 // The figures of docs/performance.md rest on these: the histogram, the reading of counters, and the
 // transactions that are sent.
 #include "tests/bench/load_generator/bodies.hpp"
+#include "tests/bench/load_generator/driver.hpp"
 #include "tests/bench/load_generator/histogram.hpp"
 #include "tests/bench/load_generator/observation.hpp"
 
@@ -140,6 +141,14 @@ TEST(Bodies, may_be_those_of_another_service) {
     EXPECT_TRUE(validate(options));
     EXPECT_EQ(target_of(options), "/orders");
     EXPECT_EQ(Bodies(options).next(), R"({"customer":0})");
+}
+
+TEST(Answers, of_another_service_count_only_with_200_or_201) {
+    Options options;
+    options.own_request = "{}";
+    EXPECT_TRUE(says_committed(options, 200, ""));
+    EXPECT_TRUE(says_committed(options, 201, ""));
+    EXPECT_FALSE(says_committed(options, 202, R"({"outcome":"unknown"})"));
 }
 
 TEST(Bodies, name_the_lock_of_their_row) {

@@ -94,7 +94,7 @@ void add_flags(CLI::App& app, Options& options) {
         ->allow_extra_args(false);
     app.add_option("--request", options.own_request,
                    "body of a POST to --url, with its path, at a service that begins the "
-                   "transactions itself; any 2xx is a commit; {row} as above");
+                   "transactions itself; 200 or 201 is a commit; {row} as above");
     app.add_flag("--idempotency-key", options.sends_key,
                  "with --request: each has a new Idempotency-Key")
         ->needs("--request");

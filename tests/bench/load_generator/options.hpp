@@ -31,7 +31,7 @@ struct Options {
     // "{row}" in a payload stands for a number that is another one for each transaction, in turn.
     std::vector<std::string> own_branches;
     // Instead: the body of a POST to a service that begins the transactions itself, at the path of
-    // the URLs. Any 2xx answer is a commit.
+    // the URLs. An answer with 200 or 201 is a commit.
     std::string own_request;
     bool sends_key = false; // each of those requests has an Idempotency-Key of its own
     // Instead of the branches: the whole body of each transaction, with "{row}" as above.

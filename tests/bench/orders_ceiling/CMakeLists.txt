@@ -10,3 +10,10 @@ concordat_add_executable(
     orders_by_hand
     SOURCES orders_by_hand.cpp
     PRIVATE concordat::participant concordat::transport concordat_command_line concordat_dep::json concordat_dep::pq)
+
+# The order as a saga.
+concordat_add_executable(
+    saga_orders
+    SOURCES saga_orders.cpp
+    PRIVATE concordat::service concordat::outbox concordat_daemon concordat_dep::json)
+target_compile_definitions(saga_orders PRIVATE CONCORDAT_VERSION="${PROJECT_VERSION}")

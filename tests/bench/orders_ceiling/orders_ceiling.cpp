@@ -4,6 +4,9 @@
 // COMMIT PREPARED on both. No HTTP, no coordinator, no tables of the SDK but the outbox, statements
 // that are prepared once and sent together: what no coordinator can be faster than.
 //
+// As a saga, each database commits in turn. With a pivot, the order is prepared before the goods
+// commit, and committed after them. Each order pays for its own commits, which sagas may share.
+//
 // Exit code: 0, or 1 with a sentence when a database refuses something.
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "tests/bench/load_generator/histogram.hpp"
@@ -35,6 +38,7 @@ using Clock = std::chrono::steady_clock;
 struct Options {
     std::string orders;
     std::string inventory;
+    std::string protocol = "2pc";
     int postgres_pid = 0;
     std::size_t clients = 32;
     std::size_t rows = 10'000;
@@ -83,6 +87,11 @@ public:
         }
     }
 
+    void exchange() {
+        send();
+        finish();
+    }
+
 private:
     void check(bool good) const {
         if (!good) {
@@ -94,7 +103,11 @@ private:
 
 class Shop {
 public:
-    explicit Shop(const Options& options) : orders_(options.orders), inventory_(options.inventory) {
+    explicit Shop(const Options& options)
+        : orders_(options.orders),
+          inventory_(options.inventory),
+          prepares_order_(options.protocol != "saga"),
+          is_in_turn_(options.protocol == "saga" || options.protocol == "pivot") {
         orders_.prepare("place", place);
         orders_.prepare("add_line", add_line);
         orders_.prepare("announce", announce);
@@ -110,7 +123,17 @@ public:
         orders_.add("place", {id, customer, "1"});
         orders_.add("add_line", {id, sku, "1"});
         orders_.add("announce", {customer, fmt::format(R"({{"order":"{}"}})", id)});
-        orders_.add(fmt::format("PREPARE TRANSACTION '{}-orders'", id));
+        orders_.add(prepares_order_ ? fmt::format("PREPARE TRANSACTION '{}-orders'", id) : "COMMIT");
+        if (is_in_turn_) {
+            orders_.exchange();
+            inventory_.add("take", {sku, "1"});
+            inventory_.exchange();
+            if (prepares_order_) {
+                orders_.add(fmt::format("COMMIT PREPARED '{}-orders'", id));
+                orders_.exchange();
+            }
+            return;
+        }
         inventory_.add("BEGIN");
         inventory_.add("take", {sku, "1"});
         inventory_.add(fmt::format("PREPARE TRANSACTION '{}-inventory'", id));
@@ -129,6 +152,8 @@ private:
     }
     Session orders_;
     Session inventory_;
+    const bool prepares_order_;
+    const bool is_in_turn_;
 };
 
 struct Tally {
@@ -207,6 +232,7 @@ int main(int argc, char** argv) {
     app.add_option("--orders", options.orders, "URL of the order service's database")->required();
     app.add_option("--inventory", options.inventory, "URL of the other one")->required();
     app.add_option("--pid", options.postgres_pid, "the server's first process")->required();
+    app.add_option("--protocol", options.protocol, "2pc, saga or pivot. 3pc counts as 2pc");
     app.add_option("--clients", options.clients, "each has one order outstanding");
     app.add_option("--rows", options.rows, "customers and articles, taken in turn");
     app.add_option("--seconds", options.seconds, "measured window");
