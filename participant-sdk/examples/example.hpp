@@ -105,7 +105,7 @@ using Json = nlohmann::json;
 [[nodiscard]] inline std::string uuid_v7() {
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     const auto time = static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
-    std::random_device random;
+    thread_local std::random_device random; // to make one traps in a virtual machine
     std::array<char, 37> text{};
     static_cast<void>(std::snprintf(text.data(), text.size(), "%08x-%04x-7%03x-%04x-%04x%08x",
                                     static_cast<unsigned>(time >> 16U),

@@ -23,11 +23,7 @@ bool Preparers::submit(std::string_view xid, Places::Task&& task) {
         return false;
     }
     places_.add(xid, std::move(task));
-    const bool wakes = needs_thread();
-    lock.unlock();
-    if (wakes) {
-        work_.notify_one();
-    }
+    idle_.unlock_and_wake(lock, needs_thread());
     return true;
 }
 
@@ -52,7 +48,7 @@ void Preparers::stop() {
         const std::lock_guard lock(mutex_);
         is_stopping_ = true;
     }
-    work_.notify_all();
+    idle_.wake_all();
     for (std::jthread& thread : threads_) {
         if (thread.joinable()) {
             thread.join();
@@ -77,19 +73,15 @@ void Preparers::run() {
         } else if (needs_thread()) {
             watch(lock);
         } else {
-            work_.wait(lock);
+            idle_.wait(lock);
         }
     }
-    work_.notify_all(); // the others have waited for the queue to empty
+    idle_.wake_all(); // the others have waited for the queue to empty
 }
 
 void Preparers::run_next(std::unique_lock<std::mutex>& lock) {
     Places::Task task = places_.next(Clock::now());
-    const bool wakes = needs_thread();
-    lock.unlock();
-    if (wakes) {
-        work_.notify_one();
-    }
+    idle_.unlock_and_wake(lock, needs_thread());
     task();
     task = {}; // what it holds goes before it counts as ended
     lock.lock();
@@ -102,7 +94,7 @@ void Preparers::run_next(std::unique_lock<std::mutex>& lock) {
 void Preparers::watch(std::unique_lock<std::mutex>& lock) {
     is_watched_ = true;
     if (const auto due = places_.question_due().value_or(Clock::now()); Clock::now() < due) {
-        work_.wait_until(lock, due);
+        idle_.wait(lock, due);
     } else {
         lock.unlock();
         const Blockers blockers = resource_.blockers();

@@ -6,6 +6,7 @@
 // Threading: any thread. Ownership: stop() and the destructor run what is queued to its end and
 // join. Errors: submit() is false when the queue is full, paused or stopped.
 
+#include "participant-sdk/src/participant/idle_threads.hpp"
 #include "participant-sdk/src/participant/places.hpp"
 
 #include <concordat/resource.hpp>
@@ -47,7 +48,7 @@ private:
     Resource& resource_;
     const std::size_t max_queued_;
     mutable std::mutex mutex_;
-    std::condition_variable work_;
+    IdleThreads idle_;
     std::condition_variable ended_;
     Places places_;
     bool is_watched_ = false;

@@ -21,14 +21,12 @@ WorkerPool::~WorkerPool() {
 }
 
 bool WorkerPool::submit(Task&& task) {
-    {
-        const std::lock_guard lock(mutex_);
-        if (stopping_ || tasks_.size() >= max_queued_) {
-            return false;
-        }
-        tasks_.push_back(std::move(task));
+    std::unique_lock lock(mutex_);
+    if (stopping_ || tasks_.size() >= max_queued_) {
+        return false;
     }
-    work_.notify_one();
+    tasks_.push_back(std::move(task));
+    idle_.unlock_and_wake(lock, true);
     return true;
 }
 
@@ -48,7 +46,7 @@ void WorkerPool::stop() {
         const std::lock_guard lock(mutex_);
         stopping_ = true;
     }
-    work_.notify_all();
+    idle_.wake_all();
     for (std::jthread& thread : threads_) {
         if (thread.joinable()) {
             thread.join();
@@ -63,16 +61,16 @@ std::size_t WorkerPool::queued() const {
 
 void WorkerPool::run() {
     for (;;) {
-        Task task;
-        {
-            std::unique_lock lock(mutex_);
-            work_.wait(lock, [this] { return stopping_ || !tasks_.empty(); });
-            if (tasks_.empty()) {
-                return;
-            }
-            task = std::move(tasks_.front());
-            tasks_.pop_front();
+        std::unique_lock lock(mutex_);
+        while (!stopping_ && tasks_.empty()) {
+            idle_.wait(lock);
         }
+        if (tasks_.empty()) {
+            return;
+        }
+        Task task = std::move(tasks_.front());
+        tasks_.pop_front();
+        idle_.unlock_and_wake(lock, !tasks_.empty());
         task();
     }
 }

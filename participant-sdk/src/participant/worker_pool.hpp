@@ -6,7 +6,8 @@
 // what is queued to its end and join. Errors: submit() is false when the queue is full or
 // stopped; the task is then untouched.
 
-#include <condition_variable>
+#include "participant-sdk/src/participant/idle_threads.hpp"
+
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -38,7 +39,7 @@ private:
 
     const std::size_t max_queued_;
     mutable std::mutex mutex_;
-    std::condition_variable work_;
+    IdleThreads idle_;
     std::deque<Task> tasks_;
     bool stopping_ = false;
     std::vector<std::jthread> threads_;
