@@ -77,6 +77,8 @@ enum class Course : std::uint8_t {
     /// Orders share their services with a batch, and leadership changes.
     shared_services,
     saga_batches,
+    /// Trouble, with bursts of sagas whose steps share commits.
+    shared_commits,
     /// Transactions call each service several times: first with single faults, then in trouble.
     tickets,
 };

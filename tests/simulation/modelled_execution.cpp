@@ -157,6 +157,10 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
         return read_prepared(statement);
     case Shape::record_alarm:
         return tagged("INSERT 0 1"); // nobody reads it here
+    case Shape::book_nothing:
+        return tagged("UPDATE 0");
+    case Shape::check_examination:
+        return truth(timeline_.chance(950));
     case Shape::book:
         return book(backend, statement);
     default:

@@ -236,6 +236,7 @@ private:
 
     // Ids and first uses (modelled_uses.cpp).
     [[nodiscard]] OneResult execute_use(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult claim_all(Backend& backend, const Statement& statement);
     [[nodiscard]] OneResult store_use(Backend& backend, const Statement& statement);
     [[nodiscard]] OneResult update_branch_by_use(Transaction& transaction,
                                                  const Statement& statement);

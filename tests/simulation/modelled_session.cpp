@@ -67,6 +67,9 @@ public:
             backend_->has_client = false; // it carries on, and nobody will hear of it
         }
         auto answer = send_opening();
+        for (const postgres::Queued& one : std::exchange(queue_, {})) {
+            answer = answer && *answer ? send(one) : std::move(answer);
+        }
         if (answer && *answer) {
             answer = database_.round_trip(*backend_, statements);
         }
@@ -81,8 +84,9 @@ public:
     SqlDone execute(Commands commands) override {
         auto answer = run(sql_of(commands));
         if (!answer) {
-            answer.error().source =
-                has_opened_ ? SqlError::Source::statement : SqlError::Source::opening;
+            if (!has_opened_) {
+                answer.error().source = SqlError::Source::opening;
+            }
             return std::unexpected(std::move(answer.error()));
         }
         for (std::size_t at = 0; at < commands.size(); ++at) {
@@ -109,6 +113,27 @@ public:
         return done;
     }
 
+    void queue(postgres::Command statement, std::optional<std::string> refusal) override {
+        queue_.push_back({std::move(statement), std::move(refusal)});
+    }
+
+    std::optional<postgres::Queue> take_queue(std::size_t /*most*/) override {
+        if (opening_.empty()) {
+            return std::nullopt;
+        }
+        opening_.clear();
+        has_opened_ = true;
+        return std::exchange(queue_, {});
+    }
+
+    std::optional<postgres::Command> examine(const postgres::Command& /*statement*/) override {
+        return timeline_.chance(20)
+                   ? std::nullopt
+                   : std::optional(postgres::Command{"SELECT 'no table has changed'"});
+    }
+
+    void forget_examinations() override {}
+
     // The statements that renew the session change nothing here, but time passes between them.
     SqlDone end(postgres::Ending ending) override {
         Commands commands = std::move(ending.undo);
@@ -116,7 +141,7 @@ public:
         append(commands, std::move(ending.records));
         commands.push_back(std::move(ending.last));
         SqlDone done = execute(std::move(commands));
-        if (!done) {
+        if (!done && done.error().source != SqlError::Source::refusal) {
             done.error().source =
                 has_opened_ ? SqlError::Source::ending : SqlError::Source::opening;
         }
@@ -124,6 +149,7 @@ public:
     }
 
     SqlDone roll_back() override {
+        queue_.clear();
         if (!opening_.empty()) {
             static_cast<void>(run({}));
         }
@@ -138,6 +164,7 @@ public:
             return false;
         }
         opening_.clear();
+        queue_.clear();
         has_opened_ = true;
         return !is_in_transaction_ || run("ROLLBACK").has_value();
     }
@@ -163,6 +190,18 @@ private:
         return answer;
     }
 
+    // In the same round trip too.
+    std::optional<SqlResult> send(const postgres::Queued& one) {
+        auto answer = database_.round_trip(*backend_, one.command.sql);
+        if (answer && *answer && one.refusal && (*answer)->front().affected() == 0) {
+            return std::unexpected(SqlError{{}, *one.refusal, false, SqlError::Source::refusal});
+        }
+        if (answer && *answer && one.command.result != nullptr) {
+            *one.command.result = std::move((*answer)->front());
+        }
+        return answer;
+    }
+
     SqlResult broken(std::string message) {
         if (!std::exchange(is_broken_, true)) {
             database_.hang_up(backend_);
@@ -185,6 +224,7 @@ private:
     bool is_in_transaction_ = false; ///< as the server's last answer said
     bool is_broken_ = false;
     Commands opening_;
+    postgres::Queue queue_;
     bool has_opened_ = true;
 };
 

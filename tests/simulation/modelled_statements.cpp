@@ -24,6 +24,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::rollback_prepared, "ROLLBACK PREPARED ?"},
     {Shape::set_up, "RESET ALL"},
     {Shape::set_up, "SET LOCAL enable_seqscan = off"},
+    {Shape::set_up, "SET LOCAL statement_timeout = ?"},
+    {Shape::set_up, "SET LOCAL idle_in_transaction_session_timeout = ?"},
     {Shape::set_local_asynchronous, "SET LOCAL synchronous_commit = off"},
     {Shape::set_asynchronous, "SET synchronous_commit = off"},
     {Shape::set_local_lock_timeout, "SET LOCAL lock_timeout = ?"},
@@ -84,6 +86,13 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES (?, ?, "
      "CASE WHEN NOT EXISTS (SELECT FROM missing) "
      "AND pg_try_advisory_xact_lock(hashtextextended(?, 0)) THEN 'committed' END)"},
+    {Shape::claim_all,
+     "WITH step (xid, branch, gid, result, first_use) AS (SELECT unnest((SELECT ?)), "
+     "unnest((SELECT ?)), unnest((SELECT ?)), unnest((SELECT ?)), "
+     "unnest((SELECT ?))), used AS (INSERT INTO concordat_use (xid, branch, first_use) "
+     "SELECT xid, branch, first_use FROM step WHERE first_use <> '') "
+     "INSERT INTO concordat_outcome (xid, branch, outcome, reason) SELECT xid, branch, CASE WHEN "
+     "pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN 'committed' END, result FROM step"},
     {Shape::claim_unlocked,
      "INSERT INTO concordat_outcome (xid, branch, outcome) SELECT ?, ?, 'committed' "
      "ON CONFLICT DO NOTHING"},
@@ -135,6 +144,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::record_alarm,
      "INSERT INTO concordat_alarm AS a (xid, branch, kind, detail) VALUES (?, ?, ?, ?) "
      "ON CONFLICT (xid, branch, kind) DO UPDATE SET seen = a.seen + 1, last_seen = now()"},
+    {Shape::book_nothing, "UPDATE account SET amount = amount + ? WHERE id = ? AND false"},
+    {Shape::check_examination, "SELECT 'no table has changed'"},
     {Shape::book, "UPDATE account SET amount = amount + ? WHERE id = ?"},
     {Shape::insert_outcome,
      "INSERT INTO concordat_outcome (xid, branch, outcome, reason) VALUES (?, ?, ?, ?)"},

@@ -43,6 +43,7 @@ enum class Shape : std::uint8_t {
     claim,                  ///< xid, branch, gid
     claim_new,              ///< xid, branch, gid; an error on conflict and when the lock is taken
     claim_remembered,       ///< xid, branch, twice, and gid; also an error without the branch's row
+    claim_all,              ///< arrays of xid, branch, gid, result, use; errors as claim_new
     claim_unlocked,         ///< xid, branch
     insert_tombstone,       ///< xid, branch, reason; nothing on conflict
     insert_refusal,         ///< xid, branch, reason; an error on conflict
@@ -79,7 +80,9 @@ enum class Shape : std::uint8_t {
     read_prepared_result, ///< xid, branch, gid
     read_stored_result,   ///< xid, branch
     write_receipt,        ///< xid, branch: the work of the service
-    book,                 ///< amount, account: the work of the service
+    book_nothing,         ///< the work of the service
+    check_examination,
+    book, ///< amount, account: the work of the service
 };
 
 struct Statement {

@@ -48,6 +48,8 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
         }
         return tagged("INSERT 0 " + std::to_string(xids.size()));
     }
+    case Shape::claim_all:
+        return claim_all(backend, statement);
     case Shape::read_use: {
         const auto* row = std::get_if<UseRow>(visible(transaction, row_of('u', statement)));
         return row != nullptr ? one_row({row->first_use}) : tagged("SELECT 0");
@@ -63,6 +65,32 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
     default:
         return execute_result(backend, statement);
     }
+}
+
+ModelledPostgres::OneResult ModelledPostgres::claim_all(Backend& backend,
+                                                        const Statement& statement) {
+    std::vector<Statement> steps(elements_of(statement.text(0)).size(), {Shape::claim_new, {}});
+    for (const auto& array : statement.values) {
+        for (std::size_t at = 0; std::string & element : elements_of(array.value())) {
+            steps.at(at++).values.emplace_back(std::move(element));
+        }
+    }
+    for (const Statement& step : steps) {
+        const auto& values = step.values;
+        auto done = execute_outcome(backend, {Shape::claim_new, {values[0], values[1], values[2]}});
+        if (done) {
+            done =
+                execute_outcome(backend, {Shape::keep_result, {values[3], values[0], values[1]}});
+        }
+        if (done && !step.text(4).empty()) {
+            done = insert(backend, row_of('u', step), UseRow{step.text(4), clock()},
+                          OnConflict::error);
+        }
+        if (!done) {
+            return done;
+        }
+    }
+    return tagged("INSERT 0 " + std::to_string(steps.size()));
 }
 
 ModelledPostgres::OneResult ModelledPostgres::store_use(Backend& backend,

@@ -119,6 +119,14 @@ void Participant::prepare_for_a_sale() {
     start();
 }
 
+void Participant::share_commits() {
+    crash();
+    upgrade();
+    style_ = BranchStyle::prepared;
+    shares_commits_ = true;
+    start();
+}
+
 core::PutParticipantRequest Participant::registration() const {
     core::PutParticipantRequest request{
         core::ParticipantName{name_}, {"http://" + name_, "", std::chrono::seconds{1}, 8}, name_};

@@ -60,6 +60,8 @@ public:
     [[nodiscard]] bool has_library() const override { return has_library_; }
     /// Before any work. It restarts with a library, prepared branches and few places.
     void prepare_for_a_sale();
+    /// Before any work. It restarts with a library, and handlers that queue their statements.
+    void share_commits();
     [[nodiscard]] core::PutParticipantRequest registration() const;
 
     /// All processes die; the database stays.
@@ -104,6 +106,7 @@ private:
     }
     [[nodiscard]] BranchStyle style() const override { return style_; }
     [[nodiscard]] bool has_sale() const override { return has_sale_; }
+    [[nodiscard]] bool shares_commits() const override { return shares_commits_; }
     void alarm(const Alarm& alarm) override;
 
     void ask_coordinator(const participant::OutboundCall& call, PeerAnswer answer);
@@ -131,6 +134,7 @@ private:
     bool has_library_;
     BranchStyle style_;
     bool has_sale_ = false;
+    bool shares_commits_ = false;
     std::set<std::string> one_phase_;
     std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database
     std::map<std::string, core::Outcome> ends_; ///< by xid; at most one branch of each is here

@@ -30,11 +30,11 @@ RecoveryOptions recovery_options(bool has_sale) {
     return options;
 }
 
-PostgresOptions database_options(Timeline& timeline, bool has_sale) {
+PostgresOptions database_options(Timeline& timeline, bool has_sale, bool shares_commits) {
     PostgresOptions options;
     options.max_connections = !has_sale && timeline.chance(200) ? 6 : 100;
     options.acquire_timeout = {}; // a wait would block the only thread
-    options.isolation = static_cast<Isolation>(has_sale ? 0 : timeline.pick(3));
+    options.isolation = static_cast<Isolation>(has_sale || shares_commits ? 0 : timeline.pick(3));
     return options;
 }
 
@@ -124,7 +124,8 @@ participant::Places::Time Replica::now() const {
 }
 
 std::shared_ptr<Resource> Replica::open_resource() {
-    const PostgresOptions options = database_options(host_.timeline(), host_.has_sale());
+    const PostgresOptions options =
+        database_options(host_.timeline(), host_.has_sale(), host_.shares_commits());
     auto sessions = modelled_sessions(host_.database(), host_.fibers(), host_.timeline(),
                                       host_.observer(), process_);
     const auto first_phase = [this](postgres::Connection& session, const PrepareOrder& order) {
@@ -255,13 +256,40 @@ wire::BranchAnswer Replica::work_in_a_place(wire::BranchRequest&& request) {
     if (is_over()) {
         return put_off("the process has ended");
     }
-    wire::BranchAnswer answer = delivery_.run(std::move(request), is_announced);
+    wire::BranchAnswer answer = host_.shares_commits() && delivery_.may_share(request)
+                                    ? run_in_group(std::move(request))
+                                    : delivery_.run(std::move(request), is_announced);
     if (answer.vote == Vote::yes) {
         places_.note_prepared(xid);
     }
     places_.leave(now());
     hand_out_places();
     return answer;
+}
+
+// As Operations and StepGroup do it. The steps that arrive at about the same time are the batch.
+wire::BranchAnswer Replica::run_in_group(wire::BranchRequest&& request) {
+    const std::shared_ptr<store::BegunStep> step = delivery_.begin_step(std::move(request));
+    if (step->end) {
+        return delivery_.end_step(*step);
+    }
+    const std::shared_ptr<Group> group = open_group_ ? open_group_ : std::make_shared<Group>();
+    group->steps.push_back(step);
+    if (!std::exchange(open_group_, group)) {
+        host_.fibers().sleep(host_.timeline().pick(60));
+        open_group_.reset();
+        stand_still();
+        std::vector<store::BegunStep*> steps;
+        for (const auto& one : group->steps) {
+            steps.push_back(one.get());
+        }
+        static_cast<void>(delivery_.commit_together(steps));
+        group->is_over = true;
+    }
+    while (!group->is_over && !is_over()) {
+        host_.fibers().sleep(5);
+    }
+    return group->is_over ? delivery_.end_step(*step) : put_off("the process has ended");
 }
 
 void Replica::wait_for_place(const std::string& xid) {
@@ -399,6 +427,9 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
                    ? vote_yes()
                    : vote_no(postgres::reason_of(booked.error().sqlstate, booked.error().message));
     }
+    if (host_.shares_commits() && amount != 0 && timeline.chance(850)) {
+        return queue_work(session, key, amount);
+    }
     if (auto no = refuse(key)) {
         return *std::move(no);
     }
@@ -435,6 +466,19 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
         done.result = std::to_string(timeline.now());
     }
     return done;
+}
+
+// Books half of the amount by add(), and the rest by require(), which finds no row if it refuses.
+VoteCast Replica::queue_work(postgres::Connection& session, const BranchKey& key,
+                             std::int64_t amount) {
+    const auto booking = [this](std::int64_t part) {
+        return "UPDATE account SET amount = amount + " + std::to_string(part) +
+               " WHERE id = " + std::to_string(host_.timeline().pick(20 * accounts));
+    };
+    const std::optional<VoteCast> no = refuse(key);
+    session.queue({booking(amount / 2)}, std::nullopt);
+    session.queue({booking(amount - amount / 2) + (no ? " AND false" : "")}, no ? no->reason : "");
+    return vote_yes(std::to_string(host_.timeline().now()));
 }
 
 // Books the amount `factor` times. It may be slow, and may fail.

@@ -74,6 +74,7 @@ public:
     [[nodiscard]] virtual bool has_library() const = 0;
     [[nodiscard]] virtual BranchStyle style() const = 0;
     [[nodiscard]] virtual bool has_sale() const = 0;
+    [[nodiscard]] virtual bool shares_commits() const = 0;
     virtual void alarm(const Alarm& alarm) = 0;
 };
 
@@ -94,12 +95,17 @@ public:
 
 private:
     class FiberOutbound;
+    struct Group {
+        std::vector<std::shared_ptr<store::BegunStep>> steps;
+        bool is_over = false;
+    };
 
     /// Runs `work` in a fiber; what it returns is called if the process still lives then.
     void run(std::function<std::function<void()>()> work, std::function<void()> when_it_dies);
     [[nodiscard]] wire::BranchAnswer deliver(std::string_view xid, std::uint16_t branch,
                                              const std::string& body);
     [[nodiscard]] wire::BranchAnswer work_in_a_place(wire::BranchRequest&& request);
+    [[nodiscard]] wire::BranchAnswer run_in_group(wire::BranchRequest&& request);
     void wait_for_place(const std::string& xid);
     void hand_out_places();
     [[nodiscard]] participant::Places::Time now() const;
@@ -111,6 +117,8 @@ private:
     [[nodiscard]] bool is_over() const;
     [[nodiscard]] VoteCast work(postgres::Connection& session, const BranchKey& key,
                                 std::string_view payload);
+    [[nodiscard]] VoteCast queue_work(postgres::Connection& session, const BranchKey& key,
+                                      std::int64_t amount);
     [[nodiscard]] std::shared_ptr<Resource> open_resource();
     [[nodiscard]] VoteCast second_phase(int factor, postgres::Connection& session,
                                         const BranchKey& key, std::string_view payload);
@@ -128,6 +136,7 @@ private:
     bool is_asking_ = false;                              ///< for blockers
     std::map<std::uint64_t, std::function<void()>> open_; ///< requests, with what ends them
     std::uint64_t last_request_ = 0;
+    std::shared_ptr<Group> open_group_; ///< which further steps may join
     std::optional<wire::BranchRequest> latest_prepare_;
     std::map<wire::Operation, wire::BranchRequest> latest_; ///< of those that are run together
 };

@@ -1,5 +1,6 @@
 // The course in which a job's batches of sagas share a service with another caller's orders, beside
-// a dead service and a hand-over: docs/internals/places.md.
+// a dead service and a hand-over: docs/internals/places.md. And the course in which the steps of
+// such batches share commits: docs/internals/shared-commits.md.
 
 #include "tests/simulation/world.hpp"
 
@@ -104,6 +105,25 @@ void World::share_services_with_sagas() {
     timeline_.run_until(timeline_.now() + 1'000);
     expect_orders_to_pass("the holds that a new leader has taken over");
     come_to_rest();
+}
+
+void World::share_commits() {
+    for (const auto& [name, participant] : participants_) {
+        participant->share_commits();
+    }
+    length_ = {.cycles = 1, .trouble = 8'000};
+    place_bursts_of_sagas();
+    go_through_trouble();
+}
+
+void World::place_bursts_of_sagas() {
+    for (std::uint64_t count = faults_on_ ? 2 + timeline_.pick(5) : 0; count > 0; --count) {
+        core::BeginRequest& begin = order_in_the_sale();
+        begin.timeout = std::chrono::milliseconds{timeline_.between(100, 4'000)};
+        make_saga(begin);
+        proceed("t" + std::to_string(last_order_));
+    }
+    timeline_.after(timeline_.between(100, 700), [this] { place_bursts_of_sagas(); });
 }
 
 } // namespace concordat::simulation

@@ -291,6 +291,10 @@ TEST(Simulation, lets_orders_pass_batches_of_sagas_and_bounds_their_holds) {
     expect_no_violation("saga_batches");
 }
 
+TEST(Simulation, gives_steps_that_share_a_commit_the_outcomes_of_single_steps) {
+    expect_no_violation("shared_commits");
+}
+
 TEST(Simulation, commits_exactly_the_requests_that_the_caller_has_seen) {
     expect_no_violation("tickets");
 }

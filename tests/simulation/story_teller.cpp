@@ -138,6 +138,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"ordered_sale", Course::ordered_sale},
         {"shared_services", Course::shared_services},
         {"saga_batches", Course::saga_batches},
+        {"shared_commits", Course::shared_commits},
         {"tickets", Course::tickets},
         {"copied_database", Course::copied_database},
         {"slow_leader", Course::slow_leader},

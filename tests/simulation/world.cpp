@@ -116,6 +116,9 @@ void World::follow(Course course) {
     case Course::saga_batches:
         course == Course::shared_services ? share_services() : share_services_with_sagas();
         break;
+    case Course::shared_commits:
+        share_commits();
+        break;
     case Course::tickets:
         keep_parts_open();
         break;

@@ -11,7 +11,7 @@
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
 // groups that lack records, and addresses that move; flash_sale.cpp: a hot row;
-// saga_batches.cpp: batches of holds and undos beside orders;
+// saga_batches.cpp: batches of holds and undos beside orders, and of steps that share commits;
 // moved_addresses.cpp: spot checks and the leader's pauses; ticket_course.cpp: parts that stay
 // open.
 
@@ -175,6 +175,8 @@ private:
     void hold_an_ordered_sale();
     void share_services();
     void share_services_with_sagas();
+    void share_commits();
+    void place_bursts_of_sagas();
     void place_sagas(int count, std::int64_t amount, bool holds, core::Duration timeout,
                      core::Duration delay = {});
     void expect_orders_to_pass(const std::string& what);

@@ -127,6 +127,8 @@ struct ParticipantFigures {
     std::size_t queued = 0;                       ///< gauge
     /// How long clean-up has been failing or working off a backlog.
     std::chrono::seconds clean_up_behind{0};
+    std::uint64_t steps = 0;        ///< committed steps and undos of sagas
+    std::uint64_t step_commits = 0; ///< their commits, which several steps may share
 };
 
 /// Threading: every member from any thread. Ownership: shares the resource; stop() (also called by

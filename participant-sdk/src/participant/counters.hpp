@@ -13,6 +13,8 @@ struct Counters {
     std::atomic<std::uint64_t> votes_read_only{0};
     std::atomic<std::uint64_t> committed{0};
     std::atomic<std::uint64_t> aborted{0};
+    std::atomic<std::uint64_t> steps{0};
+    std::atomic<std::uint64_t> step_commits{0};
     std::atomic<std::uint64_t> refused{0};
     std::atomic<std::uint64_t> later{0};
     std::atomic<std::uint64_t> unknown{0};

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 #include <utility>
@@ -49,7 +50,11 @@ std::string name_of_branch(const BranchKey& key) {
 } // namespace
 
 Delivery::Delivery(Resource& resource, Counters& counters, AlarmSink alarm)
-    : resource_(resource), counters_(counters), alarm_(std::move(alarm)) {}
+    : resource_(resource), counters_(counters), alarm_(std::move(alarm)) {
+    if (auto* sharing = dynamic_cast<store::HasSharedCommits*>(&resource)) {
+        shared_ = sharing->shared_commits();
+    }
+}
 
 void Delivery::alarm(Alarm::Kind kind, std::string detail) {
     alarm_({.kind = kind, .detail = std::move(detail)});
@@ -102,18 +107,51 @@ bool Delivery::announce(std::vector<wire::BranchRequest>&& prepares) {
 
 wire::BranchAnswer Delivery::run(wire::BranchRequest&& request, bool is_announced) {
     const bool has_use = !request.use.empty();
-    const bool is_prepare = request.operation == wire::Operation::prepare;
-    const std::uint16_t branch = request.branch;
-    const auto asked = request.wants_result ? Xid::parse(request.xid) : std::nullopt;
-    wire::BranchAnswer answer = carry_out(std::move(request), is_announced);
+    const auto xid = request.wants_result ? Xid::parse(request.xid) : std::nullopt;
+    const auto result_of = xid ? std::optional(BranchKey{*xid, request.branch}) : std::nullopt;
+    return as_asked(carry_out(std::move(request), is_announced), has_use, result_of);
+}
+
+bool Delivery::may_share(const wire::BranchRequest& request) const {
+    return shared_ != nullptr && request.operation == wire::Operation::commit_one_phase &&
+           request.is_step && Xid::parse(request.xid);
+}
+
+std::unique_ptr<store::BegunStep> Delivery::begin_step(wire::BranchRequest request) {
+    CONCORDAT_FAILPOINT("participant.*.received", name_of(request.operation));
+    const BranchKey key{Xid::of(request.xid), request.branch};
+    return shared_->begin_step(order_of(std::move(request), key));
+}
+
+std::chrono::milliseconds Delivery::commit_together(std::span<store::BegunStep* const> steps) {
+    const std::chrono::milliseconds pause = shared_->commit_together(steps);
+    if (const auto shared = std::ranges::count_if(steps, &store::BegunStep::has_shared)) {
+        counters_.steps += static_cast<std::uint64_t>(shared);
+        ++counters_.step_commits;
+    }
+    return pause;
+}
+
+wire::BranchAnswer Delivery::end_step(store::BegunStep& step) {
+    if (!step.end) {
+        shared_->commit_alone(step);
+    }
+    const PrepareOrder& order = step.order;
+    return as_asked(answer_to_one_phase(step.end.value(), !step.has_shared),
+                    !order.context.use.empty(),
+                    order.wants_result ? std::optional(order.key) : std::nullopt);
+}
+
+wire::BranchAnswer Delivery::as_asked(wire::BranchAnswer answer, bool has_use,
+                                      const std::optional<BranchKey>& result_of) {
     const bool has_worked = answer.vote == Vote::yes || answer.outcome == Outcome::committed;
-    if (asked && answer.status == 200 && has_worked && answer.result.empty()) {
-        auto stored = resource_.stored_result({*asked, branch});
+    if (result_of && answer.status == 200 && has_worked && answer.result.empty()) {
+        auto stored = resource_.stored_result(*result_of);
         if (!stored) { // "later" would say that nothing is done
             return answer_of({NotDone::Kind::unknown, std::move(stored.error().reason)});
         }
         answer.result = std::move(*stored);
-    } else if (!asked && is_prepare) {
+    } else if (!result_of && answer.vote) {
         answer.result.clear();
     }
     if (!has_use) { // as the SQL functions do, it names the first use only to a call with a use
@@ -140,8 +178,10 @@ wire::BranchAnswer Delivery::carry_out(wire::BranchRequest&& request, bool is_an
         order.is_announced = is_announced;
         return answer_to_vote(joined ? vote_joined(order) : resource_.prepare(order));
     }
-    case wire::Operation::commit_one_phase:
-        return commit_one_phase(order_of(std::move(request), key));
+    case wire::Operation::commit_one_phase: {
+        const PrepareOrder order = order_of(std::move(request), key);
+        return answer_to_one_phase(resource_.commit_one_phase(order), order.is_step);
+    }
     case wire::Operation::pre_commit:
         return pre_commit(std::span(&key, 1)).front();
     case wire::Operation::learn:
@@ -231,8 +271,8 @@ wire::BranchAnswer Delivery::answer_to_vote(const std::expected<VoteCast, NotDon
     return answer;
 }
 
-wire::BranchAnswer Delivery::commit_one_phase(const PrepareOrder& order) {
-    const auto done = resource_.commit_one_phase(order);
+wire::BranchAnswer Delivery::answer_to_one_phase(const std::expected<OnePhaseResult, NotDone>& done,
+                                                 bool is_lone_step) {
     if (!done) {
         return answer_to_work(done.error());
     }
@@ -243,6 +283,8 @@ wire::BranchAnswer Delivery::commit_one_phase(const PrepareOrder& order) {
         set_refusal(answer, done->reason);
     } else {
         set_use(answer, done->use, BranchState::committed);
+        counters_.steps += is_lone_step ? 1 : 0;
+        counters_.step_commits += is_lone_step ? 1 : 0;
     }
     answer.result = done->result;
     return answer;

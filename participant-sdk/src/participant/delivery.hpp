@@ -7,11 +7,15 @@
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
+#include "participant-sdk/src/store/shared_commits.hpp"
 
 #include <concordat/participant.hpp>
 #include <concordat/resource.hpp>
 
+#include <chrono>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -36,18 +40,29 @@ public:
     [[nodiscard]] std::expected<wire::BranchStatus, wire::BranchAnswer>
     status(const BranchKey& key, std::string_view capability);
 
+    /// Whether the three calls below can take the place of run(). See store::SharedCommits.
+    [[nodiscard]] bool may_share(const wire::BranchRequest& request) const;
+    [[nodiscard]] std::unique_ptr<store::BegunStep> begin_step(wire::BranchRequest request);
+    [[nodiscard]] std::chrono::milliseconds
+    commit_together(std::span<store::BegunStep* const> steps);
+    /// Commits the step alone if it still waits.
+    [[nodiscard]] wire::BranchAnswer end_step(store::BegunStep& step);
+
     /// Ends a branch as its transaction was decided. Used by recovery as well.
     [[nodiscard]] std::expected<void, NotDone> finish(const BranchKey& key, Outcome outcome);
 
 private:
     [[nodiscard]] wire::BranchAnswer carry_out(wire::BranchRequest&& request, bool is_announced);
+    [[nodiscard]] wire::BranchAnswer as_asked(wire::BranchAnswer answer, bool has_use,
+                                              const std::optional<BranchKey>& result_of);
     [[nodiscard]] wire::BranchAnswer abort_use(const BranchKey& key, const std::string& use);
     void note_end(const BranchKey& key, Outcome outcome, const std::expected<void, NotDone>& done);
     [[nodiscard]] wire::BranchAnswer answer_of(Outcome outcome,
                                                const std::expected<void, NotDone>& done);
     [[nodiscard]] wire::BranchAnswer answer_to_vote(const std::expected<VoteCast, NotDone>& cast);
     [[nodiscard]] std::expected<VoteCast, NotDone> vote_joined(const PrepareOrder& order);
-    [[nodiscard]] wire::BranchAnswer commit_one_phase(const PrepareOrder& order);
+    [[nodiscard]] wire::BranchAnswer
+    answer_to_one_phase(const std::expected<OnePhaseResult, NotDone>& done, bool is_lone_step);
     [[nodiscard]] std::vector<wire::BranchAnswer> commit(std::span<const BranchKey> keys);
     [[nodiscard]] std::vector<wire::BranchAnswer> pre_commit(std::span<const BranchKey> keys);
     [[nodiscard]] wire::BranchAnswer pre_commit(const BranchKey& key);
@@ -59,6 +74,7 @@ private:
     void alarm(Alarm::Kind kind, std::string detail);
 
     Resource& resource_;
+    store::SharedCommits* shared_ = nullptr;
     Counters& counters_;
     AlarmSink alarm_;
 };

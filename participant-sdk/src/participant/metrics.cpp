@@ -13,6 +13,9 @@ std::string Participant::metrics() const {
         {{"yes", now.votes_yes}, {"no", now.votes_no}, {"read_only", now.votes_read_only}});
     text.counters("concordat_branch_outcomes_total", "Branches that have ended.", "outcome",
                   {{"committed", now.committed}, {"aborted", now.aborted}});
+    text.counter("concordat_branch_steps_total", "Committed steps and undos of sagas.", now.steps);
+    text.counter("concordat_branch_step_commits_total",
+                 "Commits of those steps. Several steps may share one.", now.step_commits);
     text.counters("concordat_branch_calls_not_done_total",
                   "Calls of coordinators that were not carried out.", "why",
                   {{"refused", now.refused},

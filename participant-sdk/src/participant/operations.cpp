@@ -18,6 +18,8 @@ constexpr std::size_t few = 2;
 constexpr std::size_t commits_at_a_time = 4;
 // They wait for the disk once, together.
 constexpr std::size_t pre_commits_at_a_time = 16;
+// Their statements run one after the other, on one processor of the database.
+constexpr std::size_t steps_at_a_time = 16;
 
 bool brings_work(const wire::BranchRequest& order) {
     return order.operation == wire::Operation::prepare
@@ -52,6 +54,7 @@ Operations::Operations(Resource& resource, Delivery& delivery, Counters& counter
     : delivery_(delivery),
       counters_(counters),
       retry_after_(options.retry_after),
+      has_several_workers_(options.workers > 1),
       keys_(resource.metadata_keys()),
       preparers_(resource, std::max<std::size_t>(1, options.workers), options.max_queued),
       finishers_("finish", std::max<std::size_t>(1, options.workers), options.max_queued),
@@ -172,6 +175,10 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
     }
     const auto batch =
         std::make_shared<PendingBatch>(std::move(placeholders), not_begun(), std::move(answer));
+    // With one worker, a service may rely on each step's commit before the next handler.
+    const bool has_groups =
+        has_several_workers_ && std::chrono::steady_clock::now() >= groups_paused_until_.load();
+    Jobs steps;
     Jobs prepares;
     Jobs commits;
     Jobs pre_commits;
@@ -185,6 +192,8 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
             static_cast<void>(batch->begin(index)); // it is not dropped, whatever it waits for
         } else if (job.order.operation == wire::Operation::prepare && !job.order.joined) {
             prepares.push_back(std::move(job));
+        } else if (has_groups && delivery_.may_share(job.order)) {
+            steps.push_back(std::move(job));
         } else if (job.order.operation == wire::Operation::commit) {
             commits.push_back(std::move(job));
         } else if (job.order.operation == wire::Operation::pre_commit) {
@@ -195,6 +204,7 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
     }
     // An abort may wait too: for its branch's prepare, which waits for a row.
     const bool may_wait_for_lock = commits.size() + pre_commits.size() < orders.size();
+    submit_steps(batch, std::move(steps));
     submit_prepares(batch, std::move(prepares));
     submit_together(batch, std::move(commits), commits_at_a_time);
     submit_together(batch, std::move(pre_commits), pre_commits_at_a_time);
@@ -209,6 +219,75 @@ void Operations::submit(const BatchPointer& batch, Job&& job, bool is_announced)
             }
         })) {
         batch->set(index, overloaded());
+    }
+}
+
+void Operations::submit_steps(const BatchPointer& batch, Jobs&& steps) {
+    if (steps.size() == 1) {
+        submit(batch, std::move(steps.front()));
+        return;
+    }
+    const std::size_t groups = (steps.size() + steps_at_a_time - 1) / steps_at_a_time;
+    for (std::size_t number = 0, at = 0; number < groups; ++number) {
+        const std::size_t end = steps.size() * (number + 1) / groups;
+        for (const auto group = std::make_shared<StepGroup>(end - at); at < end; ++at) {
+            const std::size_t index = steps[at].index;
+            if (!hand_over(std::move(steps[at]), [this, batch, group](Job&& its) {
+                    batch->begin(its.index) ? run_step(*group, std::move(its)) : group->leave();
+                })) {
+                group->leave();
+                batch->set(index, overloaded());
+            }
+        }
+    }
+}
+
+void Operations::run_step(StepGroup& group, Job&& job) {
+    tracing::Span span = begin_span(job.order, std::move(job.trace));
+    std::unique_ptr<store::BegunStep> begun;
+    {
+        const store::CallScope call({keys_, {&job.order, 1}});
+        const tracing::Scope scope(span);
+        begun = delivery_.begin_step(job.order);
+    }
+    StepGroup::Member member{.step = begun.get()};
+    member.finish = [this, job = std::move(job), span = std::move(span),
+                     begun = std::move(begun)]() mutable {
+        const store::CallScope call({keys_, {&job.order, 1}});
+        const tracing::Scope scope(span);
+        const wire::BranchAnswer done = delivery_.end_step(*begun);
+        end_span(span, done);
+        CONCORDAT_FAILPOINT("participant.*.answer.before", name_of(job.order.operation));
+        job.tell(done);
+    };
+    if (member.step->end) {
+        group.leave();
+        member.finish();
+    } else {
+        commit_group(group.join(std::move(member)));
+    }
+}
+
+// A step that is left over may wait for a row, so it gets a worker of its own.
+void Operations::commit_group(std::vector<StepGroup::Member> members) {
+    if (members.size() > 1) {
+        std::vector<store::BegunStep*> steps;
+        std::ranges::transform(members, std::back_inserter(steps), &StepGroup::Member::step);
+        if (const auto pause = delivery_.commit_together(steps); pause.count() > 0) {
+            groups_paused_until_ =
+                std::max(groups_paused_until_.load(), std::chrono::steady_clock::now() + pause);
+        }
+    }
+    std::vector<Places::Task> here; // if the queue takes no more
+    for (auto& [step, finish] : members) {
+        if (step->end || members.size() == 1) {
+            finish();
+        } else if (!preparers_.submit(step->order.key.xid.value(), std::move(finish))) {
+            here.push_back(std::move(finish)); // NOLINT(bugprone-use-after-move): it was not taken
+        }
+    }
+    for (Places::Task& finish : here) {
+        finish();
     }
 }
 

@@ -13,12 +13,14 @@
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/preparers.hpp"
 #include "participant-sdk/src/participant/repetitions.hpp"
+#include "participant-sdk/src/participant/step_group.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 #include "participant-sdk/src/store/call_headers.hpp"
 
 #include <concordat/participant.hpp>
 #include <concordat/tracing.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -75,6 +77,9 @@ private:
                                                 bool is_announced);
     void run_together(Jobs&& jobs);
     void submit(const BatchPointer& batch, Job&& job, bool is_announced = false);
+    void submit_steps(const BatchPointer& batch, Jobs&& steps);
+    void run_step(StepGroup& group, Job&& job);
+    void commit_group(std::vector<StepGroup::Member> members);
     void submit_prepares(const BatchPointer& batch, Jobs&& prepares);
     /// Jobs of one operation, so many to a worker.
     void submit_together(const BatchPointer& batch, Jobs&& jobs, std::size_t at_a_time);
@@ -86,6 +91,9 @@ private:
     Delivery& delivery_;
     Counters& counters_;
     const std::chrono::milliseconds retry_after_;
+    const bool has_several_workers_;
+    /// Steps run alone until then.
+    std::atomic<std::chrono::steady_clock::time_point> groups_paused_until_{};
     std::vector<std::string> keys_;
     Preparers preparers_;
     WorkerPool finishers_;

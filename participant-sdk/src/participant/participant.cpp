@@ -261,6 +261,8 @@ public:
         figures.votes_read_only = counters_.votes_read_only;
         figures.committed = counters_.committed;
         figures.aborted = counters_.aborted;
+        figures.steps = counters_.steps;
+        figures.step_commits = counters_.step_commits;
         figures.refused = counters_.refused;
         figures.later = counters_.later;
         figures.unknown = counters_.unknown;

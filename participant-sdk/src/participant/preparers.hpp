@@ -4,7 +4,8 @@
 // store for blockers when that is due.
 //
 // Threading: any thread. Ownership: stop() and the destructor run what is queued to its end and
-// join. Errors: submit() is false when the queue is full, paused or stopped.
+// join. Errors: submit() is false when the queue is full, paused or stopped. The task is then
+// untouched.
 
 #include "participant-sdk/src/participant/idle_threads.hpp"
 #include "participant-sdk/src/participant/places.hpp"

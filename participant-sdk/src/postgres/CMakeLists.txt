@@ -20,6 +20,7 @@ concordat_add_library(
         fence.cpp
         joined_branches.cpp
         libpq/branch_work.cpp
+        libpq/examinations.cpp
         libpq/libpq_connection.cpp
         libpq/pipeline.cpp
         libpq/pqxx_errors.cpp
@@ -35,6 +36,7 @@ concordat_add_library(
         protocol/prepared_branches.cpp
         protocol/reserved_branches.cpp
         protocol/result_store.cpp
+        protocol/shared_steps.cpp
         resources.cpp
         schema/schema.cpp
         schema/schema_upgrade.cpp

@@ -135,11 +135,20 @@ using Commands = std::vector<Command>;
 }
 void append(Commands& commands, Commands more);
 
+/// A statement of add(), or of require() with its reason.
+struct Queued {
+    Command command;
+    std::optional<std::string> refusal{};
+};
+using Queue = std::vector<Queued>;
+
 /// How a transaction of the service's work ends, in this order.
 struct Ending {
     Commands undo{};    ///< takes the work back, and leaves a transaction open
     Commands records{}; ///< the SDK's own writes, under the session's role and search_path
     Command last{"COMMIT"};
+    /// Connection::examine() has passed all of the work, so it has left only numbers of sequences.
+    bool is_examined = false;
 
     [[nodiscard]] bool prepares() const { return last.sql.starts_with("PREPARE"); }
 };
@@ -173,6 +182,11 @@ public:
     virtual void begin(Commands opening) = 0;
     /// begin() for a caller that needs the commands' results before the work.
     [[nodiscard]] virtual SqlDone begin_and_read(Commands opening) = 0;
+    /// Queues a statement of the service. With a `refusal`, it fails unless it changes a row.
+    virtual void queue(Command statement, std::optional<std::string> refusal) = 0;
+    /// If nothing of that transaction is sent, and its work has queued at most `most` statements
+    /// that examine() can judge, this ends the transaction and returns them.
+    [[nodiscard]] virtual std::optional<Queue> take_queue(std::size_t most) = 0;
     /// Prepares or commits that transaction, and makes the session as new: nothing that the work
     /// has set, locked, prepared or listened to is left. Deferred triggers run first, under the
     /// role of the work. After an error the transaction may still be open.
@@ -187,6 +201,12 @@ public:
         run_attempts([&] { return (result = attempt()).has_value(); });
         return result;
     }
+
+    /// Whether the statement may share a transaction with those of other steps. If so, it returns
+    /// a check that must follow the statement, and answer true. No transaction may be open.
+    [[nodiscard]] virtual std::optional<Command> examine(const Command& statement) = 0;
+    /// Call it after such a check has answered false.
+    virtual void forget_examinations() = 0;
 
     /// Ends whatever transaction is open, and makes the session as new. False: the session is of no
     /// more use, also because its server has refused a write and still takes none.

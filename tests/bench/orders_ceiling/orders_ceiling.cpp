@@ -123,7 +123,8 @@ public:
         orders_.add("place", {id, customer, "1"});
         orders_.add("add_line", {id, sku, "1"});
         orders_.add("announce", {customer, fmt::format(R"({{"order":"{}"}})", id)});
-        orders_.add(prepares_order_ ? fmt::format("PREPARE TRANSACTION '{}-orders'", id) : "COMMIT");
+        orders_.add(prepares_order_ ? fmt::format("PREPARE TRANSACTION '{}-orders'", id)
+                                    : "COMMIT");
         if (is_in_turn_) {
             orders_.exchange();
             inventory_.add("take", {sku, "1"});

@@ -1,6 +1,6 @@
 """Generated handlers commit the same rows through the C++ SDK as on a bare connection: see programs/differential.cpp.
 
-CONCORDAT_HANDLERS sets their number. Half of them run through a transaction pool.
+CONCORDAT_HANDLERS sets their number. Half of them run through a transaction pool. Further ones run as steps in batches.
 """
 
 import json
@@ -38,5 +38,6 @@ def test_handlers_commit_what_plain_execution_commits():
     with ThreadPoolExecutor(PROCESSES) as pool:
         counts = sum(pool.map(play, range(PROCESSES)), Counter())
     print(dict(counts))
+    assert counts.pop("steps that shared a commit") > counts.pop("steps in batches") / 10
     assert counts.total() >= HANDLERS
     assert min(counts["committed"], counts["refused"]) > HANDLERS / 10 > counts["refused by the SDK alone"]

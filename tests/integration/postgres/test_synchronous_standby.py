@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
+from batches import batch, commits_of, inserts, new_xids, wait_until_shared
 from branch_process import Answer, Database
 from postgres import UNSYNCED, PostgresCluster
 from process_watch import freeze
@@ -112,6 +113,40 @@ def test_wait_that_is_cut_off_is_no_success(
     servers[1].start()
     told = [answer.result() for answer in answers]
     assert [answer.vote or answer.outcome for answer in told] == ["yes", "committed", "committed"] * len(services)
+
+
+@pytest.mark.parametrize("interrupt", ["pg_cancel_backend", "pg_terminate_backend"])
+def test_steps_whose_shared_commit_is_cut_off_are_unknown(
+    servers: tuple[PostgresCluster, Standby], replicated: Database, pool: ThreadPoolExecutor, interrupt: str
+) -> None:
+    """They are committed at the primary, so even without a connection none may say that nothing is done."""
+    service = replicated.service(batch_patience_ms=60_000)
+    allow = f"SET synchronous_commit = local; ALTER DATABASE {replicated.name} ALLOW_CONNECTIONS "
+    waits = f"FROM pg_stat_activity WHERE datname = '{replicated.name}' AND wait_event = 'SyncRep'"
+
+    def cut_off_one_commit() -> list[str] | None:
+        wait_until_shared(replicated, service)
+        servers[1].stop()
+        xids = new_xids(4)
+        answers = pool.submit(batch, service, inserts(xids))
+        # Long after the time limit of a group's statements.
+        wait_until(lambda: replicated.execute(f"SELECT {waits} AND xact_start < now() - interval '200 ms'"), "the commit waits")
+        assert not answers.done()
+        if len(waiting(replicated)) > 1:  # a busy machine has split the group
+            servers[1].start()
+            answers.result()
+            return None
+        servers[0].execute("postgres", allow + "false")
+        servers[0].execute("postgres", f"SELECT {interrupt}(pid) {waits}")
+        assert [answer["status"] for answer in answers.result()] == [500] * len(xids)
+        return xids
+
+    xids = wait_until(cut_off_one_commit, "a whole batch has shared a commit", 120)
+    servers[1].start()
+    servers[0].execute("postgres", allow + "true")
+    assert commits_of(replicated, xids) == 1
+    assert [answer["outcome"] for answer in batch(service, inserts(xids))] == ["committed"] * len(xids)
+    assert [replicated.count(xid) for xid in xids] == [1] * len(xids)
 
 
 def test_vote_that_is_repeated_holds_after_the_fail_over(pool: ThreadPoolExecutor) -> None:

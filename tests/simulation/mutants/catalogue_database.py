@@ -10,6 +10,7 @@ BRANCHES = _SDK + "postgres/protocol/branch_store.cpp"
 STORED_ACCEPTORS = _SDK + "postgres/protocol/acceptor_store.cpp"
 FIRST_PHASE = _SDK + "postgres/protocol/first_phase.cpp"
 RECOVERY = _SDK + "participant/recovery.cpp"
+SHARED_STEPS = _SDK + "postgres/protocol/shared_steps.cpp"
 RESOURCE = _SDK + "postgres/protocol/prepared_branches.cpp"
 
 _SPLIT = ("I1", "I4")
@@ -132,4 +133,17 @@ ANSWERING = [
         (expression(FIRST_PHASE, "stored.epoch() > order.epoch", "false"),)),
 ]
 
-DATABASE: list[Mutant] = [*ACCEPTORS, *RECOVERING, *ANSWERING]
+_COMMIT_FAILS = "!connection.end({.is_examined = true}).has_value()"
+
+SHARING = [
+    Mutant(
+        "refused_step_stays_in_its_group", "I6", "a step whose require() has changed no row commits with its group",
+        "steps", ("I6", "S"),
+        (expression(SHARED_STEPS, "step->answers[at].affected() == 0", "false"),)),
+    Mutant(
+        "lost_commit_of_a_group_counts", "S1", "a group counts as committed although its COMMIT has no answer",
+        "steps", ("I", "S"),
+        (expression(SHARED_STEPS, _COMMIT_FAILS, _COMMIT_FAILS + " && connection.is_usable()"),)),
+]
+
+DATABASE: list[Mutant] = [*ACCEPTORS, *RECOVERING, *ANSWERING, *SHARING]

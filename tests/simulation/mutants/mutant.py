@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 
 SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators", "histories",
-          "sale", "tickets")
+          "sale", "tickets", "steps")
 ACTIVE = "::concordat::mutants::active"
 
 

@@ -53,6 +53,9 @@ void run_scene(Scene scene, std::uint64_t seed) {
     case Scene::sale:
         run_sale(seed);
         return;
+    case Scene::steps:
+        run_steps(seed);
+        return;
     case Scene::tickets:
         run_tickets(seed);
         return;
@@ -85,6 +88,8 @@ const char* name_of(Scene scene) {
         return "operators";
     case Scene::sale:
         return "sale";
+    case Scene::steps:
+        return "steps";
     case Scene::tickets:
         return "tickets";
     }

@@ -27,12 +27,13 @@ enum class Scene : std::uint8_t {
     histories, ///< the whole system: groups lack records, and addresses move
     operators, ///< the whole system: an old disk returns at once, and second groups arise
     sale,      ///< the whole system: all clients want one row
+    steps,     ///< the whole system: steps of sagas share commits
     tickets    ///< the whole system: transactions call each service several times
 };
 inline constexpr Scene scenes[] = {Scene::world,  Scene::group,     Scene::disk,      Scene::core,
                                    Scene::quorum, Scene::restore,   Scene::locks,     Scene::plain,
                                    Scene::cuts,   Scene::histories, Scene::operators, Scene::sale,
-                                   Scene::tickets};
+                                   Scene::steps,  Scene::tickets};
 
 struct Mutant {
     int number = 0; ///< what `active` is set to
@@ -66,6 +67,7 @@ void run_locks(std::uint64_t seed);
 void run_plain(std::uint64_t seed);
 void run_cuts(std::uint64_t seed);
 void run_sale(std::uint64_t seed);
+void run_steps(std::uint64_t seed);
 void run_tickets(std::uint64_t seed);
 
 } // namespace concordat::mutants

@@ -58,6 +58,11 @@ void run_sale(std::uint64_t seed) {
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::saga_batches));
 }
 
+void run_steps(std::uint64_t seed) {
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::shared_commits));
+}
+
 void run_tickets(std::uint64_t seed) {
     static_cast<void>(
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::tickets));

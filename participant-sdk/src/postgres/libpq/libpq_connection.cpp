@@ -36,6 +36,12 @@ constexpr const char* sql_settings_for_commit =
     "CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') "
     "THEN set_config('synchronous_commit', 'on', false) END";
 
+// The same where no renewal follows. A reload may have changed the server's defaults.
+constexpr const char* sql_durable_commit =
+    "SELECT set_config('client_min_messages', 'warning', true), "
+    "CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') "
+    "THEN set_config('synchronous_commit', 'on', true) END";
+
 // It counts from the next statement on, which takes its locks before it runs.
 constexpr const char* sql_wait_for_no_lock = "SELECT set_config('lock_timeout', '1', true)";
 
@@ -262,14 +268,36 @@ void LibpqConnection::queue(Command statement, std::optional<std::string> refusa
     if (may_retry_ && request.refusal && unwrappable_.size() < most_unwrappable) {
         auto wrapped = failing_without_row(request.command.sql, PQserverVersion(handle()));
         if (wrapped && !unwrappable_.contains(*wrapped)) {
-            request.command.sql = std::move(*wrapped);
-            request.is_wrapped = true;
+            request.unwrapped = std::exchange(request.command.sql, std::move(*wrapped));
         }
     }
     work_.queue.push_back(std::move(request));
     if (may_end && may_be_shared() && work_.is_guarded) { // the server skips what follows an error
         work_.queue.push_back({{"MOVE 0 IN concordat_guard"}});
     }
+}
+
+// The checks of examine() are named statements, which a shared session does not keep. A value such
+// as 'now' would give all steps the same time.
+std::optional<Queue> LibpqConnection::take_queue(std::size_t most) {
+    const auto may_wait = [](const Request& one) {
+        return one.kind == Request::Kind::work && is_about_rows(one.command.sql) &&
+               std::ranges::none_of(one.command.values, [](const auto& value) {
+                   return value && names_moment(*value);
+               });
+    };
+    if (work_.opening.empty() || may_be_shared() || work_.queue.size() > most ||
+        !std::ranges::all_of(work_.queue, may_wait)) {
+        return std::nullopt;
+    }
+    Queue queue;
+    for (Work taken = std::exchange(work_, {}); Request & one : taken.queue) {
+        if (one.is_wrapped()) {
+            one.command.sql = std::move(one.unwrapped);
+        }
+        queue.push_back({std::move(one.command), std::move(one.refusal)});
+    }
+    return queue;
 }
 
 // queue() cannot see the names, and would keep all later statements of the work from the cache.
@@ -336,7 +364,7 @@ SqlDone LibpqConnection::pass_on(Commands commands) {
 }
 
 SqlDone LibpqConnection::end(Ending ending) {
-    const auto is_unchecked = [](const Request& one) { return one.refusal && !one.is_wrapped; };
+    const auto is_unchecked = [](const Request& one) { return one.refusal && !one.is_wrapped(); };
     if (std::ranges::any_of(work_.queue, is_unchecked)) {
         if (SqlDone sent = send({}); !sent) {
             return sent;
@@ -352,7 +380,11 @@ SqlDone LibpqConnection::end(Ending ending) {
         add(requests, {{"CLOSE concordat_guard"}});
     }
     add(requests, std::move(ending.undo));
-    add(requests, {{"SET CONSTRAINTS ALL IMMEDIATE"}});
+    if (!ending.is_examined) {
+        add(requests, {{"SET CONSTRAINTS ALL IMMEDIATE"}});
+    } else if (!keeps_sequences_) {
+        add(requests, {{"DISCARD SEQUENCES"}});
+    }
     // A prepared transaction belongs to the role that is current at its end. It can leave no
     // temporary table or cursor, so the whole renewal fits before it. A commit keeps the work's
     // session locks, and a stricter synchronous_commit, until it is done.
@@ -363,6 +395,8 @@ SqlDone LibpqConnection::end(Ending ending) {
     }
     if (prepares) {
         std::ranges::move(reset_settings(), std::back_inserter(requests));
+    } else if (ending.is_examined) {
+        add(requests, {{sql_durable_commit}});
     } else {
         add(requests,
             {{"RESET search_path"}, {std::string(sql_reset_role) + sql_settings_for_commit}});
@@ -377,7 +411,7 @@ SqlDone LibpqConnection::end(Ending ending) {
     requests.back().command.result = &before_last;
     requests.push_back({into(last, std::move(ending.last))});
 
-    SqlDone sent = send_and_renew(std::move(requests), prepares);
+    SqlDone sent = send_and_renew(std::move(requests), prepares || ending.is_examined);
     if (last.tag() == "ROLLBACK") { // that is how a prepare succeeds without a transaction
         return std::unexpected(
             SqlError{std::string(sqlstate::ended_by_work), work_has_ended_transaction});
@@ -602,7 +636,7 @@ SqlDone LibpqConnection::send(Requests own) {
     }
     for (std::size_t at = 0; at < done; ++at) {
         const Request& request = requests[at];
-        if (request.refusal && !request.is_wrapped && answers.results[at].affected() == 0) {
+        if (request.refusal && !request.is_wrapped() && answers.results[at].affected() == 0) {
             return std::unexpected(refusal_of(*request.refusal, answers.results[at].tag()));
         }
         if (request.command.result != nullptr) {
@@ -664,12 +698,12 @@ SqlError LibpqConnection::explain(SqlError error, const Request& request) {
     if (is_about_guard(error.sqlstate, error.message)) {
         return {std::string(sqlstate::ended_by_work), work_has_ended_transaction};
     }
-    if (request.is_wrapped && error.sqlstate == sqlstate::undefined_object &&
+    if (request.is_wrapped() && error.sqlstate == sqlstate::undefined_object &&
         primary_message(error.message).contains(no_row_changed)) {
         return {{}, request.refusal.value_or(""), false, Source::refusal};
     }
     // PostgreSQL does not nest a write to a table with rules, which the text does not show.
-    if (request.is_wrapped && error.sqlstate == sqlstate::feature_not_supported) {
+    if (request.is_wrapped() && error.sqlstate == sqlstate::feature_not_supported) {
         unwrappable_.insert(command.sql);
         return {{}, std::move(error.message), false, Source::session};
     }

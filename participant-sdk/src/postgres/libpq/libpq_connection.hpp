@@ -15,6 +15,7 @@
 // Threading and errors: as Connection.
 
 #include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/postgres/libpq/examinations.hpp"
 #include "participant-sdk/src/postgres/libpq/pipeline.hpp"
 #include "participant-sdk/src/postgres/libpq/session_settings.hpp"
 
@@ -51,6 +52,12 @@ public:
     [[nodiscard]] SqlDone execute(Commands commands) override;
     void begin(Commands opening) override;
     [[nodiscard]] SqlDone begin_and_read(Commands opening) override;
+    void queue(Command statement, std::optional<std::string> refusal) override;
+    [[nodiscard]] std::optional<Queue> take_queue(std::size_t most) override;
+    [[nodiscard]] std::optional<Command> examine(const Command& statement) override {
+        return examinations_.check_of(pipeline_, statement);
+    }
+    void forget_examinations() override { examinations_.forget(); }
     [[nodiscard]] SqlDone end(Ending ending) override;
     [[nodiscard]] SqlDone roll_back() override;
     bool reset() override;
@@ -67,8 +74,7 @@ public:
     [[nodiscard]] bool only_reads(const std::string& sql) {
         return pipeline_.cache().check_of_read(sql) != nullptr;
     }
-    /// Queues a statement of the service. With a `refusal`, it fails unless it changes a row.
-    void queue(Command statement, std::optional<std::string> refusal = {});
+    void queue(Command statement) { queue(std::move(statement), std::nullopt); }
     /// Queues one statement that makes these settings until the transaction ends.
     void queue_settings(const std::map<std::string, std::string>& values);
     void drop_queue() noexcept { work_.queue.clear(); }
@@ -124,6 +130,7 @@ private:
     Pipeline pipeline_;
     const ConnectionSettings opened_with_;
     SessionSettings settings_;
+    Examinations examinations_;
     Work work_;
     /// True in the first attempt of with_retry(). Only then are the work's statements cached and
     /// wrapped, because either can turn out to be a mistake.

@@ -35,7 +35,9 @@ struct Request {
     Command command;
     Kind kind = Kind::sdk;
     std::optional<std::string> refusal{}; ///< the reason that require() was given
-    bool is_wrapped = false;              ///< by failing_without_row()
+    std::string unwrapped{};              ///< the text before failing_without_row(), or empty
+
+    [[nodiscard]] bool is_wrapped() const { return !unwrapped.empty(); }
 };
 using Requests = std::vector<Request>;
 

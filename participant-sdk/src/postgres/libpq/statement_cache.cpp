@@ -55,21 +55,26 @@ constexpr const char* sql_types_of_tables =
     "GROUP BY p.oid, p.proretset, n.nspname, p.proname HAVING bool_and(t.typtype <> 'p')) AS f";
 
 // This query has a row for each reason why the text ($1) may do more than read. Every write takes a
-// stronger lock than a read. Views, foreign tables and policies can call any function. A function
-// that is not volatile can still call a volatile one, unless it is built in or written in C.
-// A plain name counts as a whole word, cut to the length of names, and any other wherever it
-// occurs. Whether the server folds capitals outside ASCII depends on its encoding, so both count.
+// stronger lock than a read. Views, foreign tables and policies can call any function.
 constexpr const char* sql_more_than_reading =
     "SELECT FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation "
     "WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation' AND (l.mode <> 'AccessShareLock' "
-    "OR l.relation >= 16384 AND (c.relkind IN ('v', 'f') OR c.relrowsecurity)) "
-    "UNION ALL SELECT FROM pg_proc p JOIN pg_language g ON g.oid = p.prolang "
-    "WHERE (p.provolatile = 'v' OR p.oid >= 16384 AND g.lanname <> 'c') "
-    "AND strpos(lower($1::text COLLATE \"C\") || lower($1::text), lower(p.proname)) > 0 "
-    "AND (p.proname !~ '^[a-z0-9_]+$' OR p.proname = "
-    "ANY (regexp_split_to_array(lower($1::text COLLATE \"C\"), '[^a-z0-9_]+')::name[]))";
+    "OR l.relation >= 16384 AND (c.relkind IN ('v', 'f') OR c.relrowsecurity))";
 
 } // namespace
+
+// A function that is not volatile can still call a volatile one, unless it is built in or written
+// in C. A plain name counts as a whole word, cut to the length of names, and any other wherever it
+// occurs. Whether the server folds capitals outside ASCII depends on its encoding, so both count.
+std::string sql_functions_with_effects(std::string_view text) {
+    return fmt::format(
+        "SELECT p.proname, g.lanname FROM pg_proc p JOIN pg_language g ON g.oid = p.prolang "
+        "WHERE (p.provolatile = 'v' OR p.oid >= 16384 AND g.lanname <> 'c') "
+        "AND strpos(lower({0} COLLATE \"C\") || lower({0}), lower(p.proname)) > 0 "
+        "AND (p.proname !~ '^[a-z0-9_]+$' OR p.proname = "
+        "ANY (regexp_split_to_array(lower({0} COLLATE \"C\"), '[^a-z0-9_]+')::name[]))",
+        text);
+}
 
 const std::string* StatementCache::find(const std::string& sql) const {
     const auto found = names_.find(sql);
@@ -114,8 +119,9 @@ bool StatementCache::may_only_read(const std::string& sql) const {
 
 Command StatementCache::reading_query(const std::string& sql) {
     return {fmt::format("SELECT (SELECT string_agg(one, ' AND ') FROM ({}) AS types (one)) "
-                        "WHERE NOT EXISTS ({})",
-                        sql_types_of_tables, sql_more_than_reading),
+                        "WHERE NOT EXISTS ({}) AND NOT EXISTS ({})",
+                        sql_types_of_tables, sql_more_than_reading,
+                        sql_functions_with_effects("$1::text")),
             {sql}};
 }
 

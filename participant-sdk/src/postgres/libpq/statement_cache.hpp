@@ -25,9 +25,14 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 namespace concordat::postgres {
+
+/// A query for the functions that a text may name and that may have effects, with their languages.
+/// `text` is an SQL expression.
+[[nodiscard]] std::string sql_functions_with_effects(std::string_view text);
 
 class StatementCache {
 public:

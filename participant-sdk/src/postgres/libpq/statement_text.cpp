@@ -211,17 +211,23 @@ std::string savepoint_name(std::string_view sql) {
     return name.substr(0, longest_identifier);
 }
 
+// The word can stand anywhere, as in '[now,)' or '10:00 today'.
+bool names_moment(std::string_view value) {
+    for (auto at = value.begin(); at != value.end();) {
+        const auto word = std::find_if(at, value.end(), is_letter);
+        at = std::find_if_not(word, value.end(), is_letter);
+        if (is_any({word, at}, {"now", "today", "tomorrow", "yesterday"})) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool reads_clock_early(std::string_view sql) {
     Tokens tokens(sql);
     for (std::string_view token = tokens.next(); !token.empty(); token = tokens.next()) {
-        // The word can stand anywhere in the literal, as in '[now,)' or '10:00 today'.
-        const bool is_literal = token.ends_with('\'') || token.ends_with('$');
-        for (auto at = token.begin(); is_literal && at != token.end();) {
-            const auto word = std::find_if(at, token.end(), is_letter);
-            at = std::find_if_not(word, token.end(), is_letter);
-            if (is_any({word, at}, {"now", "today", "tomorrow", "yesterday"})) {
-                return true;
-            }
+        if ((token.ends_with('\'') || token.ends_with('$')) && names_moment(token)) {
+            return true;
         }
     }
     return false;

@@ -37,6 +37,9 @@ namespace concordat::postgres {
 /// The name in a SAVEPOINT or a RELEASE. Names that differ only in case or quotes count as equal.
 [[nodiscard]] std::string savepoint_name(std::string_view sql);
 
+/// Whether a value has a word such as now or today, which a date or a time may take for the clock.
+[[nodiscard]] bool names_moment(std::string_view value);
+
 /// 'now' or 'today' as a literal, which the server reads when it prepares the statement.
 [[nodiscard]] bool reads_clock_early(std::string_view sql);
 

@@ -18,21 +18,6 @@ namespace concordat::postgres {
 
 namespace {
 
-// Returns an array for each column of the rows, which have no NULL.
-Values arrays_of(std::span<const Values> rows) {
-    Values columns;
-    for (const Values& row : rows) {
-        columns.resize(row.size(), std::string());
-        for (std::size_t column = 0; column < columns.size(); ++column) {
-            add_element(*columns[column], *row[column]);
-        }
-    }
-    for (auto& column : columns) {
-        *column += '}';
-    }
-    return columns;
-}
-
 Command commit_unflushed() {
     return {"SET LOCAL synchronous_commit = off"};
 }
@@ -48,6 +33,20 @@ void add_element(std::string& array, std::string_view text) {
         array += c;
     }
     array += '"';
+}
+
+Values arrays_of(std::span<const Values> rows) {
+    Values columns;
+    for (const Values& row : rows) {
+        columns.resize(row.size(), std::string());
+        for (std::size_t column = 0; column < columns.size(); ++column) {
+            add_element(*columns[column], *row[column]);
+        }
+    }
+    for (auto& column : columns) {
+        *column += '}';
+    }
+    return columns;
 }
 
 Outcome outcome_of(std::string_view text) {

@@ -260,6 +260,8 @@ row_of_branch(const PrepareOrder& order, const std::string& work,
               vocabulary::Operation operation = vocabulary::Operation::prepare);
 /// Appends to the text of an array, which still needs its closing brace.
 void add_element(std::string& array, std::string_view text);
+/// One array for each column of the rows, which have no NULL.
+[[nodiscard]] Values arrays_of(std::span<const Values> rows);
 /// Writes the branch's row as it is. What another session has prepared or committed is seen
 /// when its wait for the synchronous standby is cut off, and what it has prepared even before. A
 /// commit waits behind all that, but only if it has written something itself.

@@ -155,16 +155,15 @@ std::expected<OnePhaseResult, NotDone> as_outcome(const std::expected<VoteCast, 
 } // namespace
 
 FirstPhase::FirstPhase(BranchStore& store, store::BranchHooks& hooks,
-                       const PostgresOptions& options, BranchWork work, AfterCommit after_commit)
+                       const PostgresOptions& options, AfterCommit after_commit)
     : store_(store),
       hooks_(hooks),
       is_serializable_(options.isolation == Isolation::serializable),
-      work_(std::move(work)),
       errors_(options.on_error),
       after_commit_(std::move(after_commit)) {}
 
 template <class Result>
-Result FirstPhase::serve(const PrepareOrder& order, Phases phases,
+Result FirstPhase::serve(const PrepareOrder& order, const BranchWork& work, Phases phases,
                          Result (FirstPhase::*attempt)(const Call&)) {
     return store::twice([&]() -> Result {
         const auto lease = store_.connect_for_work();
@@ -172,14 +171,14 @@ Result FirstPhase::serve(const PrepareOrder& order, Phases phases,
             return std::unexpected(nothing_done(lease.error()));
         }
         return (*lease)->with_retry(
-            [&] { return (this->*attempt)({**lease, order, phases, order.context.use}); });
+            [&] { return (this->*attempt)({**lease, order, work, phases, order.context.use}); });
     });
 }
 
 // --------------------------------------------------------------------------------- a first prepare
 
-FirstPhase::Voted FirstPhase::prepare(const PrepareOrder& order) {
-    return serve(order, Phases::two, &FirstPhase::prepare_new);
+FirstPhase::Voted FirstPhase::prepare(const PrepareOrder& order, const BranchWork& work) {
+    return serve(order, work, Phases::two, &FirstPhase::prepare_new);
 }
 
 FirstPhase::Voted FirstPhase::prepare_new(const Call& call) {
@@ -209,7 +208,7 @@ FirstPhase::Voted FirstPhase::prepare_new(const Call& call) {
 // Runs the work in the open transaction, and ends that as the work's vote says. Returns nothing if
 // the opening has failed, for then the work had no branch.
 std::optional<FirstPhase::Voted> FirstPhase::work_and_vote(const Call& call) {
-    Worked worked = work_(call.connection, call.order);
+    Worked worked = call.work(call.connection, call.order);
     VoteCast vote = worked.vote;
     if (vote.vote != Vote::no && !call.connection.is_in_transaction()) {
         vote = vote_no(work_had_failed);
@@ -436,8 +435,9 @@ std::expected<BranchFacts, NotDone> FirstPhase::stored_facts(const Call& call) {
 
 // ------------------------------------------------------------ one phase: single branches and steps
 
-FirstPhase::Finished FirstPhase::commit_one_phase(const PrepareOrder& order) {
-    return serve(order, Phases::one, &FirstPhase::commit_new);
+FirstPhase::Finished FirstPhase::commit_one_phase(const PrepareOrder& order,
+                                                  const BranchWork& work) {
+    return serve(order, work, Phases::one, &FirstPhase::commit_new);
 }
 
 // The branch is never in doubt, so it needs no row in concordat_branch.

@@ -19,12 +19,13 @@ namespace concordat::postgres {
 class FirstPhase {
 public:
     FirstPhase(BranchStore& store, store::BranchHooks& hooks, const PostgresOptions& options,
-               BranchWork work, AfterCommit after_commit);
+               AfterCommit after_commit);
 
     [[nodiscard]] bool announce(std::span<const PrepareOrder> orders);
-    [[nodiscard]] std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order);
-    [[nodiscard]] std::expected<OnePhaseResult, NotDone>
-    commit_one_phase(const PrepareOrder& order);
+    [[nodiscard]] std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order,
+                                                           const BranchWork& work);
+    [[nodiscard]] std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order,
+                                                                          const BranchWork& work);
 
 private:
     using Voted = std::expected<VoteCast, NotDone>;
@@ -35,12 +36,13 @@ private:
     struct Call {
         Connection& connection;
         const PrepareOrder& order;
+        const BranchWork& work;
         Phases phases;
         std::string first_use; ///< the use that the database has for the branch
     };
 
     template <class Result>
-    Result serve(const PrepareOrder& order, Phases phases,
+    Result serve(const PrepareOrder& order, const BranchWork& work, Phases phases,
                  Result (FirstPhase::*attempt)(const Call&));
 
     Voted prepare_new(const Call& call);
@@ -65,7 +67,6 @@ private:
     BranchStore& store_;
     store::BranchHooks& hooks_;
     const bool is_serializable_;
-    const BranchWork work_;
     const ErrorSink errors_;
     const AfterCommit after_commit_;
     LockWaits waits_{store_};

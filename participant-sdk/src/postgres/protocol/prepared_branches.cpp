@@ -5,6 +5,7 @@
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/src/postgres/joined_branches.hpp"
 #include "participant-sdk/src/postgres/protocol/first_phase.hpp"
+#include "participant-sdk/src/postgres/protocol/shared_steps.hpp"
 
 #include <optional>
 #include <span>
@@ -24,13 +25,19 @@ NotDone not_ended(const SqlError& error) {
                                : NotDone::Kind::unknown);
 }
 
-class PreparedBranches final : public JoinableBranches {
+class PreparedBranches final : public JoinableBranches, public store::HasSharedCommits {
 public:
     PreparedBranches(const PostgresOptions& options, SessionFactory sessions, BranchWork work,
                      AfterCommit after_commit, SessionFactory decisions)
         : JoinableBranches(options, std::move(sessions), std::move(decisions)),
+          work_(std::move(work)),
           after_commit_(std::move(after_commit)),
-          first_phase_(store_, hooks_, options, std::move(work), after_commit_) {}
+          is_read_committed_(options.isolation == Isolation::read_committed),
+          first_phase_(store_, hooks_, options, after_commit_) {}
+
+    store::SharedCommits* shared_commits() override {
+        return is_read_committed_ ? &shared_steps_ : nullptr;
+    }
 
     [[nodiscard]] bool holds_locks() const override { return true; }
     Blockers blockers() override { return store_.blockers(); }
@@ -39,10 +46,10 @@ public:
         return first_phase_.announce(orders);
     }
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
-        return first_phase_.prepare(order);
+        return first_phase_.prepare(order, work_);
     }
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        return first_phase_.commit_one_phase(order);
+        return first_phase_.commit_one_phase(order, work_);
     }
 
     std::expected<void, NotDone> commit(const BranchKey& key) override {
@@ -149,8 +156,11 @@ private:
         return done.has_value();
     }
 
+    const BranchWork work_;
     const AfterCommit after_commit_;
+    const bool is_read_committed_;
     FirstPhase first_phase_;
+    SharedSteps shared_steps_{store_, hooks_, first_phase_, work_, after_commit_};
 };
 
 } // namespace

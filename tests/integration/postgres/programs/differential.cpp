@@ -8,11 +8,16 @@
 // A round has new tables and sessions, one isolation level, and 200 handlers with schema changes in
 // between. Its seed is SEED plus its number. The program prints the first difference and exits with
 // 1, or prints its counts as JSON. With the URL of a pooler, the SDK's work goes through that.
+//
+// Without a pooler, as many rounds then run steps in batches, while obstacles to shared commits
+// come and go. The bare connection commits each step alone, in the order in which the SDK has.
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/local_database.hpp"
 #include "participant-sdk/src/store/joined_work.hpp"
+#include "participant-sdk/src/store/shared_commits.hpp"
 #include "tests/integration/postgres/programs/generated_handlers.hpp"
+#include "tests/integration/postgres/programs/obstacles.hpp"
 
 #include <concordat/log.hpp>
 
@@ -196,9 +201,9 @@ void play(Branch& branch, const Steps& steps, bool queues) {
     }
 }
 
-// Returns the rows that the handler would commit.
+// Returns the rows that the handler would commit. With `commits`, it does so if the SDK would.
 std::optional<std::string> play_plainly(PlainBranch& branch, const Steps& steps,
-                                        Isolation isolation) {
+                                        Isolation isolation, bool commits = false) {
     constexpr std::array levels{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"};
     branch.is_refused = branch.skips_savepoint = false;
     branch.script(std::string("BEGIN ISOLATION LEVEL ") + levels.at(std::to_underlying(isolation)));
@@ -207,7 +212,9 @@ std::optional<std::string> play_plainly(PlainBranch& branch, const Steps& steps,
         play(branch, steps);
         rows = branch.cell("SET CONSTRAINTS ALL IMMEDIATE; SELECT all_rows()");
     });
-    branch.script("ROLLBACK; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()");
+    commits = commits && rows && !branch.is_refused && !branch.skips_savepoint;
+    branch.script(commits ? "COMMIT" : "ROLLBACK");
+    branch.script("DISCARD SEQUENCES; DISCARD TEMP; SELECT pg_advisory_unlock_all()");
     return branch.is_refused ? std::nullopt : rows;
 }
 
@@ -324,6 +331,124 @@ void play_round(PostgresOptions options, std::uint64_t seed, PlainBranch& plain,
     }
 }
 
+// ------------------------------------------------------------------------------- steps in batches
+
+/// The payload of a step is the index of its handler.
+class Batches {
+public:
+    Batches(const PostgresOptions& options, PlainBranch& plain)
+        : plain_(plain),
+          resource_(opened(PostgresResource::open(options, [this](PostgresBranch& branch) {
+              const std::size_t index = std::stoul(std::string(branch.payload()));
+              ++runs_.at(index);
+              play(branch, handlers_.at(index));
+              return vote_yes();
+          }))) {}
+
+    /// Returns for each handler whether it has shared a commit. Throws at a difference.
+    std::vector<bool> compare(std::vector<Steps> handlers) {
+        handlers_ = std::move(handlers);
+        runs_.assign(handlers_.size(), 0);
+        const auto ended = play_through_sdk();
+        const std::string found = plain_.cell("SELECT take_tables() || take_visits()");
+        std::vector<bool> has_shared(handlers_.size());
+        std::string story;
+        bool differs = false;
+        for (const auto& step : ended) {
+            const std::size_t index = std::stoul(step->order.payload);
+            const bool has_committed =
+                step->end && *step->end && (*step->end)->outcome == Outcome::committed;
+            const bool commits =
+                play_plainly(plain_, handlers_[index], Isolation::read_committed, true) &&
+                !plain_.skips_savepoint;
+            differs |= has_committed != commits || (step->has_shared && runs_[index] != 1);
+            has_shared[index] = step->has_shared;
+            story +=
+                fmt::format("committed {}, expected {}, shared {}, runs {}:\n{}", has_committed,
+                            commits, step->has_shared, runs_[index], describe(handlers_[index]));
+        }
+        if (const std::string expected = plain_.cell("SELECT take_tables() || take_visits()");
+            differs || found != expected) {
+            throw std::runtime_error(
+                fmt::format("{}expected: {}\nfound:    {}", story, expected, found));
+        }
+        return has_shared;
+    }
+
+private:
+    using Begun = std::vector<std::unique_ptr<store::BegunStep>>;
+
+    // Returns the steps in the order of their ends.
+    Begun play_through_sdk() {
+        store::SharedCommits& sharing =
+            *dynamic_cast<store::HasSharedCommits&>(*resource_).shared_commits();
+        Begun steps;
+        for (std::size_t index = 0; index < handlers_.size(); ++index) {
+            steps.push_back(sharing.begin_step(
+                {.key = {Xid::random(), 0}, .payload = std::to_string(index), .is_step = true}));
+        }
+        const auto has_ended = [](const auto& step) { return step->end.has_value(); };
+        std::vector<store::BegunStep*> waiting;
+        for (const auto& step : std::ranges::stable_partition(steps, has_ended)) {
+            waiting.push_back(step.get());
+        }
+        static_cast<void>(sharing.commit_together(waiting));
+        for (const auto& step : std::ranges::stable_partition(steps, has_ended)) {
+            sharing.commit_alone(*step);
+        }
+        return steps;
+    }
+
+    PlainBranch& plain_;
+    std::vector<Steps> handlers_;
+    std::vector<int> runs_;
+    const std::shared_ptr<Resource> resource_;
+};
+
+Steps adding(const Statement& statement) {
+    return {{.kind = Step::Kind::add, .sdk = {statement}, .plain = {statement}}};
+}
+
+void play_batches(const PostgresOptions& options, std::uint64_t seed, PlainBranch& plain,
+                  Counts& counts) {
+    generated::Generator generator(seed);
+    plain.script(generated::tables);
+    plain.script(generated::tables_for_groups);
+    Batches batches(options, plain);
+    for (int number = 0; const generated::Obstacle& obstacle : generated::obstacles()) {
+        // A session remembers an obstacle for a while, by the statement's text.
+        const Statement statement{fmt::format("{} -- {}", obstacle.statement, ++number),
+                                  obstacle.values};
+        const auto is_shared = [&] {
+            std::vector<Steps> handlers{adding({"SELECT nextval('number')"})};
+            handlers.resize(4, adding(statement));
+            while (handlers.size() < 9) {
+                handlers.push_back(generator.below(5) == 0 ? generator.handler()
+                                                           : generator.queueing_handler());
+            }
+            const std::vector<bool> has_shared = batches.compare(std::move(handlers));
+            counts["steps in batches"] += static_cast<int>(has_shared.size());
+            counts["steps that shared a commit"] +=
+                static_cast<int>(std::ranges::count(has_shared, true));
+            return has_shared[1] || has_shared[2] || has_shared[3];
+        };
+        for (int left = 100; obstacle.is_shared_before && !is_shared();) {
+            if (--left == 0) {
+                throw std::runtime_error("never shared: " + statement.sql);
+            }
+        }
+        plain.script(obstacle.comes);
+        if (is_shared() || is_shared() || is_shared()) {
+            throw std::runtime_error(
+                fmt::format("shared: {}\nafter: {}", statement.sql, obstacle.comes));
+        }
+        plain.script(obstacle.goes);
+        if (const auto& changes = generated::schema_changes; generator.below(4) == 0) {
+            plain.script(changes.at(static_cast<std::size_t>(generator.below(changes.size()))));
+        }
+    }
+}
+
 } // namespace
 
 int main(int argc, char** argv) try {
@@ -338,6 +463,10 @@ int main(int argc, char** argv) try {
     for (std::uint64_t round = 0; round < std::stoull(arguments.at(2)); ++round) {
         play_round({.url = arguments.size() > 3 ? arguments[3] : url},
                    std::stoull(arguments.at(1)) + round, plain, counts);
+    }
+    for (std::uint64_t round = 0; arguments.size() == 3 && round < std::stoull(arguments[2]);
+         ++round) {
+        play_batches({.url = url}, std::stoull(arguments[1]) + round, plain, counts);
     }
     std::cout << nlohmann::json(counts) << '\n';
     return 0;

@@ -130,6 +130,17 @@ public:
         return steps;
     }
 
+    /// A handler that only calls add() and require().
+    Steps queueing_handler() {
+        Steps steps(static_cast<std::size_t>(below(4)));
+        for (Step& step : steps) {
+            while (!step.is_queued()) {
+                step = below(4) == 0 ? value() : write();
+            }
+        }
+        return steps;
+    }
+
 private:
     static Step both(Step::Kind kind, const Sql& same) { return {kind, same, same}; }
 
