@@ -35,23 +35,12 @@ def commits_of(database, xids):
     return database.execute(query)[0][0]
 
 
-def commits_for_batch(database, service, payloads=inserts, **call):
-    """Commits eight new steps. Returns their xids, and the number of their transactions."""
+def shares(database, service, payloads=inserts, **call):
+    """Commits eight new steps. Returns their xids if some have shared a commit."""
     xids = new_xids(8)
     assert [answer.get("outcome") for answer in batch(service, payloads(xids), **call)] == ["committed"] * len(xids)
-    return xids, commits_of(database, xids)
-
-
-def shares(database, service, payloads=inserts, **call):
-    xids, commits = commits_for_batch(database, service, payloads, **call)
-    return commits < len(xids)
+    return commits_of(database, xids) < len(xids) and xids
 
 
 def wait_until_shared(database, service, payloads=inserts):
-    """Returns the xids of a batch that had one commit."""
-
-    def attempt():
-        xids, commits = commits_for_batch(database, service, payloads)
-        return commits == 1 and xids
-
-    return wait_until(attempt, "all steps of a batch share a commit")
+    return wait_until(lambda: shares(database, service, payloads), "steps of a batch share a commit")

@@ -19,8 +19,8 @@ WITH tables AS MATERIALIZED (
     SELECT oid, relname, relkind, relpersistence, relrowsecurity, relispartition FROM pg_class
     WHERE oid >= 16384 AND relkind NOT IN ('i', 'I', 'S')
       AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())),
-parts (sql, is_key, default_of) AS MATERIALIZED (
-    SELECT $1::text, false, NULL::name
+parts (sql, may_compare, default_of) AS MATERIALIZED (
+    SELECT $1::text, true, NULL::name
     UNION ALL SELECT pg_get_constraintdef(c.oid), false, NULL
         FROM tables t JOIN pg_constraint c ON conrelid = t.oid
     UNION ALL SELECT pg_get_indexdef(indexrelid), indisunique OR indisexclusion, NULL
@@ -54,11 +54,12 @@ UNION ALL SELECT FROM pg_proc p JOIN pg_language g ON g.oid = prolang
 -- The state of the session or the transaction, and names that escapes could hide.
 UNION ALL SELECT FROM whole WHERE sql COLLATE "C" ~*
     '\m((pg|txid)_|information_schema|u&|(current_setting|[xc]m(in|ax)|temp|temporary|skip)\M)'
--- The time of the transaction, except in a default on which no key rests.
+-- The time of the transaction, except in a default that no key, query or expression reads.
 UNION ALL SELECT FROM parts p WHERE sql COLLATE "C" ~*
     '\m(now|(current_|local)time(stamp)?|current_date|(transaction|statement)_timestamp)\M'
-    AND (default_of IS NULL OR EXISTS (
-        SELECT FROM parts k WHERE k.is_key AND strpos(k.sql, quote_ident(p.default_of)) > 0))
+    AND (default_of IS NULL OR $1::text COLLATE "C" ~* '\m(select|table|merge|returning)\M'
+        OR EXISTS (SELECT FROM parts k WHERE k.may_compare
+            AND strpos(lower(k.sql COLLATE "C"), lower(p.default_of)) > 0))
 )sql";
 
 // It has a row, which names the tables, if there is no obstacle.
@@ -73,20 +74,25 @@ const std::string& sql_examination() {
 
 // An error, such as a migration's lock, counts as an obstacle.
 std::optional<Command> examine(Pipeline& pipeline, const Command& statement) {
+    const Request search{{sql_examination(), {statement.sql}}};
+    const auto is_clean = [](const Answers& answers) {
+        return !answers.error && answers.results.back().size() == 1;
+    };
     const Answers found = pipeline.exchange(Requests{
         {{"BEGIN"}},
         {{"SELECT set_config('lock_timeout', '20', true), set_config('jit', 'off', true)"}},
         {{"EXPLAIN (COSTS OFF) " + statement.sql, Values(statement.values.size())},
          Request::Kind::uncached_work},
-        {{sql_examination(), {statement.sql}}}});
+        search});
     std::optional<Command> check;
-    if (!found.error && found.results.back().size() == 1) { // the tables are still locked
+    if (is_clean(found)) {
         Command query{fmt::format("SELECT 'now'::timestamptz::text = $1::text, "
                                   "'now'::timestamptz::text WHERE true{}",
                                   found.results.back().text(0, 0)),
                       {""}};
-        if (const Answers stamp = pipeline.exchange(Requests{{query}}); !stamp.error) {
-            query.values = {std::string(stamp.results.back().text(0, 1))};
+        // Some migrations pass the locks of EXPLAIN, and one may have come before the check.
+        if (const Answers again = pipeline.exchange(Requests{{query}, search}); is_clean(again)) {
+            query.values = {std::string(again.results.front().text(0, 1))};
             check = std::move(query);
         }
     }

@@ -438,6 +438,11 @@ void play_batches(const PostgresOptions& options, std::uint64_t seed, PlainBranc
             }
         }
         plain.script(obstacle.comes);
+        // Only currval() and lastval() are meant to fail.
+        if (!play_plainly(plain, adding(statement), Isolation::read_committed) &&
+            !statement.sql.contains("val(")) {
+            throw std::runtime_error("it fails by itself: " + statement.sql);
+        }
         if (is_shared() || is_shared() || is_shared()) {
             throw std::runtime_error(
                 fmt::format("shared: {}\nafter: {}", statement.sql, obstacle.comes));

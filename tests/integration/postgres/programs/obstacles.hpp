@@ -18,7 +18,7 @@ inline constexpr const char* tables_for_groups = R"(
     ALTER SEQUENCE number CACHE 1;
     DROP TABLE IF EXISTS visit, mark, guest CASCADE;
     CREATE TABLE guest (code int PRIMARY KEY);
-    CREATE TABLE visit (code int REFERENCES guest, at timestamptz DEFAULT now(), id serial UNIQUE);
+    CREATE TABLE visit (code int REFERENCES guest, stamp timestamptz DEFAULT now(), id serial UNIQUE);
     CREATE TABLE mark (value text PRIMARY KEY);
     INSERT INTO guest VALUES (1);
     CREATE OR REPLACE FUNCTION leave_mark(int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
@@ -56,7 +56,7 @@ inline std::vector<Obstacle> obstacles() {
     const std::string domain = "CREATE DOMAIN marking AS int CHECK (leave_mark(0) = 0); ";
     return {
         {visit, trigger + "visit" + fires, "DROP TRIGGER it ON visit"},
-        {visit + " RETURNING 1", "ALTER TABLE visit ENABLE ROW LEVEL SECURITY",
+        {visit, "ALTER TABLE visit ENABLE ROW LEVEL SECURITY",
          "ALTER TABLE visit DISABLE ROW LEVEL SECURITY"},
         {"INSERT INTO visit (code) VALUES (1)",
          "CREATE RULE it AS ON INSERT TO visit DO ALSO " + mark("now()"), "DROP RULE it ON visit"},
@@ -82,15 +82,16 @@ inline std::vector<Obstacle> obstacles() {
          "ALTER TABLE visit ALTER CONSTRAINT visit_code_fkey NOT DEFERRABLE"},
         {visit, "ALTER TABLE visit ADD CONSTRAINT it CHECK (leave_mark(code) > 0) NOT VALID",
          "ALTER TABLE visit DROP CONSTRAINT it"},
-        {visit, "CREATE UNIQUE INDEX it ON visit (at)", "DROP INDEX it"},
+        {visit, "CREATE UNIQUE INDEX it ON visit (stamp)", "DROP INDEX it"},
         {visit,
-         "ALTER TABLE visit ADD CONSTRAINT it EXCLUDE USING gist (tstzrange(at, at, '[]') WITH &&)",
+         "ALTER TABLE visit ADD CONSTRAINT it EXCLUDE USING gist (tstzrange(stamp, stamp, '[]') "
+         "WITH &&)",
          "ALTER TABLE visit DROP CONSTRAINT it"},
         {visit, domain + "ALTER TABLE visit ADD extra marking", "DROP DOMAIN marking CASCADE"},
         column("int DEFAULT leave_mark(1)"),
         column("xid8 UNIQUE DEFAULT pg_current_xact_id()"),
         column("timestamp UNIQUE DEFAULT localtimestamp"),
-        column("timestamptz UNIQUE GENERATED ALWAYS AS (at) STORED"),
+        column("timestamptz UNIQUE GENERATED ALWAYS AS (stamp) STORED"),
         column("text DEFAULT current_setting('lock_timeout')"),
         {"SELECT 1::marking", domain, "DROP DOMAIN marking", false},
         {"SELECT @@@ 1", "CREATE OPERATOR @@@ (RIGHTARG = int, FUNCTION = leave_mark)",
@@ -115,6 +116,9 @@ inline std::vector<Obstacle> obstacles() {
         {mark("txid_current()")},
         {"WITH one AS (INSERT INTO visit (code) VALUES (1) RETURNING xmin) " +
          mark("xmin FROM one")},
+        {"WITH one AS (INSERT INTO visit (code) VALUES (1) RETURNING *) " + mark("one FROM one")},
+        {mark("v FROM visit v")},
+        {"UPDATE visit SET stamp = DEFAULT WHERE Stamp < clock_timestamp()"},
         {mark("now()")},
         {mark("CURRENT_TIMESTAMP")},
         {mark("transaction_timestamp()")},
