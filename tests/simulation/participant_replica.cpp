@@ -231,6 +231,7 @@ wire::BranchAnswer Replica::deliver(std::string_view xid, std::uint16_t branch,
         return malformed(request.error());
     }
     request->wants_result &= host_.has_library();
+    request->is_step = host_.shares_commits() && host_.is_saga(request->xid); // a header says it
     const bool begins = request->operation == wire::Operation::prepare ||
                         request->operation == wire::Operation::commit_one_phase;
     if (begins && (places_.waiting() >= most_waiting ||

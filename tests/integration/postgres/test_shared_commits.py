@@ -6,7 +6,7 @@ test_differential.py compares their rows with plain SQL, and has every obstacle.
 import psycopg
 import pytest
 from batches import INSERT, batch, commits_of, insert, new_xids, shares, wait_until_shared
-from stack import call, wait_until
+from stack import wait_until
 from use_stories import FIRST
 
 TAKE = "UPDATE item SET value = value - 1 WHERE name = $1 AND value > 0"
@@ -17,8 +17,8 @@ def take(name):
 
 
 def counter(service, name):
-    lines = call("GET", f"{service.base_url}/metrics").text.splitlines()
-    return next(float(line.split()[1]) for line in lines if line.startswith(f"concordat_branch_{name}_total "))
+    """The service prints its metrics when it stops."""
+    return next(float(line.split()[1]) for line in service.lines if line.startswith(f"concordat_branch_{name}_total "))
 
 
 @pytest.fixture
@@ -32,9 +32,11 @@ def test_steps_share_a_commit_and_answer_the_same_when_they_are_repeated(databas
 
     xids = wait_until_shared(database, service, payloads)
     expected = [{"status": 200, "outcome": "committed", "result": [xid, "\\"], "use": FIRST, "state": "committed"} for xid in xids]
+    service.stop()
     assert counter(service, "steps") == database.execute("SELECT count(*) FROM item")[0][0] > counter(service, "step_commits")
-    wait_until(lambda: all(f"hook {xid} it committed\n" in service.lines for xid in xids), "each hook has run")
+    assert all(f"hook {xid} it committed\n" in service.lines for xid in xids)
     assert service.lines.count("after commit\n") == counter(service, "steps")
+    service.start()
     for _ in range(3):
         assert batch(service, payloads(xids)) == expected
     assert [database.count(xid) for xid in xids] == [1] * len(xids)
@@ -79,7 +81,7 @@ def until_a_group_meets(limit, database, scene):
 
 def test_a_step_that_waits_for_a_row_delays_no_other_and_has_its_own_time(database, service, pool):
     database.execute("INSERT INTO item VALUES ('hot', 1000000), ('free', 1000000)")
-    waits_long = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query_start < now() - interval '100 ms'"
+    waits_long = "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query_start < now() - interval '100 ms'"
 
     def scene():
         wait_until_shared(database, service, lambda xids: {xid: {"steps": [take("free")]} for xid in xids})

@@ -130,7 +130,7 @@ def test_steps_whose_shared_commit_is_cut_off_are_unknown(
         xids = new_xids(4)
         answers = pool.submit(batch, service, inserts(xids))
         # Long after the time limit of a group's statements.
-        wait_until(lambda: replicated.execute(f"SELECT {waits} AND xact_start < now() - interval '200 ms'"), "the commit waits")
+        wait_until(lambda: replicated.execute(f"SELECT 1 {waits} AND xact_start < now() - interval '200 ms'"), "the commit waits")
         assert not answers.done()
         if len(waiting(replicated)) > 1:  # a busy machine has split the group
             servers[1].start()
@@ -138,12 +138,14 @@ def test_steps_whose_shared_commit_is_cut_off_are_unknown(
             return None
         servers[0].execute("postgres", allow + "false")
         servers[0].execute("postgres", f"SELECT {interrupt}(pid) {waits}")
-        assert [answer["status"] for answer in answers.result()] == [500] * len(xids)
-        return xids
+        statuses = [answer["status"] for answer in answers.result()]
+        servers[0].execute("postgres", allow + "true")
+        servers[1].start()
+        # A step that the group has left out never began.
+        assert statuses == [500 if replicated.count(xid) else 503 for xid in xids]
+        return None if 503 in statuses else xids
 
     xids = wait_until(cut_off_one_commit, "a whole batch has shared a commit", 120)
-    servers[1].start()
-    servers[0].execute("postgres", allow + "true")
     assert commits_of(replicated, xids) == 1
     assert [answer["outcome"] for answer in batch(service, inserts(xids))] == ["committed"] * len(xids)
     assert [replicated.count(xid) for xid in xids] == [1] * len(xids)

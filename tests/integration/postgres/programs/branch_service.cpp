@@ -362,5 +362,6 @@ int main(int argc, char** argv) {
     sigwait(&signals, &signal);
     server.stop();
     participant.stop();
+    fmt::print("{}", participant.metrics());
     return 0;
 }
