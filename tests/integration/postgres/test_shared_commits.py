@@ -120,6 +120,11 @@ def test_sharing_ends_with_a_trigger_and_returns_without_it(database, service):
     wait_until_shared(database, service)
 
 
+def test_the_name_of_a_time_column_may_be_a_part_of_other_words(database, service):
+    database.execute("CREATE TABLE placed_orders (id text PRIMARY KEY, at timestamptz DEFAULT now(), placed timestamptz DEFAULT now())")
+    wait_until_shared(database, service, lambda xids: {xid: {"steps": [{"add": "INSERT INTO placed_orders (id) VALUES ($1)", "values": [xid]}]} for xid in xids})
+
+
 @pytest.mark.parametrize("options", [{"isolation": "serializable"}, {"style": "reservation"}, {"setting": "app.tenant"}], ids=str)
 def test_steps_of_other_services_run_alone(database, options):
     service = database.service(batch_patience_ms=60_000, **options)

@@ -59,7 +59,8 @@ UNION ALL SELECT FROM parts p WHERE sql COLLATE "C" ~*
     '\m(now|(current_|local)time(stamp)?|current_date|(transaction|statement)_timestamp)\M'
     AND (default_of IS NULL OR $1::text COLLATE "C" ~* '\m(select|table|merge|returning)\M'
         OR EXISTS (SELECT FROM parts k WHERE k.may_compare
-            AND strpos(lower(k.sql COLLATE "C"), lower(p.default_of)) > 0))
+            AND CASE WHEN p.default_of !~ '^\w+$' THEN true
+                ELSE k.sql COLLATE "C" ~* ('\m' || p.default_of || '\M') END))
 )sql";
 
 // It has a row, which names the tables, if there is no obstacle.
