@@ -2297,6 +2297,7 @@ paths:
     delete:
       operationId: closeSession
       summary: End a session and all its claims
+      description: The audit trail records this for an operator. A caller that is also a client, or that is anonymous, must send `reason`, which may be empty, to count as one.
       tags:
       - locks
       x-roles:
@@ -2304,6 +2305,12 @@ paths:
       - operator
       parameters:
       - $ref: '#/components/parameters/SessionInPath'
+      - name: reason
+        in: query
+        description: The reason for this action, which the audit trail records.
+        schema:
+          type: string
+          maxLength: 1024
       responses:
         '204':
           description: The session has ended, or had already ended.
@@ -4695,7 +4702,8 @@ paths:
     post:
       operationId: drainNode
       summary: Make this node not ready and hand leadership over
-      description: 'Until it restarts, the node answers with `Connection: close`, so that kept connections move to other nodes.'
+      description: 'Until it restarts, the node answers with `Connection: close`, so that kept connections move to other nodes.
+        The drain does not wait for its entry in the audit trail. Without a leader, or with a leader of an older version, only the node''s log records it.'
       tags:
       - cluster
       x-roles:
@@ -6842,7 +6850,7 @@ components:
                 effect: none
                 retryable: false
     TransferRefused:
-      description: Leadership cannot be handed over now.
+      description: Leadership cannot be handed over now, or the chosen node is drained.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -8156,6 +8164,13 @@ components:
         detail:
           type: string
           description: Human-readable details, such as an error or an operator's reason.
+        count:
+          type: integer
+          description: How often the event happened with this detail, from `at` to `last_at`. Absent if only once.
+          minimum: 2
+        last_at:
+          $ref: '#/components/schemas/Time'
+          description: When it last happened. Absent if only once.
     Transaction:
       type: object
       required:
@@ -8209,6 +8224,9 @@ components:
           description: The participant's code for the refusal that has aborted the transaction, if it gave one.
         details:
           description: The JSON value with which the participant has explained that refusal, if any.
+        attempts_incomplete:
+          type: boolean
+          description: True if this node has not seen all calls, so that the branches' `attempts` may be too low. Only with the timeline.
         details_expired:
           type: boolean
           description: True if only the outcome is still remembered, so that results and a refusal's code are absent.
@@ -9295,6 +9313,11 @@ components:
           items:
             $ref: '#/components/schemas/SessionClaim'
           description: The claims of the session. Lists omit them.
+        holds:
+          type: array
+          items:
+            $ref: '#/components/schemas/LockName'
+          description: Only in lists. The locks that up to five of the session's claims hold.
     SessionPage:
       type: object
       required:
@@ -9418,6 +9441,9 @@ components:
           items:
             $ref: '#/components/schemas/AuditAction'
           maxItems: 200
+        stale:
+          type: boolean
+          description: True if this node has no leader or is still replaying its log, so that newer actions may be missing.
         next_cursor:
           type: string
           description: Pass this as `cursor` to get the next page. It is absent on the last page.
@@ -9441,8 +9467,8 @@ components:
           type: string
           description: What was done. Today abort, retry, put-participant, remove-participant, cluster.transfer,
             cluster.add-member, cluster.remove-member, cluster.replace-member, settle, free-lock, answer,
-            pause-participant, resume-participant, recheck, clear-recheck, repaired, restore-point, refused, resolve or
-            cluster.raise-level; later versions may send others.
+            pause-participant, resume-participant, recheck, clear-recheck, repaired, restore-point, refused, resolve,
+            cluster.raise-level, put-groups, end-session or drain; later versions may send others.
           x-known-values:
           - abort
           - retry
@@ -9464,9 +9490,12 @@ components:
           - refused
           - resolve
           - cluster.raise-level
+          - put-groups
+          - end-session
+          - drain
         object:
           type: string
-          description: An xid, a participant's name, a lock's or a node's id, a restore point's name, or the route of a refused request.
+          description: An xid, a participant's name, a lock's or a node's id, a session's owner, a restore point's name, or the route of a refused request.
         reason:
           type: string
           description: The reason that was recorded with the action. It may be empty.

@@ -52,7 +52,8 @@ struct Configuration {
 
     HostPort api_listen;
     std::size_t io_threads = 1;
-    transport::ServerOptions server{.header_limit_name = "api.header_limit"};
+    transport::ServerOptions server{.header_limit_name = "api.header_limit",
+                                    .body_limit_name = "api.body_limit"};
     http::ApiOptions api; ///< with its callers
     std::string access_file;
     std::size_t max_queued_requests = 0;

@@ -23,6 +23,10 @@ void print_audit(const std::string& body, bool json) {
                         cell(action, "object"), cell(action, "reason")});
     }
     fmt::print("{}", format_table(rows));
+    if (cell(*document, "stale") == "true") {
+        fmt::print(stderr, "concordat: this node reaches no leader, so newer actions may be "
+                           "missing: ask another node\n");
+    }
     if (const std::string cursor = cell(*document, "next_cursor"); !cursor.empty()) {
         fmt::print(stderr, "concordat: there are older ones: --cursor {}\n", cursor);
     }

@@ -4,6 +4,7 @@
 #include "coordinator/cli/groups/listed_groups.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/wait_commands.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 
 #include <fmt/format.h>
 
@@ -144,7 +145,7 @@ void add_consent(CLI::App& command, Consent& consent) {
 }
 
 std::optional<ExitCode> missing_consent(const Consent& consent, const std::string& deed) {
-    if (consent.reason.empty()) {
+    if (wire::is_blank(consent.reason)) {
         fmt::print(stderr, "concordat: --reason is required, and must not be empty\n");
         return ExitCode::usage;
     }

@@ -92,6 +92,14 @@ std::string shown_phase(const Json& branch) {
     return flag(branch, "open") ? "open" : cell(branch, "phase");
 }
 
+std::string shown_attempts(const Json& transaction, const Json& branch) {
+    std::string attempts = cell(branch, "attempts");
+    if (!flag(transaction, "attempts_incomplete")) {
+        return attempts;
+    }
+    return attempts == "0" ? "unknown" : attempts + "+";
+}
+
 void print_branches(const Json& transaction) {
     std::vector<Row> rows{{"BRANCH", "PARTICIPANT", "PHASE", "ATTEMPTS", "LAST ERROR"}};
     const bool is_saga = protocol_of(transaction) == "saga";
@@ -110,7 +118,7 @@ void print_branches(const Json& transaction) {
     }
     for (const Json& branch : items(transaction, "branches")) {
         Row& row = rows.emplace_back(Row{cell(branch, "branch"), cell(branch, "participant"),
-                                         shown_phase(branch), cell(branch, "attempts"),
+                                         shown_phase(branch), shown_attempts(transaction, branch),
                                          cell(branch, "last_error")});
         if (is_saga) {
             row.insert(row.begin() + 1, cell(branch, "step"));
@@ -381,6 +389,10 @@ void print_transaction(const std::string& body, bool json) {
     }
     print_fact("code", cell(*document, "refusal_code"));
     print_fact("details", document->contains("details") ? document->at("details").dump() : "");
+    if (flag(*document, "details_expired")) { // its other times only repeat this one
+        print_fact("finished_at", cell(*document, "finished_at"));
+        return;
+    }
     for (const char* name : {"created_at", "decided_at", "finished_at"}) {
         print_fact(name, cell(*document, name));
     }
@@ -395,8 +407,12 @@ void print_transaction(const std::string& body, bool json) {
     }
     rows = {{"AT", "EVENT", "BRANCH", "DETAIL"}};
     for (const Json& event : timeline) {
+        const std::string repeats =
+            event.contains("count")
+                ? fmt::format("{} times until {}: ", cell(event, "count"), cell(event, "last_at"))
+                : "";
         rows.push_back({cell(event, "at"), cell(event, "event"), cell(event, "branch"),
-                        cell(event, "detail")});
+                        repeats + cell(event, "detail")});
     }
     fmt::print("\n{}", format_table(rows));
 }

@@ -53,10 +53,15 @@ void print_sessions(const std::string& body, bool json) {
     if (!document || printed_raw(body, json, document)) {
         return;
     }
-    std::vector<Row> rows{{"OWNER", "OPENED", "TTL", "DELAY", "SESSION"}};
+    std::vector<Row> rows{{"OWNER", "OPENED", "TTL", "DELAY", "SESSION", "HOLDS"}};
     for (const Json& session : items(*document, "sessions")) {
+        std::string holds;
+        for (const Json& lock : items(session, "holds")) {
+            holds +=
+                (holds.empty() ? "" : ", ") + (lock.is_string() ? lock.get<std::string>() : "");
+        }
         rows.push_back({cell(session, "owner"), cell(session, "opened_at"), cell(session, "ttl"),
-                        cell(session, "delay"), cell(session, "session")});
+                        cell(session, "delay"), cell(session, "session"), holds});
     }
     fmt::print("{}", format_table(rows));
     if (const std::string next = cell(*document, "next_cursor"); !next.empty()) {
@@ -186,10 +191,14 @@ void add_lock_commands(CommandLine& line) {
     });
     add_lock_watch(line, group);
     add_free(line, group);
-    line.on(*group.add_subcommand("sessions", "List the sessions of lock clients"),
-            [](Session& session) {
-                return show(session, {.target = "/v1/sessions?limit=200"}, print_sessions);
-            });
+    const auto cursor = std::make_shared<std::string>();
+    CLI::App& sessions = *group.add_subcommand("sessions", "List the sessions of lock clients");
+    sessions.add_option("--cursor", *cursor, "Where the previous page ended");
+    line.on(sessions, [cursor](Session& session) {
+        const std::string after =
+            cursor->empty() ? "" : "&cursor=" + transport::percent_encode(*cursor);
+        return show(session, {.target = "/v1/sessions?limit=200" + after}, print_sessions);
+    });
 }
 
 } // namespace concordat::cli

@@ -15,6 +15,7 @@ concordat_add_library(
     SOURCES access.cpp
             admission.cpp
             api.cpp
+            audit_notes.cpp
             body_reading.cpp
             event_streams.cpp
             file_download.cpp
@@ -25,7 +26,6 @@ concordat_add_library(
             overload.cpp
             problem.cpp
             query_reading.cpp
-            refusal_notes.cpp
             reply_text.cpp
             request_headers.cpp
             request_metrics.cpp

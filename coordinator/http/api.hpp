@@ -140,8 +140,14 @@ public:
     [[nodiscard]] transport::IoThreads& threads() noexcept { return threads_; }
     void refuse(Exchange& exchange, Problem problem);
     void refuse(Exchange& exchange, std::vector<Complaint> complaints);
-    /// Records the refusal that a follower tells of in this request, if any (refusal_notes.cpp).
-    void take_refusal_note(const Exchange& exchange);
+    /// Has the leader record that this request drains the node, and does not wait
+    /// (audit_notes.cpp).
+    void note_drain(const Exchange& exchange, std::string_view node, std::string_view reason);
+    /// Records the refusal or the drain that a follower tells of in this request, if any.
+    void take_note(const Exchange& exchange);
+    /// A request of the node itself for this route, whose answer goes to `hear` on any thread.
+    [[nodiscard]] ExchangePtr own_request(const Route& route,
+                                          std::function<void(transport::Response)> hear);
     [[nodiscard]] std::uint64_t forwarded_requests() const noexcept { return forwarder_.count(); }
     [[nodiscard]] const LeaderProbe& leader_probe() const noexcept { return *leader_probe_; }
     /// To the leader as this node knows it; refuses when there is none or it was forwarded before.
@@ -182,6 +188,9 @@ private:
     /// Takes any problem, and records those of RefusedRequest.
     void note_refusal(ProblemCode code, const Route& route, const transport::Request& request,
                       const Identity& caller);
+
+    void send_note(const transport::Request& request, const Identity& caller,
+                   std::string_view header, std::string_view value);
 
     template <auto render>
     static transport::Response render_only(const Exchange& exchange, const core::Reply& reply) {

@@ -69,7 +69,7 @@ std::string failure_of_probe(const transport::Client::Result& result) {
 } // namespace
 
 std::optional<Problem> why_not_ready(const ClusterView& view) {
-    std::string detail = view.draining ? "the node is draining" : view.waits_for;
+    std::string detail = view.draining ? std::string(draining_detail) : view.waits_for;
     if (detail.empty() && !view.replayed) {
         detail = "the log is being replayed";
     }

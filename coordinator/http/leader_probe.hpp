@@ -34,6 +34,9 @@
 
 namespace concordat::http {
 
+/// Why /readyz refuses after a drain.
+inline constexpr std::string_view draining_detail = "the node is draining";
+
 /// The answer of /readyz; nothing: the node is ready.
 [[nodiscard]] std::optional<Problem> why_not_ready(const ClusterView& view);
 

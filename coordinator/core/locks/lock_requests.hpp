@@ -23,6 +23,8 @@ struct RenewSessionRequest {
 };
 struct CloseSessionRequest {
     SessionId session;
+    std::optional<std::string> who{}; ///< an operator, for the audit trail
+    std::string why{};
 };
 struct DescribeSessionRequest { ///< what it says of itself from now on
     SessionId session;
@@ -119,6 +121,7 @@ struct LockView {
     /// The first max_waiters_shown of the queue, without metadata; `since` they wait.
     std::vector<HolderView> waiters{};
 };
+inline constexpr std::size_t max_claims_listed = 5;
 inline constexpr std::size_t max_waiters_shown = 10;
 inline constexpr std::size_t max_holders_shown = 100;
 

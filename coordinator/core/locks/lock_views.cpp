@@ -54,12 +54,12 @@ ClaimView view_of(const ClaimRecord& claim) {
     return view;
 }
 
-SessionView view_of(const LockTable::Session& session, bool with_claims) {
+SessionView view_of(const LockTable::Session& session, std::size_t most_claims) {
     const OpenSession& opened = *session.opened;
     SessionView view{opened.id,       opened.owner, opened.ttl, opened.delay,
                      opened.metadata, opened.at,    {}};
     for (const auto& [id, claim] : session.claims) {
-        if (!with_claims) {
+        if (view.claims.size() == most_claims) {
             break;
         }
         view.claims.push_back(view_of(*claim));

@@ -15,8 +15,8 @@ inline constexpr Spellings<2> spellings<core::SessionEnd>{"closed", "expired"};
 namespace concordat::core {
 
 [[nodiscard]] ClaimView view_of(const ClaimRecord& claim);
-/// With its claims, or without for lists.
-[[nodiscard]] SessionView view_of(const LockTable::Session& session, bool with_claims);
+[[nodiscard]] SessionView view_of(const LockTable::Session& session,
+                                  std::size_t most_claims = SIZE_MAX);
 [[nodiscard]] LockView view_of(const LockTable& table, const std::string& name);
 
 } // namespace concordat::core

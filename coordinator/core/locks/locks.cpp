@@ -108,7 +108,7 @@ void Locks::answer_session(RequestToken token, const SessionId& id) {
 void Locks::answer_session(RequestToken token, const SessionId& id,
                            const LockTable::Session* session) {
     if (session != nullptr) {
-        turn_.reply(token, SessionReply{view_of(*session, true)});
+        turn_.reply(token, SessionReply{view_of(*session)});
     } else {
         clients_.refuse(token, ClaimRefusal::session_ended, id);
     }
@@ -129,6 +129,10 @@ void Locks::serve(RequestToken token, const RenewSessionRequest& request) {
 
 void Locks::serve(RequestToken token, CloseSessionRequest&& request) {
     if (may_use(token, request.session) && turn_.has_room(token)) {
+        if (const auto* open = request.who ? state_.locks().find(request.session) : nullptr) {
+            registry_.audit(std::move(*request.who), "end-session", open->opened->owner,
+                            std::move(request.why));
+        }
         turn_.propose(EndSession{std::move(request.session), SessionEnd::closed, turn_.wall()});
         acknowledge_later(token);
     }
@@ -344,7 +348,7 @@ void Locks::serve(RequestToken token, const ListSessionsRequest& request) {
         }
         if (!transaction_of(next->first) &&
             (request.owner.empty() || next->second.opened->owner == request.owner)) {
-            page.items.push_back(view_of(next->second, false));
+            page.items.push_back(view_of(next->second, max_claims_listed));
         }
     }
     turn_.reply(token, std::move(page));

@@ -6,6 +6,7 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace concordat::core {
@@ -26,6 +27,36 @@ bool is_in_hands_of_client(const VolatileTransaction& transaction, Instant now) 
 /// Calls that fail in the same way share one text.
 bool is_last_detail(const VolatileTransaction& transaction, const std::string& detail) {
     return !transaction.details.empty() && transaction.details.back() == detail;
+}
+
+bool may_repeat(EventKind kind) {
+    using enum EventKind;
+    return kind == call_failed || kind == step_refused || kind == step_sealed || kind == alarm ||
+           kind == superseded || kind == step_accepted;
+}
+
+/// The equal line since the last milestone of this branch or of the whole transaction, or null.
+CompactEvent* find_repeated(VolatileTransaction& transaction, const CompactEvent& fresh,
+                            std::string_view detail) {
+    for (CompactEvent& event : std::views::reverse(transaction.events)) {
+        const bool is_own = event.branch == fresh.branch;
+        if (!may_repeat(event.kind) && (is_own || event.branch == CompactEvent::no_branch)) {
+            break;
+        }
+        if (is_own && event.kind == fresh.kind && event.repeats < CompactEvent::most_repeats &&
+            (event.detail == 0 ? detail.empty()
+                               : transaction.details[event.detail - 1] == detail)) {
+            return &event;
+        }
+    }
+    return nullptr;
+}
+
+/// Each kind has a limit of its own, so failures never take the room of the decision or an undo.
+bool has_room_for(const VolatileTransaction& transaction, EventKind kind, std::size_t limit) {
+    const auto is_of_kind = [kind](const CompactEvent& event) { return event.kind == kind; };
+    return transaction.events.size() < limit ||
+           std::cmp_less(std::ranges::count_if(transaction.events, is_of_kind), limit);
 }
 
 } // namespace
@@ -73,23 +104,29 @@ const VolatileTransaction* LiveTransactions::walk_on() noexcept {
 void LiveTransactions::note(VolatileTransaction& transaction, EventKind kind,
                             const VolatileBranch* branch, std::string detail) {
     detail.resize(vocabulary::without_details(detail).size());
-    if (transaction.events.size() >= options_.max_timeline_events ||
+    const CompactEvent fresh{.at = turn_.wall(),
+                             .last_at = {},
+                             .branch =
+                                 branch != nullptr ? branch->shown_as : CompactEvent::no_branch,
+                             .kind = kind};
+    if (CompactEvent* same =
+            may_repeat(kind) ? find_repeated(transaction, fresh, detail) : nullptr) {
+        ++same->repeats;
+        same->last_at = fresh.at;
+        return;
+    }
+    if (!has_room_for(transaction, kind, options_.max_timeline_events) ||
         ((transaction.events.size() >= events_reserved || !detail.empty()) &&
          !keep_event(transaction, is_last_detail(transaction, detail) ? 0 : detail.size()))) {
         ++transaction.events_dropped;
         return;
     }
-    CompactEvent& event = transaction.events.emplace_back();
-    event.at = turn_.wall();
-    event.kind = kind;
-    if (branch != nullptr) {
-        event.branch = branch->shown_as;
-    }
+    CompactEvent& event = transaction.events.emplace_back(fresh);
     if (!detail.empty()) {
         if (!is_last_detail(transaction, detail)) {
             transaction.details.push_back(std::move(detail));
         }
-        event.detail = static_cast<std::uint32_t>(transaction.details.size());
+        event.detail = static_cast<std::uint16_t>(transaction.details.size());
     }
 }
 

@@ -15,8 +15,10 @@ void add_known_events(TransactionView& view, const VolatileTransaction& known) {
         TimelineEvent line;
         line.at = event.at;
         line.event = name_of(event.kind);
+        line.count = event.repeats + 1U;
+        line.last_at = event.last_at;
         if (event.branch != CompactEvent::no_branch) {
-            line.branch = BranchNumber{static_cast<std::uint16_t>(event.branch)};
+            line.branch = BranchNumber{event.branch};
         }
         if (event.detail != 0) {
             line.detail = known.details[event.detail - 1];
@@ -42,6 +44,23 @@ void add_recorded_events(TransactionView& view, const TransactionRecord& record)
     }
     if (record.finished_at) {
         view.timeline.push_back({*record.finished_at, "ended", std::nullopt, {}});
+    }
+}
+
+/// A leader that takes a transaction over notes its decision again, but must not date it.
+void add_events_of_earlier_leaders(TransactionView& view, const TransactionRecord& record) {
+    TransactionView logged;
+    add_recorded_events(logged, record);
+    auto& all = view.timeline;
+    const auto resumed = [&all] {
+        return std::ranges::find(all, "resumed", &TimelineEvent::event);
+    };
+    for (TimelineEvent& event : logged.timeline) {
+        if (resumed() != all.end() && event.event != "ended" && event.at < resumed()->at) {
+            std::erase_if(all,
+                          [&event](const TimelineEvent& one) { return one.event == event.event; });
+            all.insert(resumed(), std::move(event));
+        }
     }
 }
 
@@ -177,8 +196,10 @@ TransactionView make_view(const TransactionRecord& record, const VolatileTransac
     }
     if (with_timeline) {
         add_order_of_steps(view, record);
+        view.misses_attempts = known == nullptr || known->is_taken_over;
         if (known != nullptr && !known->events.empty()) {
             add_known_events(view, *known);
+            add_events_of_earlier_leaders(view, record);
         } else {
             add_recorded_events(view, record);
         }

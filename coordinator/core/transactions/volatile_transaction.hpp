@@ -60,11 +60,14 @@ enum class EventKind : std::uint8_t {
 
 /// One line of the timeline, small because most are never looked at.
 struct CompactEvent {
-    static constexpr std::int32_t no_branch = -1;
+    static constexpr std::uint16_t no_branch = UINT16_MAX;
+    static constexpr std::uint32_t most_repeats = (1U << 24U) - 1;
     WallTime at;
-    std::int32_t branch = no_branch;
-    std::uint32_t detail = 0; ///< 1 + index into VolatileTransaction::details, 0 = none
-    EventKind kind = EventKind::begun;
+    WallTime last_at; ///< with repeats
+    std::uint16_t branch = no_branch;
+    std::uint16_t detail = 0; ///< 1 + index into VolatileTransaction::details, 0 = none
+    std::uint32_t repeats : 24 = 0;
+    EventKind kind : 8 = EventKind::begun;
 };
 
 /// What is due for a transaction, which cancels its timers before it goes away.

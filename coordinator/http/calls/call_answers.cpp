@@ -1,5 +1,6 @@
 #include "coordinator/http/calls/call_answers.hpp"
 
+#include "coordinator/http/plain/paths.hpp"
 #include "participant-sdk/base/transport/retry_after.hpp"
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
@@ -49,7 +50,7 @@ std::string reason_of_failure(const transport::Response& response) {
 /// What follows the status in the description of a failed call.
 std::string cause_in(const transport::Response& response) {
     const std::string reason = reason_of_failure(response);
-    return reason.empty() ? kind_of_body(response) : ": " + reason;
+    return reason.empty() ? redirect_in(response) + kind_of_body(response) : ": " + reason;
 }
 
 std::string no_answer(const transport::Response& response, const wire::WireError& error) {
@@ -220,6 +221,12 @@ std::optional<std::vector<core::DatabaseId>> parse_databases(std::string_view he
     return ids;
 }
 
+std::string redirect_in(const transport::Response& response) {
+    const auto location =
+        response.status / 100 == 3 ? response.headers.find("Location") : std::nullopt;
+    return location ? ", a redirect to " + plain::shown_address(*location) : "";
+}
+
 std::string kind_of_body(const transport::Response& response) {
     if (response.body.empty()) {
         return {};
@@ -257,6 +264,9 @@ CallAnswer answer_from(core::Operation operation, const transport::Response& res
         return Result::NotKnown{};
     }
     const auto requested_delay = transport::retry_after(response.headers);
+    if (status / 100 == 3) {
+        return unknown(status_text(status) + cause_in(response));
+    }
     auto answer = wire::decode_answer(status, response.body);
     if (!answer) {
         if (is_later(status, requested_delay.has_value())) {

@@ -26,6 +26,8 @@ using CallAnswer = core::CallResult::Answer;
 /// Type and size of what somebody sent who does not speak the contract. Not a word of it: it may
 /// quote the payload, and all clients read the detail of a transaction.
 [[nodiscard]] std::string kind_of_body(const transport::Response& response);
+/// ", a redirect to URL", or empty.
+[[nodiscard]] std::string redirect_in(const transport::Response& response);
 
 [[nodiscard]] CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answer);
 

@@ -1,5 +1,6 @@
 #include "coordinator/http/calls/call_troubles.hpp"
 
+#include <charconv>
 #include <chrono>
 #include <string>
 
@@ -8,6 +9,15 @@ namespace {
 
 /// A participant that puts a decision off for so long is not merely busy.
 constexpr std::chrono::seconds long_delay{1};
+
+/// With 200, a batch has a failed part, whose own status begins the detail, or the body is wrong.
+std::string kind_of_unknown(int status, std::string_view detail) {
+    constexpr std::string_view before = "status ";
+    if (status == 200 && detail.starts_with(before)) {
+        std::from_chars(detail.data() + before.size(), detail.data() + detail.size(), status);
+    }
+    return status == 200 ? "unusable_answer" : "status_" + std::to_string(status);
+}
 
 } // namespace
 
@@ -26,7 +36,7 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
         if (unknown->detail.ends_with("still running")) {
             return std::nullopt; // A library says this of slow work, so that its batch can go on.
         }
-        trouble.kind = "status_" + std::to_string(answer->status);
+        trouble.kind = kind_of_unknown(answer->status, unknown->detail);
         trouble.detail = unknown->detail;
         return trouble;
     }

@@ -21,7 +21,7 @@
 namespace concordat::http {
 namespace {
 
-/// Base URLs that are remembered; a participant that moves leaves its old one behind.
+/// Targets that are remembered; a participant that moves leaves its old one behind.
 constexpr std::size_t max_known_targets = 4096;
 /// Each is a dozen lines of metrics; the others are counted together.
 constexpr std::size_t max_counted_participants = 256;
@@ -109,13 +109,12 @@ void end_span(tracing::Span& span, const core::CallResult& result) {
     span = {};
 }
 
-/// Calls to the same place may share connections and travel together. `joined` may hold the result.
-const std::string& place_of(const core::ParticipantDefinition& participant, std::string& joined) {
-    if (participant.tls_name.empty() && !participant.plain) {
-        return participant.base_url;
-    }
-    return joined = participant.base_url + " " + participant.tls_name +
-                    (participant.plain ? " plain" : "");
+/// Participants at one address have targets of their own, so that one's failures hold no other
+/// back.
+std::string place_of(const core::ParticipantName& name,
+                     const core::ParticipantDefinition& participant) {
+    return name.value() + " " + participant.base_url + " " + participant.tls_name +
+           (participant.plain ? " plain" : "");
 }
 
 } // namespace
@@ -213,10 +212,10 @@ void ParticipantCaller::call(std::vector<core::ParticipantCall> calls) {
 }
 
 ParticipantCaller::TargetPtr
-ParticipantCaller::target_of(const core::ParticipantDefinition& participant) {
+ParticipantCaller::target_of(const core::ParticipantName& name,
+                             const core::ParticipantDefinition& participant) {
     const std::lock_guard lock(mutex_);
-    std::string joined;
-    const std::string& place = place_of(participant, joined);
+    const std::string place = place_of(name, participant);
     if (const auto found = targets_.find(place); found != targets_.end()) {
         return found->second;
     }
@@ -251,7 +250,8 @@ void ParticipantCaller::send_gathered(Target& target) {
 }
 
 void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
-    const TargetPtr target = target_of(*group.calls.front()->target);
+    const TargetPtr target =
+        target_of(group.calls.front()->participant, *group.calls.front()->target);
     if (!target) {
         fail(group.calls, "the participant's base_url cannot be used", false);
         return;

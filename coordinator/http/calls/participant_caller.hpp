@@ -114,7 +114,7 @@ public:
     void stop();
 
 private:
-    /// What is known about one base URL and the name that its certificate must have.
+    /// What is known about one participant at one base URL.
     struct Target {
         Target(const CallerOptions& options, transport::BaseUrl base)
             : url(std::move(base)), breaker(options.breaker_failures, options.breaker_open) {}
@@ -142,7 +142,8 @@ private:
         CircuitBreaker::Clock::time_point called = CircuitBreaker::Clock::now();
     };
 
-    TargetPtr target_of(const core::ParticipantDefinition& participant);
+    TargetPtr target_of(const core::ParticipantName& name,
+                        const core::ParticipantDefinition& participant);
     void add_secrets(const core::ParticipantName& name,
                      const core::ParticipantDefinition& participant, transport::Headers& headers);
     void send_group(CallGroup group, bool may_gather = true);

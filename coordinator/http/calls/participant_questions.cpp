@@ -9,7 +9,7 @@ namespace concordat::http {
 void ParticipantCaller::ask(const core::ParticipantName& name,
                             const core::ParticipantDefinition& participant,
                             transport::OutboundRequest request, transport::Client::Callback hear) {
-    const TargetPtr target = target_of(participant);
+    const TargetPtr target = target_of(name, participant);
     if (!target) {
         hear(std::unexpected(
             transport::TransportError{transport::TransportError::Kind::invalid_request,

@@ -1,5 +1,6 @@
 #include "coordinator/http/check/facts.hpp"
 
+#include "coordinator/http/calls/call_answers.hpp"
 #include "participant-sdk/base/wire/characters.hpp"
 
 #include <nlohmann/json.hpp>
@@ -222,8 +223,15 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
         return std::unexpected(
             Silence{status, "Read its log, or that of its gateway", answer->status >= 502});
     }
-    if (answer->status != 200) {
-        return std::unexpected(Silence{status, upgrade});
+    if (answer->status / 100 == 3) {
+        return std::unexpected(Silence{
+            status + redirect_in(*answer),
+            "Use the URL to which it redirects, because the nodes follow no redirect", true});
+    }
+    if (answer->status != 200) { // only these say that it lacks the route
+        const bool is_old = answer->status == 404 || answer->status == 405 || answer->status == 501;
+        return std::unexpected(
+            Silence{status, is_old ? upgrade : "Read its log, or that of its gateway"});
     }
     try {
         return read(Json::parse(answer->body));

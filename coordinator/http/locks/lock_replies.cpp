@@ -5,6 +5,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
+
 namespace concordat::http {
 namespace {
 
@@ -28,6 +31,17 @@ void write_session(std::string& out, wire::ObjectWriter& writer, const core::Ses
     }
     writer.key("opened_at");
     append_time(out, session.opened_at);
+}
+
+void append_held(std::string& out, wire::ObjectWriter& writer, const core::SessionView& session) {
+    std::vector<std::string_view> names;
+    for (const core::ClaimView& claim : session.claims) {
+        if (claim.is_held) {
+            std::ranges::transform(claim.locks, std::back_inserter(names), &core::LockGrant::name);
+        }
+    }
+    append_list(out, writer, "holds", names,
+                [&out](std::string_view name) { wire::append_json_string(out, name); });
 }
 
 void append_lock(std::string& out, const core::LockView& lock) {
@@ -162,6 +176,7 @@ transport::Response render_sessions(const core::SessionPage& page, bool with_ids
                         row.text("session", session.id.value());
                     }
                     write_session(response.body, row, session);
+                    append_held(response.body, row, session);
                     row.end();
                 });
     if (!page.next_after.empty()) {

@@ -1,6 +1,7 @@
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/locks/lock_replies.hpp"
 #include "coordinator/http/locks/lock_requests.hpp"
+#include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/request_headers.hpp"
 
 #include <algorithm>
@@ -70,9 +71,23 @@ void handle_renew(Api& api, const ExchangePtr& exchange) {
                             core::RenewSessionRequest{core::SessionId{exchange->parameter}});
 }
 
+/// Clients close their own sessions all the time, and give no reason. That is no operator's action.
 void handle_close(Api& api, const ExchangePtr& exchange) {
-    api.ask<render_ended>(exchange,
-                          core::CloseSessionRequest{core::SessionId{exchange->parameter}});
+    std::vector<Complaint> complaints;
+    core::CloseSessionRequest request{
+        .session = core::SessionId{exchange->parameter},
+        .why = parse_reason_query(exchange->request.query(), complaints)};
+    if (!complaints.empty()) {
+        api.refuse(*exchange, std::move(complaints));
+        return;
+    }
+    const Identity& caller = exchange->caller;
+    const bool is_no_client = caller.proof != Proof::none && !holds(caller.roles, Role::client);
+    if (holds(caller.roles, Role::operations) &&
+        (is_no_client || !exchange->request.query().empty())) {
+        request.who = caller.name;
+    }
+    api.ask<render_ended>(exchange, std::move(request));
 }
 
 void handle_description(Api& api, const ExchangePtr& exchange) {
@@ -205,7 +220,7 @@ constexpr std::array lock_table{
     Route{"POST", "/v1/sessions/{session}/metadata", writers, handle_description, Repeat::safe,
           Waits::no, Reach::first_group},
     Route{"DELETE", "/v1/sessions/{session}", writers, handle_close, Repeat::safe, Waits::no,
-          Reach::first_group},
+          Reach::first_group, true},
     Route{"POST", "/v1/locks", writers, handle_claim, Repeat::safe, Waits::for_lock,
           Reach::first_group},
     Route{"GET", "/v1/locks", readers, handle_locks, Repeat::safe, Waits::no, Reach::first_group,

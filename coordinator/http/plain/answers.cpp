@@ -219,10 +219,7 @@ private:
     }
 
     [[nodiscard]] std::string status_text() const {
-        const auto location =
-            status_ / 100 == 3 ? response_.headers.find("Location") : std::nullopt;
-        return "status " + std::to_string(status_) +
-               (location ? ", a redirect to " + shown_address(*location) : "");
+        return "status " + std::to_string(status_) + redirect_in(response_);
     }
 
     [[nodiscard]] std::string detailed(const std::string& why) const {

@@ -200,7 +200,7 @@ transport::Response render_recheck(const core::RecheckReply& reply) {
     return response;
 }
 
-transport::Response render_audit(const core::AuditPage& page) {
+transport::Response render_audit(const core::AuditPage& page, bool is_stale) {
     transport::Response response;
     std::string& out = response.body;
     wire::ObjectWriter writer(out);
@@ -218,6 +218,9 @@ transport::Response render_audit(const core::AuditPage& page) {
     });
     if (page.next) {
         writer.text("next_cursor", make_audit_cursor(*page.next));
+    }
+    if (is_stale) {
+        writer.boolean("stale", true);
     }
     writer.end();
     return response;

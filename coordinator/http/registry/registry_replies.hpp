@@ -17,7 +17,7 @@ render_participant(const core::ParticipantName& name, const core::ParticipantDef
 /// The only answer that has the secret. It is for a registration that has asked for it.
 [[nodiscard]] transport::Response render_with_secret(const core::ParticipantName& name,
                                                      const core::ParticipantDefinition& definition);
-[[nodiscard]] transport::Response render_audit(const core::AuditPage& page);
+[[nodiscard]] transport::Response render_audit(const core::AuditPage& page, bool is_stale);
 [[nodiscard]] transport::Response render_recheck(const core::RecheckReply& reply);
 
 } // namespace concordat::http

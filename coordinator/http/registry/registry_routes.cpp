@@ -293,6 +293,11 @@ void handle_repair(Api& api, const ExchangePtr& exchange) {
     api.ask<render_recheck>(exchange, std::move(*request));
 }
 
+template <bool is_stale>
+transport::Response render_own_audit(const core::AuditPage& page) {
+    return render_audit(page, is_stale);
+}
+
 void handle_audit(Api& api, const ExchangePtr& exchange) {
     core::ListAuditRequest request;
     std::vector<Complaint> complaints;
@@ -301,7 +306,11 @@ void handle_audit(Api& api, const ExchangePtr& exchange) {
         api.refuse(*exchange, std::move(complaints));
         return;
     }
-    api.ask<render_audit>(exchange, std::move(request));
+    if (const ClusterView view = api.gateway.cluster(); view.leader && view.replayed) {
+        api.ask<render_own_audit<false>>(exchange, std::move(request));
+    } else {
+        api.ask<render_own_audit<true>>(exchange, std::move(request));
+    }
 }
 
 constexpr std::array registry_table{

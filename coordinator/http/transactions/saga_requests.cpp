@@ -2,6 +2,7 @@
 
 #include "coordinator/core/transactions/saga/plan.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
@@ -361,7 +362,7 @@ Decoded<SettleBody> decode_settle(std::string_view body) {
     if (is_object && out.step.empty()) {
         reader.complain_about("step", "is missing");
     }
-    if (is_object && out.reason.empty()) {
+    if (is_object && wire::is_blank(out.reason)) {
         reader.complain_about("reason", "is missing: the audit trail keeps it");
     }
     return finished(reader, std::move(out));
@@ -399,7 +400,7 @@ Decoded<core::AnswerRequest> decode_answer(std::string_view body) {
     } else if (out.result && out.result->size() > wire::max_result_bytes) {
         reader.complain_about("result", "has at most 16 KiB");
     }
-    if (is_object && out.why.empty()) {
+    if (is_object && wire::is_blank(out.why)) {
         reader.complain_about("reason", "is missing: the audit trail keeps it");
     }
     return finished(reader, std::move(out));

@@ -125,6 +125,11 @@ void append_timeline(std::string& out, wire::ObjectWriter& transaction,
         if (!event.detail.empty()) {
             writer.text("detail", vocabulary::without_details(event.detail));
         }
+        if (event.count > 1) {
+            writer.number("count", event.count);
+            writer.key("last_at");
+            append_time(out, event.last_at);
+        }
         writer.end();
     });
 }
@@ -204,6 +209,9 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     }
     if (view.details_expired) {
         writer.boolean("details_expired", true);
+    }
+    if (view.misses_attempts) {
+        writer.boolean("attempts_incomplete", true);
     }
     if (view.is_withheld) {
         writer.text("detail", withheld_detail);

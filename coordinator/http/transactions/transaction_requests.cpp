@@ -105,7 +105,7 @@ Decoded<DecideBody> decode_decide(std::string_view body, bool may_explain) {
             reader.unknown_member();
         }
     });
-    if (!reader.broken() && out.by_operator && out.reason.empty()) {
+    if (!reader.broken() && out.by_operator && wire::is_blank(out.reason)) {
         reader.complain_about("reason", "is required of an operator");
     }
     return finished(reader, std::move(out));

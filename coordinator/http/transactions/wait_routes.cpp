@@ -4,6 +4,7 @@
 #include "coordinator/http/body_reading.hpp"
 #include "coordinator/http/reply_text.hpp"
 #include "coordinator/http/transactions/path_parameters.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 
 #include <algorithm>
 #include <array>
@@ -182,7 +183,7 @@ Decoded<core::ResolveRequest> decode_resolution(std::string_view body) {
     if (is_object && !has_outcome) {
         reader.complain_about("outcome", "is missing");
     }
-    if (is_object && out.why.empty()) {
+    if (is_object && wire::is_blank(out.why)) {
         reader.complain_about("reason", "is missing: the audit trail keeps it");
     }
     return finished(reader, std::move(out));

@@ -51,7 +51,12 @@ public:
         if ((level == LogLevel::Error || level == LogLevel::Warning) && text != nullptr &&
             (last == 0 || now - Clock::duration(last) > std::chrono::minutes(1)) &&
             last_.compare_exchange_strong(last, now.count())) {
-            log_event(Severity::warning, "tracing", {{"message", text}});
+            // That is what libcurl makes of the first frame of HTTP/2.
+            const char* const cause =
+                std::string_view(text).contains("HTTP/0.9")
+                    ? ". The collector may speak gRPC: name its HTTP port, usually 4318"
+                    : "";
+            log_event(Severity::warning, "tracing", {{"message", std::string(text) + cause}});
         }
     }
 
@@ -107,6 +112,17 @@ TraceExport::TraceExport(const TraceOptions& options, std::string_view service,
     is_on_ = choice.is_on;
     if (!is_on_) {
         return;
+    }
+    for (const char* name : {"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"}) {
+        if (variable(name) == "grpc") {
+            log_event(Severity::warning, "tracing",
+                      {{"message", std::string(name) +
+                                       " asks for gRPC, but spans are sent only by "
+                                       "OTLP/HTTP: name the collector's HTTP port, usually 4318"}});
+        }
+        if (!variable(name).empty()) {
+            break;
+        }
     }
     GlobalLogHandler::SetLogHandler(otel::nostd::shared_ptr<LogHandler>(new TroubleLog));
     const otel::nostd::shared_ptr<otel::trace::TracerProvider> provider(

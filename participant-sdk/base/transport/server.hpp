@@ -46,6 +46,7 @@ struct ServerOptions {
     std::size_t header_limit_bytes = 8 * 1024;
     std::string_view header_limit_name = "a fixed limit"; // for the refusal
     std::size_t body_limit_bytes = 256 * 1024;
+    std::string_view body_limit_name = "a fixed limit";
     FramingLimits framing;
 
     std::chrono::milliseconds header_timeout{5000};   // from the first byte of a head to its last

@@ -20,6 +20,12 @@ std::string head_is_too_large(const ServerOptions& options) {
            std::to_string(options.header_limit_bytes) + " bytes (" +
            std::string(options.header_limit_name) + ")";
 }
+
+std::string body_is_too_large(const ServerShared& shared) {
+    return "the request body has more than " + std::to_string(shared.limits.body_bytes.load()) +
+           " bytes (" + std::string(shared.options.body_limit_name) + ")";
+}
+
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 // Leaves the path in the target; the URL's host counts instead of the Host field (RFC 9112 §3.2.2).
@@ -236,7 +242,7 @@ bool ServerConnection::accept_head(std::string_view head) {
     }
     framing_ = *framing;
     if (framing_.content_length > shared_->limits.body_bytes) {
-        refuse(Kind::body_too_large, 413, "the request body is too large");
+        refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
         return false;
     }
     parser_.emplace(request_);
@@ -310,7 +316,7 @@ bool ServerConnection::step_body() {
     in_begin_ += used;
     body_bytes_ += used;
     if (error == boost::beast::http::error::body_limit) {
-        refuse(Kind::body_too_large, 413, "the request body is too large");
+        refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
         return false;
     }
     const bool needs_more = error == boost::beast::http::error::need_more;

@@ -20,6 +20,11 @@ void append_utf8(std::string& out, std::uint32_t code);
 
 [[nodiscard]] std::size_t count_characters(std::string_view text) noexcept;
 
+/// Empty, or only spaces, tabs and line breaks.
+[[nodiscard]] constexpr bool is_blank(std::string_view text) noexcept {
+    return text.find_first_not_of(" \t\r\n") == std::string_view::npos;
+}
+
 /// The begin of `text` that has at most so many bytes; never ends inside a character.
 [[nodiscard]] std::string_view first_bytes(std::string_view text, std::size_t limit) noexcept;
 

@@ -97,7 +97,7 @@ bool JsonReader::open(char bracket, std::string_view type) {
         return false;
     }
     if (depth() > max_depth) {
-        return fail("is nested too deeply");
+        return fail("is nested deeper than " + std::to_string(max_depth) + " levels");
     }
     ++at_;
     return true;
@@ -201,7 +201,7 @@ bool JsonReader::finish() {
 
 bool JsonReader::skip_value(std::size_t level) {
     if (level > max_depth) {
-        return fail("is nested too deeply");
+        return fail("is nested deeper than " + std::to_string(max_depth) + " levels");
     }
     switch (next()) {
     case '{':

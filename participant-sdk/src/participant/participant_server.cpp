@@ -129,6 +129,7 @@ transport::ServerOptions server_options(const ParticipantServerOptions& options,
     server.header_limit_name = "server.max_header_bytes";
     server.framing = {.max_fields = 256, .max_target_bytes = options.max_header_bytes};
     server.body_limit_bytes = options.max_body_bytes;
+    server.body_limit_name = "server.max_body_bytes";
     server.buffered_bytes = options.max_buffered_bytes;
     server.max_connections = options.max_connections;
     server.max_connections_per_address = options.max_connections;

@@ -179,7 +179,8 @@ TEST_F(ServerTest, enforces_header_and_body_limits) {
     socket.send(request("/", "", std::string(1001, 'b')));
     const std::string refused = socket.receive_to_end();
     EXPECT_TRUE(refused.starts_with("HTTP/1.1 413 ")) << refused;
-    EXPECT_EQ(body_of(refused), "problem: the request body is too large");
+    EXPECT_EQ(body_of(refused),
+              "problem: the request body has more than 1000 bytes (a fixed limit)");
 
     socket = connect();
     socket.send("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
