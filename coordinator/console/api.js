@@ -23,6 +23,8 @@ export class Problem extends Error {
   }
 }
 
+/** `optional`: the frame does not tell that it fails. @typedef {{ method?: string, body?: any, headers?: Record<string, string>, signal?: AbortSignal, raw?: boolean, optional?: boolean }} How */
+
 /** Who uses this page. @type {{ name: string, roles: string[] }} */
 export const caller = { name: "", roles: [] };
 
@@ -52,7 +54,7 @@ export function signOut() {
 }
 
 /** @param {string} path @param {string} [why] it fails */
-function heard(path, why) {
+export function heard(path, why) {
   const [name] = path.split("?");
   if (why) {
     failing.set(name, { since: failing.get(name)?.since || Date.now(), why });
@@ -63,10 +65,10 @@ function heard(path, why) {
   link.changed();
 }
 
-/** Another page is shown: what the one before could not read does not matter. */
+/** Another page is shown: what the one before could not read does not matter. A missing leader does. */
 export function forgetFailures() {
-  failing.clear();
-  link.old = null;
+  failing.forEach((_, name) => name === "leader" || failing.delete(name));
+  link.old = failing.get("leader") || null;
   link.changed();
 }
 
@@ -87,19 +89,17 @@ async function documentOf(answer) {
   }
 }
 
-/** @param {string} path @param {{ method?: string, body?: any, signal?: AbortSignal, raw?: boolean }} how */
+/** @param {How} how @param {string} bearer @returns {Record<string, string>} */
+function headersOf({ body, headers }, bearer) {
+  return { ...bearer && { Authorization: `Bearer ${bearer}` }, ...body !== undefined && { "Content-Type": "application/json" }, ...headers };
+}
+
+/** @param {string} path @param {How} how */
 async function askOnce(path, how) {
   if (isRounded(how.body)) {
     throw new Problem(400, { title: t("rounded"), effect: "none" });
   }
-  /** @type {Record<string, string>} */
-  const headers = {};
-  if (token()) {
-    headers.Authorization = `Bearer ${token()}`;
-  }
-  if (how.body !== undefined) {
-    headers["Content-Type"] = "application/json";
-  }
+  const headers = headersOf(how, token());
   const limits = [how.signal || [], how.method || how.raw ? [] : AbortSignal.timeout(PATIENCE)].flat();
   const answer = await fetch(`../${path}`, {
     method: how.method || "GET", headers, signal: AbortSignal.any(limits), cache: "no-store", redirect: "manual",
@@ -113,10 +113,10 @@ async function askOnce(path, how) {
   if (!answer.ok) {
     throw new Problem(answer.status, told);
   }
-  return told;
+  return answer.status === 202 ? { ...told, isOnlyAccepted: true } : told;
 }
 
-/** @param {string} path @param {{ method?: string, body?: any, signal?: AbortSignal, raw?: boolean, optional?: boolean }} how @returns {Promise<any>} */
+/** After a sign-in, a read is repeated. An action is not: somebody else may have signed in. @param {string} path @param {How} how @returns {Promise<any>} */
 async function answerTo(path, how) {
   for (;;) {
     const used = token();
@@ -138,6 +138,9 @@ async function answerTo(path, how) {
         throw problem;
       }
       if (used === token()) {
+        if (used) {
+          heard("v1/caller", t("signedOut"));
+        }
         asking ||= link.login(used !== "").then((given) => {
           sessionStorage.setItem(KEPT_AS, given);
           asking = null;
@@ -145,18 +148,27 @@ async function answerTo(path, how) {
             known = null; // the new token may have other roles
           }
         });
-        await asking;
       }
+      if (how.method) {
+        throw signedOut();
+      }
+      await asking;
     }
   }
 }
 
+export function signedOut() {
+  return new Problem(401, { title: t("signedOut"), effect: "none" });
+}
+
+export async function identify() {
+  Object.assign(caller, await answerTo("v1/caller", {}));
+  link.changed();
+}
+
 /** Who asks is found out beside the first request: what may be pressed depends on it. */
 function meet() {
-  known ||= answerTo("v1/caller", {}).then((told) => {
-    Object.assign(caller, told);
-    link.changed();
-  }).catch((error) => {
+  known ||= identify().catch((error) => {
     known = null;
     throw error;
   });
@@ -164,15 +176,32 @@ function meet() {
 }
 
 /**
- * Reads that fail for a while are told by the frame, unless they are `optional`.
- * @param {string} path "v1/…"
- * @param {{ method?: string, body?: any, signal?: AbortSignal, raw?: boolean, optional?: boolean }} [how]
+ * Reads that fail for a while are told by the frame.
+ * @param {string} path "v1/…" @param {How} [how]
  * @returns {Promise<any>} the document; with `raw` the answer itself
  */
 export async function ask(path, how = {}) {
   const [told] = await Promise.all([answerTo(path, how), meet()]);
   how.signal?.throwIfAborted(); // another page is shown by now
   return told;
+}
+
+/**
+ * Reads the first items of a list, from as many pages as that takes.
+ * @param {string} route "v1/…" @param {string} member with the items @param {number} wanted @param {AbortSignal} signal @param {Record<string, string>} [filters]
+ * @returns {Promise<any>} the last page, with all items
+ */
+export async function askPages(route, member, wanted, signal, filters) {
+  const items = [];
+  for (let cursor = ""; ;) {
+    const limit = String(Math.min(200, wanted - items.length));
+    const page = await ask(`${route}?${new URLSearchParams({ ...filters, limit, ...cursor && { cursor } })}`, { signal });
+    items.push(...page[member]);
+    cursor = page.next_cursor;
+    if (!cursor || items.length >= wanted) {
+      return { ...page, [member]: items };
+    }
+  }
 }
 
 /**
@@ -196,12 +225,13 @@ export async function askLeader(path, signal) {
 
 /**
  * The same on the command line.
- * @param {string} path @param {{ method?: string, body?: any }} how
+ * @param {string} path @param {How} how
  */
 export function asCommand(path, how) {
   const url = new URL(`../${path}`, document.baseURI).href;
   const quoted = (/** @type {string} */ text) => `'${text.replaceAll("'", "'\\''")}'`;
-  const body = how.body === undefined ? "" : ` -H 'Content-Type: application/json' -d ${quoted(JSON.stringify(how.body))}`;
+  const headers = Object.entries(headersOf(how, "")).map((header) => ` -H ${quoted(header.join(": "))}`).join("");
+  const body = headers + (how.body === undefined ? "" : ` -d ${quoted(JSON.stringify(how.body))}`);
   return `curl -X ${how.method} ${token() ? "-H \"Authorization: Bearer $TOKEN\" " : ""}${quoted(url)}${body}`;
 }
 

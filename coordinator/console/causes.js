@@ -39,8 +39,10 @@ function conditionOf({ state = "unused", waiting = 0, calls = 0, last_call_at = 
 }
 
 /** All states of a participant, the worst first. "ok" stands only alone. @param {any} [participant] @returns {Array<{ tone: Tone, state: string }>} */
-export function statesOf({ health, paused, awaited, needs_help } = {}) {
-  const calls = conditionOf(health);
+export function statesOf({ health, paused, awaited, needs_help, is_down } = {}) {
+  const called = conditionOf(health);
+  /** @type {{ tone: Tone, state: string }} */
+  const calls = is_down && ["good", "idle"].includes(called.tone) ? { tone: "warn", state: "silent" } : called;
   const others = [health?.lost > 0 && { tone: "bad", state: "lost" }, needs_help && { tone: "bad", state: "needs_help" },
     paused && { tone: "warn", state: "paused" }, awaited && { tone: "warn", state: "awaited" }].filter(Boolean);
   return others.length > 0 && ["good", "idle"].includes(calls.tone) ? others : [...others, calls];
@@ -48,12 +50,15 @@ export function statesOf({ health, paused, awaited, needs_help } = {}) {
 
 /**
  * The participants, those in trouble first. One that refuses an undo answers its calls, so only the summary's oldest transactions reveal it.
- * @param {any[]} participants @param {any[]} [groups] `causes` of GET /v1/summary
+ * One that has died without work gets no calls, so only the check reveals it.
+ * @param {any[]} participants @param {any[]} [groups] `causes` of GET /v1/summary @param {{ guarantees: any[] }} [check]
  */
-export function ranked(participants, groups = []) {
+export function ranked(participants, groups = [], check = { guarantees: [] }) {
+  const down = check.guarantees.filter(({ name }) => name === "transactions-commit").flatMap(({ findings }) => findings)
+    .flatMap(({ condition, verdict: found, subjects }) => condition === "no-facts" && found !== "accepted" ? subjects : []);
   const stuck = groups.flatMap(({ oldest }) => oldest).flatMap(({ branches }) => branches).filter((branch) => branch.needs_help);
   const rank = (/** @type {any} */ one) => statesOf(statesOf(one)[0].tone === "good" ? undefined : one)[0];
-  return participants.map((one) => ({ ...one, needs_help: stuck.some(({ participant }) => participant === one.name) }))
+  return participants.map((one) => ({ ...one, is_down: down.includes(one.name), needs_help: stuck.some(({ participant }) => participant === one.name) }))
     .sort((a, b) => bySeverity(rank(a), rank(b)) || (a.name < b.name ? -1 : 1));
 }
 

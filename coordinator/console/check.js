@@ -5,8 +5,8 @@ import { asking, badge, draw, element, finding, note, table } from "./dom.js";
 import { because, t, word } from "./texts.js";
 import { moment } from "./time.js";
 
-/** A check asks every service, so the page repeats it rarely. */
-const INTERVAL = 60_000;
+/** A check asks every service, so the pages repeat it rarely. */
+export const CHECK_INTERVAL = 20_000;
 
 /** @type {Record<string, import("./dom.js").Tone>} */
 const TONES = { holds: "good", accepted: "idle", advice: "warn", unknown: "warn", fails: "bad" };
@@ -38,5 +38,5 @@ export async function show(place, live) {
       note(t("checkedAt", { time: moment(at) }), " ", element("code", {}, "concordat check")));
   };
   place.replaceChildren(element("h1", {}, t("check")), result, element("p", {}, asking(t("checkAgain"), read)));
-  await live.every(INTERVAL, read);
+  await live.every(CHECK_INTERVAL, read);
 }

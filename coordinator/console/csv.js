@@ -22,7 +22,9 @@ const TIMES = ["created_at", "decided_at", "finished_at"];
 
 /** The byte order mark tells spreadsheets that it is UTF-8. @param {any[]} transactions */
 export function csv(transactions) {
-  const rows = transactions.map((one) => [
+  // The other times and the protocol of an expired transaction are not known.
+  const known = transactions.map((one) => one.details_expired ? { ...one, protocol: "", created_at: "", decided_at: "" } : one);
+  const rows = known.map((one) => [
     ...TEXTS.map((name) => asText(name === "protocol" ? kindOf(one) : one[name])), ...TIMES.map((name) => quoted(one[name] || "")),
     asText(one.branches.map((/** @type {any} */ branch) => branch.participant).join(" ")),
     asText(one.branches.flatMap((/** @type {any} */ branch) => branch.last_error ? `${branch.participant}: ${branch.last_error}` : []).join("\n")),

@@ -140,6 +140,11 @@ export function disclosure(key, summary, content) {
   } }, element("summary", {}, summary), element("div", {}, opened.has(key) && content()));
 }
 
+/** A text field of a filter. @param {string} label @param {string} name @param {URLSearchParams} wanted */
+export function field(label, name, wanted) {
+  return element("label", {}, label, element("input", { name, value: wanted.get(name), autocomplete: "off" }));
+}
+
 /** A remark in place of content, or below it. @param {...Child} content */
 export function note(...content) {
   return element("p", { class: "none" }, content);
@@ -159,6 +164,14 @@ export function finding(tone, key, ...content) {
 export function when(at) {
   return element("time", { datetime: new Date(at).toISOString() },
     moment(at).split(" ").map((part, place) => [place > 0 && " ", element(place === 2 ? "small" : "span", {}, part)]));
+}
+
+/** The button below a list that goes on. The frame tells if the reading fails. @param {any} page @param {() => void} lengthen @param {() => Promise<any>} read */
+export function more(page, lengthen, read) {
+  return page.next_cursor && element("p", { "data-key": "more" }, element("button", { type: "button", click: () => {
+    lengthen();
+    read().catch(() => {});
+  } }, t("more")));
 }
 
 /** A button for what may fail: it says why, and can be pressed again. @param {string} label @param {() => Promise<any>} act */

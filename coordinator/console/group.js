@@ -10,24 +10,29 @@ import { now, span } from "./time.js";
 /** The keys of the findings that were last read aloud. */
 let announced = "";
 
-/** The free bytes that each node has last told, and when it was asked. @type {Map<number, { at: number, free?: number }>} */
-const disks = new Map();
+/** Milliseconds that a reading waits for the other nodes. A later answer serves the next one. */
+const PATIENCE = 200;
 
-/** Only a node itself knows its disk. The answer serves the next reading, so a slow node delays nothing. @param {number} id */
-function freeBytesOf(id) {
-  const disk = disks.get(id) || { at: 0 };
-  if (Math.abs(Date.now() - disk.at) > 10_000) {
-    disks.set(id, Object.assign(disk, { at: Date.now() }));
-    ask(`v1/cluster?node=${id}`, { optional: true }).catch(() => ({})).then((own) => { disk.free = own.disk_free_bytes; });
-  }
-  return disk.free;
+/** What each node has last told of itself, and the open question to it. @type {Map<number, { own?: any, asked?: Promise<any> }>} */
+const reports = new Map();
+
+/** Only a node itself knows its disk, and that it is drained. @param {{ id: number }} node */
+function askNode({ id }) {
+  const report = reports.get(id) || {};
+  reports.set(id, report);
+  return report.asked ||= ask(`v1/cluster?node=${id}`, { optional: true }).catch(() => ({})).then((own) => reports.set(id, { own }));
 }
 
 /** The group as the leader sees it; as this node does if the leader does not answer. @param {AbortSignal} signal */
 export async function read(signal) {
   const group = await askLeader("v1/cluster?consistency=leader", signal);
-  for (const node of group.nodes.filter((/** @type {any} */ one) => faultOf(one) !== "unreachable")) {
-    node.disk_free_bytes = node.is_self ? group.disk_free_bytes : freeBytesOf(node.id);
+  /** @type {any[]} */
+  const reached = group.nodes.filter((/** @type {any} */ one) => faultOf(one) !== "unreachable");
+  await Promise.race([Promise.all(reached.map((node) => node.is_self || askNode(node))), new Promise((resolve) => setTimeout(resolve, PATIENCE))]);
+  signal.throwIfAborted();
+  for (const node of reached) {
+    const { disk_free_bytes, draining } = node.is_self ? group : reports.get(node.id)?.own || {};
+    Object.assign(node, { disk_free_bytes, draining, is_unknown: !group.leader_id && !node.is_self }); // only a leader hears from all
   }
   return group;
 }
@@ -47,6 +52,9 @@ export function told(group) {
 export function stateOf(node) {
   if (node.votes === false && faultOf(node) !== "unreachable") {
     return badge("busy", word("learner"));
+  }
+  if (node.draining || (node.is_unknown && !faultOf(node))) {
+    return badge("warn", word(node.draining ? "drained" : "unknown"));
   }
   return faultOf(node) ? badge("bad", word(faultOf(node))) : badge(lacksSpace(node) ? "warn" : "good", word(node.is_leader ? "leader" : "follower"));
 }
@@ -70,7 +78,7 @@ function tolerance(before, after) {
 function actionsOf(node, count) {
   const { id } = node;
   return count > 1 && element("span", { class: "buttons" },
-    !node.is_leader && node.votes !== false && !faultOf(node) && button({
+    !node.is_leader && node.votes !== false && !node.draining && !faultOf(node) && button({
       name: t("makeLeaderName", { id }), path: "v1/cluster/transfer", method: "POST", body: (reason) => ({ to: id, reason }), does: t("makeLeaderDoes"),
     }, t("makeLeader")),
     button({ name: t("removeNode", { id }), path: `v1/cluster/members/${id}`, method: "DELETE", reason: "query", does: tolerance(count, count - 1) }, t("remove")));

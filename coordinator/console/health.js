@@ -92,6 +92,9 @@ export function findings(group, now) {
   for (const { id, disk_free_bytes: free } of group.nodes.filter(lacksSpace)) {
     all.push({ tone: "warn", key: `${id} space`, brief: t("briefSpace", { id }), text: t("littleSpace", { id, free: size(free) }) });
   }
+  for (const { id } of group.nodes.filter((/** @type {any} */ node) => node.draining)) {
+    all.push({ tone: "warn", key: `${id} drained`, brief: t("drained", { id }), text: t("drained", { id }) });
+  }
   for (const id of group.newcomers || []) {
     all.push({ tone: "busy", key: `new ${id}`, text: t("newcomer", { id }) });
   }

@@ -1,13 +1,13 @@
 // The holders and waiters of locks, and the sessions that may hold any.
 
-import { ask, caller } from "./api.js";
+import { askPages } from "./api.js";
 import { button } from "./act.js";
-import { draw, element, finding, table } from "./dom.js";
-import { t } from "./texts.js";
+import { draw, element, field, finding, more, table, when } from "./dom.js";
+import { because, t } from "./texts.js";
 import { since } from "./time.js";
 import { linkTo } from "./transactions.js";
 
-const LIMIT = 200;
+const PAGE = 100;
 
 /** @param {any[]} claims holders or waiters @param {number} [count] of all, of which `claims` are the first */
 function owners(claims, count = 0) {
@@ -23,12 +23,12 @@ function freeing(name, lock, token) {
   }, t("free"));
 }
 
-/** @param {any[]} locks */
-export function listed(locks) {
+/** @param {any[]} locks @param {string | false} [none] what stands there without any */
+export function listed(locks, none) {
   return table(t("locks"), [t("lock"), t("holder"), t("waiters"), t("fencingToken"), t("actions")], locks.map((lock) => [
     lock.name, owners(lock.holders), owners(lock.waiters || [], lock.waiting), lock.token || "",
     lock.slots ? lock.holders.map((/** @type {any} */ holder) => freeing(t("slotOf", { slot: holder.slot, name: lock.name }), lock.name, holder.token))
-      : lock.token > 0 && freeing(lock.name, lock.name, lock.token)]), t("noLocks"));
+      : lock.token > 0 && freeing(lock.name, lock.name, lock.token)]), none || t("noLocks"));
 }
 
 /** @param {string} ttl as the API writes it: "90s", "1m" */
@@ -37,26 +37,45 @@ function lease(ttl) {
   return unit ? t(/** @type {any} */ (unit === "m" ? "min" : unit), { n: Number(n) }) : ttl;
 }
 
-/** @param {any} page */
-function noteIfCut(page) {
-  return page.next_cursor && element("p", { class: "none" }, t("firstOnly", { n: LIMIT }));
+/** Sessions of one owner differ in their id, their locks and their metadata. @param {any} session */
+function rowOf({ session: id = "", owner, holds = [], metadata = {}, opened_at, ttl }) {
+  const name = id ? `${owner} …${id.slice(-6)}` : owner;
+  const held = holds.join(", ");
+  return [name, held, Object.entries(metadata).map((pair) => pair.join("=")).join(" "), when(opened_at), lease(ttl), id && button({
+    name: t("endName", { name }), path: `v1/sessions/${encodeURIComponent(id)}`, method: "DELETE", reason: "query", isReasonOptional: true,
+    does: [element("p", {}, t("endDoes")), held && because(t("locks"), held)],
+  }, t("end"))];
 }
 
-/** @param {any} place @param {import("./main.js").Life} live */
-export async function show(place, live) {
-  await live.every(2000, async () => {
-    const [held, open] = await Promise.all([ask(`v1/locks?limit=${LIMIT}`, { signal: live.signal }),
-      ask(`v1/sessions?limit=${LIMIT}`, { signal: live.signal }).catch((error) => {
-        if (error.status !== 403) {
+/** @param {URLSearchParams} wanted */
+function search(wanted) {
+  return element("form", { class: "filters card", submit: (/** @type {any} */ event) => {
+    event.preventDefault();
+    location.hash = `#/locks?${new URLSearchParams(/** @type {any} */ (new FormData(event.target)))}`;
+  } }, field(t("namePrefix"), "name_prefix", wanted), field(t("owner"), "owner", wanted),
+  element("p", { class: "buttons" }, element("button", { class: "deed" }, t("apply"))));
+}
+
+/** @param {any} place @param {URLSearchParams} typed @param {import("./main.js").Life} live */
+export async function show(place, typed, live) {
+  const wanted = { locks: PAGE, sessions: PAGE };
+  const readList = (/** @type {"locks" | "sessions"} */ kind, /** @type {string[]} */ ...filters) =>
+    askPages(`v1/${kind}`, kind, wanted[kind], live.signal, Object.fromEntries(filters.map((name) => [name, typed.get(name)?.trim()]).filter(([, value]) => value)))
+      .catch((error) => {
+        if (![400, 403].includes(error.status)) {
           throw error;
         }
-        return { sessions: [], refused: error.message };
-      })]);
-    draw(place, element("h1", {}, t("locks")), element("div", {}, held.suspended && finding("warn", "suspended", t("suspended")), listed(held.locks), noteIfCut(held)),
+        return { [kind]: [], refused: error.message };
+      });
+  const read = async () => {
+    const [held, open] = await Promise.all([readList("locks", "name_prefix", "owner"), readList("sessions", "owner")]);
+    draw(place, element("h1", {}, t("locks")), search(typed),
+      element("div", {}, held.suspended && finding("warn", "suspended", t("suspended")), listed(held.locks, held.refused || (typed.size > 0 && t("noneMatches"))),
+        more(held, () => { wanted.locks += PAGE; }, read)),
       element("h2", {}, t("sessions")),
-      table(t("sessions"), [t("owner"), t("for"), t("lease"), t("actions")], open.sessions.map((/** @type {any} */ session) => [
-        session.owner, since(session.opened_at), lease(session.ttl), session.session && caller.roles.includes("operator") && button({
-          name: t("endName", { name: session.owner }), path: `v1/sessions/${encodeURIComponent(session.session)}`, method: "DELETE", reason: "none", does: t("endDoes"),
-        }, t("end"))]), open.refused || t("noSessions")), noteIfCut(open));
-  });
+      table(t("sessions"), [t("owner"), t("locks"), t("metadata"), t("time"), t("lease"), t("actions")], open.sessions.map(rowOf),
+        open.refused || t(typed.get("owner") ? "noneMatches" : "noSessions")),
+      more(open, () => { wanted.sessions += PAGE; }, read));
+  };
+  await live.every(2000, read);
 }

@@ -1,15 +1,15 @@
 // The frame: pages behind "#", who is asking, and since when nothing is heard.
 
-import { ask, caller, forgetFailures, link, Problem, signOut, token } from "./api.js";
+import { ask, caller, forgetFailures, heard, identify, link, Problem, signOut, token } from "./api.js";
 import { login } from "./act.js";
 import * as audit from "./audit.js";
 import * as check from "./check.js";
-import { element, icon } from "./dom.js";
+import { draw, element, icon } from "./dom.js";
 import * as group from "./group.js";
 import * as locks from "./locks.js";
 import * as overview from "./overview.js";
 import * as participants from "./participants.js";
-import { language, speak, t } from "./texts.js";
+import { because, language, speak, t } from "./texts.js";
 import { moment, now, zone, zoneAt } from "./time.js";
 import * as transaction from "./transaction.js";
 import * as transactions from "./transactions.js";
@@ -25,6 +25,8 @@ const ZONE = "concordat-zone";
 const at = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
 let page = new AbortController();
+/** The audit trail records refusals, so the frame does not repeat one. */
+let mayKnowNode = true;
 
 /** What a page needs to stay current. @param {AbortSignal} signal */
 function life(signal) {
@@ -82,7 +84,10 @@ function open(name, item, query, live) {
   if (name === "transactions") {
     return transactions.show(place, new URLSearchParams(query), live);
   }
-  return ({ participants, locks, group, check, actions: audit }[name] || overview).show(place, live);
+  if (name === "locks") {
+    return locks.show(place, new URLSearchParams(query), live);
+  }
+  return ({ participants, group, check, actions: audit }[name] || overview).show(place, live);
 }
 
 /** In place of a page, with the cause; once, for it is read aloud. @param {string} why */
@@ -130,11 +135,14 @@ async function show() {
 
 link.login = login;
 link.changed = () => {
-  const isFirst = caller.name && !at("caller").textContent;
-  at("caller").textContent = caller.name && `${caller.name} (${caller.roles.join(", ")})`;
+  const [before, who] = [at("caller").textContent, caller.name && `${caller.name} (${caller.roles.join(", ")})`];
   at("out").hidden = !token();
-  if (isFirst) {
+  if (who !== before) {
+    at("caller").textContent = who;
     introduce();
+    if (before) {
+      show(); // with the buttons of the new roles
+    }
   }
   const old = link.old ? `▲ ${t("old", { time: moment(link.old.since), why: link.old.why })}` : "";
   at("old").hidden = !old;
@@ -143,22 +151,17 @@ link.changed = () => {
   }
 };
 
-/** Which node this is. */
-async function introduce() {
-  for (;;) {
-    try {
-      const { cluster = "", node_id, nodes } = await ask("v1/cluster");
-      at("node").textContent = t("nodeOf", { cluster, id: node_id, n: nodes.length });
-      return;
-    } catch (error) {
-      at("node").textContent = t("nodeUnknown");
-      if (!(error instanceof Problem && error.passes)) {
-        at("node").textContent += `: ${error instanceof Error ? error.message : error}`;
-        return;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 1000));
-    }
-  }
+/** Which node this is, and whether it has a leader. Without one, no page is up to date. */
+function introduce() {
+  return ask("v1/cluster").then(({ cluster = "", node_id, nodes, leader_id }) => {
+    mayKnowNode = true;
+    draw(at("node"), t("nodeOf", { cluster, id: node_id, n: nodes.length }));
+    heard("leader", leader_id ? "" : t("noLeader"));
+  }, (error) => {
+    mayKnowNode = error.passes;
+    heard("leader");
+    draw(at("node"), mayKnowNode ? at("node").textContent || t("nodeUnknown") : because(t("nodeUnknown"), error.message));
+  });
 }
 
 /** Writes the frame in the chosen language and zone. */
@@ -198,7 +201,7 @@ function frame() {
     event.preventDefault();
     const text = String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("wanted")).trim();
     if (text) {
-      location.hash = `#/search?q=${encodeURIComponent(text)}`;
+      transactions.visit(`#/search?q=${encodeURIComponent(text)}`, show);
     }
   });
   document.addEventListener("keydown", (event) => {
@@ -220,3 +223,7 @@ addEventListener("hashchange", () => {
   show();
 });
 show();
+// Also pages that ask nothing more learn of a revoked token, of new roles and of a lost leader.
+life(new AbortController().signal).every(3000, async () => {
+  await Promise.allSettled(caller.name ? [identify(), mayKnowNode && introduce()] : []);
+});

@@ -3,6 +3,7 @@
 import { ask, askLeader, caller, follow, Problem } from "./api.js";
 import { causesOf, losses, ranked, statesOf, stoppages, verdict } from "./causes.js";
 import { charts } from "./charts.js";
+import { CHECK_INTERVAL } from "./check.js";
 import { badge, card, draw, element, finding, icon, note } from "./dom.js";
 import * as group from "./group.js";
 import { findings } from "./health.js";
@@ -24,8 +25,8 @@ const PARTICIPANTS = 10;
 const ABORTS = 3;
 /** Milliseconds that the first drawing waits for further answers. Each partial page costs a layout and a frame. */
 const GATHER = 100;
-/** A check asks every service, so it is repeated least often. @type {Record<string, number>} */
-const INTERVALS = { history: 5000, check: 20_000 };
+/** @type {Record<string, number>} */
+const INTERVALS = { history: 5000, check: CHECK_INTERVAL };
 /** @type {Array<[string, number]>} */
 const RANGES = [["10m", 600_000], ["1h", 3_600_000], ["6h", 21_600_000]];
 
@@ -62,6 +63,11 @@ function causesIn({ summary, people }) {
   return causesOf(current(summary)?.causes || [], current(people) || []);
 }
 
+/** The last check is older than the other answers. It counts only while the leader that made it answers. @param {Record<string, Source>} sources */
+function checkIn({ check, cluster, people }) {
+  return people.error || cluster.value?.stale ? undefined : current(check);
+}
+
 /** @param {Record<string, Source>} sources */
 function lineOfState(sources) {
   const { cluster, summary, people, waits, check } = sources;
@@ -72,7 +78,7 @@ function lineOfState(sources) {
   const ofGroup = cluster.error ? [{ tone: toneOfFailure(cluster.error), brief: t("briefUnknown") }] : findings(cluster.value, now());
   const counted = current(summary)?.waiting;
   const waiting = counted === 0 && waits.error ? undefined : counted;
-  const parts = verdict([...losses(people.value || []), ...ofGroup, ...undecidable.briefs(current(waits)), ...stoppages(check.value, current(people))],
+  const parts = verdict([...losses(people.value || []), ...ofGroup, ...undecidable.briefs(current(waits)), ...stoppages(checkIn(sources), current(people))],
     causesIn(sources), waiting);
   if (parts[0].tone === "good" && [people, waits, check].some(({ value, error }) => !value && !error)) {
     return pending; // a participant may have lost commits, or a branch may wait
@@ -177,8 +183,8 @@ export async function show(place, live) {
     [["history", "summary"], () => card("trend", t("overTime"), choice(), shown(sources.history, (history) => charts(history, current(sources.summary)?.waiting)))],
     [["summary", "people", "contended", "waits"], () => aboutWaiting(sources)],
     [["cluster"], () => card("group", t("group"), more("group", t("manage")), aboutGroup(sources.cluster))],
-    [["people", "summary"], () => card("participants", t("participants"), more("participants", t("map")),
-      shown(sources.people, (all) => aboutParticipants(ranked(all, current(sources.summary)?.causes))))],
+    [["people", "summary", "check"], () => card("participants", t("participants"), more("participants", t("map")),
+      shown(sources.people, (all) => aboutParticipants(ranked(all, current(sources.summary)?.causes, checkIn(sources)))))],
     [["summary"], () => card("failed", t("failedLately"), more("transactions?outcome=aborted", t("showAll")), shown(sources.summary, aboutAborts))],
   ];
   const places = parts.map(() => element("div", {}));

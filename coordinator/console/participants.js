@@ -3,6 +3,7 @@
 import { ask, askLeader } from "./api.js";
 import { button } from "./act.js";
 import { ranked, statesOf } from "./causes.js";
+import { CHECK_INTERVAL } from "./check.js";
 import { badge, card, draw, element, note, table } from "./dom.js";
 import { map } from "./map.js";
 import * as rechecks from "./rechecks.js";
@@ -58,6 +59,7 @@ function define(stored = {}) {
   const { name = "", base_url = "" } = stored;
   return button({
     name: name ? t("editName", { name }) : t("register"), path: `v1/participants/${name || "{name}"}`, method: "PUT", reason: "none", does: t("registerDoes"),
+    ...!name && { headers: { "If-None-Match": "*" }, warn: ({ status }) => status === 412 && t("exists") },
     fields: [...name ? [] : [{ name: "name", label: t("name") }], { name: "base_url", label: t("baseUrl"), value: base_url }],
     before: async () => { stored = name ? await ask(`v1/participants/${name}?health=true`, { optional: true }) : stored; },
     body: (_, fields) => {
@@ -69,9 +71,12 @@ function define(stored = {}) {
 
 /** @param {any} place @param {import("./main.js").Life} live */
 export async function show(place, live) {
+  /** @type {any} */
+  let check;
+  live.every(CHECK_INTERVAL, async () => { check = await ask("v1/check", { signal: live.signal, optional: true }).catch(() => undefined); });
   await live.every(2000, async () => {
     const [registered, { traffic, causes, error }] = await Promise.all([read(live.signal), askLeader("v1/summary?traffic=true", live.signal).catch((failure) => ({ error: failure }))]);
-    const all = ranked(registered, causes);
+    const all = ranked(registered, causes, check);
     await rechecks.read(all, live.signal);
     live.signal.throwIfAborted();
     draw(place, element("div", { class: "title" }, element("h1", {}, t("participants")), element("p", { class: "buttons" }, define())),

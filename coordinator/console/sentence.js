@@ -114,7 +114,7 @@ export function sentence(transaction, clock) {
     return { tone: unfinished, text: doubt || undecided(transaction, clock) };
   }
   const time = clock(transaction.decided_at);
-  const text = outcome === "committed" ? t("committedAt", { time }) : t("abortedAt", { time, why: whyAborted(transaction) });
+  const text = transaction.details_expired ? t("expired", { outcome: word(outcome), time }) : outcome === "committed" ? t("committedAt", { time }) : t("abortedAt", { time, why: whyAborted(transaction) });
   if (isFinished(transaction)) {
     return { tone: outcome === "committed" ? "good" : "idle", text };
   }

@@ -5,9 +5,9 @@
 import { isFinished, labelOf } from "./sentence.js";
 
 /** @typedef {"work" | "prepare" | "refused" | "retry" | "operator" | "wait" | "delay" | "commit" | "undo" | "untimed"} Kind */
-/** `failures`: the times of failed attempts. @typedef {{ kind: Kind, from: number, to: number, isOpen: boolean, failures: number[] }} Span */
+/** `failures`: the known times of `failed` attempts. @typedef {{ kind: Kind, from: number, to: number, isOpen: boolean, failures: number[], failed?: number }} Span */
 /** A caller that has written nothing has no branch. @typedef {{ name: string, depth: number, branch?: any, spans: Span[] }} Row */
-/** @typedef {{ event: string, at: number, branch?: number, detail?: string }} Event */
+/** @typedef {{ event: string, at: number, count: number, branch?: number, detail?: string }} Event */
 
 const REFUSALS = ["voted_no", "step_refused"];
 const ANSWERS = ["voted_yes", "voted_read_only", "step_done", "step_sealed", ...REFUSALS];
@@ -18,7 +18,8 @@ class Timeline {
   constructor(transaction, now) {
     this.transaction = transaction;
     /** @type {Event[]} */
-    this.events = (transaction.timeline || []).map((/** @type {any} */ event) => ({ ...event, at: Date.parse(event.at) }));
+    this.events = (transaction.timeline || []).flatMap((/** @type {any} */ event) => [{ ...event, at: Date.parse(event.at), count: 1 },
+      ...event.count > 1 ? [{ ...event, at: Date.parse(event.last_at), count: event.count - 1 }] : []]);
     this.begin = Date.parse(transaction.created_at);
     this.decision = this.timeOf(["decided_commit", "decided_abort"]) ?? (transaction.decided_at ? Date.parse(transaction.decided_at) : undefined);
     // The end is logged late, together with other entries. The last answer is the end that matters.
@@ -63,8 +64,9 @@ class Timeline {
   bars(kind, from, until, events = []) {
     const to = until ?? this.end;
     const bar = { kind, from: Math.min(from, to), to, isOpen: until === undefined, failures: [] };
-    const failures = events.filter(({ event, at }) => ["call_failed", "step_refused"].includes(event) && at >= bar.from && at <= to).map(({ at }) => at);
-    return failures.length === 0 ? [bar] : [{ ...bar, to: failures[0], isOpen: false }, { ...bar, kind: "retry", from: failures[0], failures }];
+    const lines = events.filter(({ event, at }) => ["call_failed", "step_refused"].includes(event) && at >= bar.from && at <= to);
+    const [failures, failed] = [lines.map(({ at }) => at), lines.reduce((sum, { count }) => sum + count, 0)];
+    return failures.length === 0 ? [bar] : [{ ...bar, to: failures[0], isOpen: false }, { ...bar, kind: "retry", from: failures[0], failures, failed }];
   }
 
   /** The delay and the work of a branch. @param {any} branch @param {Event | undefined} answer @param {Event[]} before the answer */

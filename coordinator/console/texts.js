@@ -46,9 +46,12 @@ export function because(what, why) {
   return why ? t("cause", { what, why }) : what;
 }
 
+/** A flag, or a character with its accents, its skin tone and what is joined to it. */
+const CHARACTER = /\p{RI}{2}|.(?:\p{M}|\p{EMod}|\u200d.)*/gsu;
+
 /** @param {string} text @param {number} length */
 export function shorten(text, length) {
-  return text.length > length ? `${text.slice(0, length)}…` : text;
+  return text.length > length ? `${text.slice(0, [...text.slice(0, length + 4).matchAll(CHARACTER)].findLast(({ index }) => index <= length)?.index)}…` : text;
 }
 
 /** Joins the sentences that are not empty. @param {...(string | false | undefined)} parts */

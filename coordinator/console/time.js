@@ -36,9 +36,9 @@ export function local(at) {
   return new Date(new Date(at).getTime() + offsetAt(at) * 60_000).toISOString().slice(0, 19);
 }
 
-/** The reverse of local(), as the API wants it. @param {string} text */
-export function instant(text) {
-  return new Date(zone.utc ? `${text}Z` : text).toISOString();
+/** The reverse of local(), as the API wants it. @param {string} text @param {number} [later] milliseconds */
+export function instant(text, later = 0) {
+  return new Date(Date.parse(zone.utc ? `${text}Z` : text) + later).toISOString();
 }
 
 /** @param {string | number} at */

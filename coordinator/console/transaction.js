@@ -30,8 +30,8 @@ function answers(xid, path, { step, participant, undo = false, call: id, last_er
   return [true, false].map((done) => button({
     name: t(done ? "answerDone" : "answerNotDone", { call }), path: `${path}/answer`, method: "POST", done: again,
     does: because(xid, t(done ? "answerDoneDoes" : "answerNotDoneDoes", { name: participant, why: last_error })),
-    fields: done && !undo ? [{ name: "result", label: t("resultLabel"), value: "null", check: checkResult }] : [],
-    body: (reason, { result = "null" }) => ({ step, undo, call: id, done, result: resultOf(result), reason }),
+    fields: done && !undo ? [{ name: "result", label: t("resultLabel"), optional: true, check: checkResult }] : [],
+    body: (reason, { result }) => ({ step, undo, call: id, done, result: resultOf(result || "null"), reason }),
   }));
 }
 
@@ -44,6 +44,7 @@ function deeds({ xid, state, outcome, branches }, again) {
     }),
     !outcome && button({
       name: t("abortName", { xid }), path: `${path}/abort`, method: "POST", done: again, body: (reason) => ({ reason, by_operator: true }), does: t("abortDoes"),
+      headers: { Prefer: "wait=2" }, warn: (told) => told.isOnlyAccepted ? t("abortRequested") : told.outcome === "committed" && t("abortTooLate"),
     }, t("abort")),
     branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt").map((/** @type {any} */ branch) => answers(xid, path, branch, again)),
     branches.filter((/** @type {any} */ branch) => branch.needs_help && branch.phase !== "in_doubt").map((/** @type {any} */ { step, joined, participant, last_error = "" }) => button({
@@ -54,17 +55,21 @@ function deeds({ xid, state, outcome, branches }, again) {
 }
 
 /** @param {any} transaction */
-function branchTable({ branches, protocol, joined }) {
+function branchTable({ branches, protocol, joined, attempts_incomplete }) {
+  const tries = (/** @type {number} */ n) => !attempts_incomplete ? n : n > 0 ? `${n}+` : word("unknown");
   const names = joined ? [t("participant"), t("endpoint"), t("calledBy")] : [t(protocol === "saga" ? "step" : "branch"), t("participant")];
   return table(t("participants"), [...names, t("phase"), t("tries"), t("lastError")], tree(branches).flatMap(({ branch }) => branch || []).map((branch) => [
     ...joined ? [branch.participant, branch.joined?.endpoint, branch.joined?.callers.join(" → ")] : [branch.step || branch.branch, branch.participant],
-    badge(toneOf(branch), word(branch.delayed ? "delayed" : branch.waits_for_room ? "waits_for_room" : branch.phase)), branch.attempts, branch.last_error]), t("noBranch"));
+    badge(toneOf(branch), word(branch.delayed ? "delayed" : branch.waits_for_room ? "waits_for_room" : branch.phase)), tries(branch.attempts), branch.last_error]), t("noBranch"));
 }
 
 /** @param {any} transaction @param {() => void} again */
 function page(transaction, again) {
   const { tone, text } = sentence(transaction, moment);
   const { xid, branches, timeline = [], refusal_code: code, details } = transaction;
+  if (transaction.details_expired) {
+    return [element("h1", {}, xid), finding(tone, "expired", text)];
+  }
   const results = branches.filter((/** @type {any} */ { result = null }) => result !== null);
   const metadata = Object.entries(transaction.metadata || {}).map((pair) => pair.join("="));
   return [
@@ -82,7 +87,8 @@ function page(transaction, again) {
         results.map((/** @type {any} */ branch) => [labelOf(branch), element("code", {}, JSON.stringify(branch.result))]))),
       (code || details !== undefined) && disclosure("refusal", t("refusal"), () => element("code", {}, JSON.stringify({ code, details }))),
       disclosure("events", t("eventList", { n: timeline.length }), () => table(t("event"), [t("time"), t("event"), t("branch"), t("detail")],
-        timeline.map((/** @type {any} */ { at, event, branch, detail = "" }) => [when(at), event, branches[branch] && labelOf(branches[branch]), readable(detail, branches)]))),
+        timeline.map((/** @type {any} */ { at, event, branch, detail = "", count, last_at }) =>
+          [when(at), count > 1 ? t("repeated", { event, n: count, time: moment(last_at) }) : event, branches[branch] && labelOf(branches[branch]), readable(detail, branches)]))),
       disclosure("command", t("asCommand"), () => element("code", {}, `concordat txn get ${xid}`))),
   ];
 }

@@ -3,7 +3,7 @@
 import { ask, askLeader, Problem } from "./api.js";
 import { button } from "./act.js";
 import { csv } from "./csv.js";
-import { asking, badge, draw, element, finding, icon, table, when } from "./dom.js";
+import { asking, badge, draw, element, field, finding, icon, table, when } from "./dom.js";
 import { isFinished, kindOf, sentence } from "./sentence.js";
 import { sentences, shorten, t, word } from "./texts.js";
 import { clock, instant, local, moment, now, span } from "./time.js";
@@ -26,7 +26,7 @@ export function listed(transactions, before = () => "") {
     const { tone, text } = sentence(one, clock);
     const metadata = Object.entries(one.metadata || {}).map((pair) => pair.join("=")).join(" ");
     return [element("div", {}, before(one), linkTo(one.xid), metadata && element("small", { class: "brief" }, shorten(metadata, 60))),
-      element("span", { class: "tag" }, word(kindOf(one))), badge(tone, word(one.outcome || "undecided")),
+      !one.details_expired && element("span", { class: "tag" }, word(kindOf(one))), badge(tone, word(one.outcome || "undecided")),
       element("div", {}, when(one.decided_at || one.created_at), element("small", { class: "brief" },
         t("ago", { span: span(Math.max(1000, now() - Date.parse(one.decided_at || one.created_at))) }))), text];
   }), t("noMatch"));
@@ -40,41 +40,71 @@ export function retrying(xids, label, done) {
   }, label);
 }
 
-/** Rarely used filters get a field only if the address has them. @param {URLSearchParams} wanted @param {() => void} again @param {Node[]} buttons */
-function filters(wanted, again, buttons) {
+/** The browser ignores a visit to the page that it shows. @param {string} hash @param {() => void} again */
+export function visit(hash, again) {
+  const before = location.hash;
+  location.hash = hash;
+  if (location.hash === before) {
+    again();
+  }
+}
+
+/** "To" includes its own second, and the API's `until` does not. @param {HTMLFormElement} form */
+function chosenIn(form) {
+  const chosen = new URLSearchParams();
+  for (const [name, value] of /** @type {Iterable<[string, string]>} */ (new FormData(form))) {
+    if (name === "state" && FLAGS.includes(value)) {
+      chosen.set(value, "true");
+    } else if (value.trim()) {
+      chosen.set(name, name === "since" ? instant(value) : name === "until" ? instant(value, 1000) : value.trim());
+    }
+  }
+  return chosen;
+}
+
+/** Rarely used filters get a field only if the address has them. @param {URLSearchParams} wanted @param {() => void} again @param {AbortSignal} signal */
+function filters(wanted, again, signal) {
   const choice = (/** @type {string} */ label, /** @type {string} */ name, /** @type {string[]} */ values, chosen = wanted.get(name), text = word) =>
     element("label", {}, label, element("select", { name }, [...new Set(["", ...values, chosen || ""])].map((value) =>
       element("option", { value, selected: value === chosen }, value ? text(value) : t("any")))));
-  const field = (/** @type {string} */ label, /** @type {string} */ name) =>
-    element("label", {}, label, element("input", { name, value: wanted.get(name), autocomplete: "off" }));
-  const time = (/** @type {"since" | "until"} */ name) => element("label", {}, t(name),
-    element("input", { name, type: "datetime-local", step: 1, max: "9999-12-31T00:00", value: Date.parse(wanted.get(name) || "") ? local(wanted.get(name) || "") : "" }));
-  const fields = [field(t("searchField"), "search"), field(t("participant"), "participant"),
-    choice(t("only"), "state", [...FLAGS, ...STATES], FLAGS.find((flag) => wanted.get(flag) === "true") || wanted.get("state")),
+  const time = (/** @type {"since" | "until"} */ name, at = Date.parse(wanted.get(name) || "")) => element("label", {}, t(name),
+    element("input", { name, type: "datetime-local", step: 1, max: "9999-12-31T00:00", value: at ? local(at - Number(name === "until")) : "" }));
+  const fields = [field(t("searchField"), "search", wanted), field(t("participant"), "participant", wanted),
+    // On the other pages, "in doubt" is a step whose result nobody knows.
+    choice(t("only"), "state", [...FLAGS, ...STATES], FLAGS.find((flag) => wanted.get(flag) === "true") || wanted.get("state"),
+      (value) => value === "in_doubt" ? t("awaitsOutcome") : word(value)),
     choice(t("outcome"), "outcome", ["committed", "aborted"]), choice(t("reason"), "reason", REASONS),
     choice(t("range"), "newer_than", Object.keys(PERIODS), wanted.get("newer_than"), (value) => t("lastSpan", { span: PERIODS[value] ? span(PERIODS[value]) : value })),
-    time("since"), time("until"), ["metadata", "xid_prefix", "older_than"].map((name) => wanted.has(name) && field(name, name))];
-  return element("form", { class: "filters card", submit: (/** @type {any} */ event) => {
+    time("since"), time("until"), ["metadata", "xid_prefix", "older_than"].map((name) => wanted.has(name) && field(name, name, wanted))];
+  let isChanged = false;
+  const exports = /** @type {const} */ (["CSV", "JSON"]).map((format) => asking(t("export", { format }), async () => {
+    await save(format, isChanged ? chosenIn(form) : wanted, signal);
+    if (isChanged) {
+      form.requestSubmit(); // so that the list shows what the file has
+    }
+  }));
+  const form = element("form", { class: "filters card", input: () => { isChanged = true; }, submit: (/** @type {Event} */ event) => {
     event.preventDefault();
-    const chosen = new URLSearchParams();
-    for (const [name, value] of /** @type {Iterable<[string, string]>} */ (new FormData(event.target))) {
-      if (name === "state" && FLAGS.includes(value)) {
-        chosen.set(value, "true");
-      } else if (value.trim()) {
-        chosen.set(name, name === "since" || name === "until" ? instant(value) : value.trim());
-      }
-    }
-    const before = location.hash;
-    location.hash = `#/transactions?${chosen}`;
-    if (location.hash === before) {
-      again();
-    }
-  } }, fields, element("p", { class: "buttons" }, element("button", { class: "deed" }, t("apply")), buttons));
+    visit(`#/transactions?${chosenIn(form)}`, again);
+  } }, fields, element("p", { class: "buttons" }, element("button", { class: "deed" }, t("apply")), exports));
+  return form;
 }
 
-/** @param {URLSearchParams} wanted @param {number} limit @param {string} cursor @param {AbortSignal} signal */
-function readPage(wanted, limit, cursor, signal) {
-  return askLeader(`v1/transactions?${new URLSearchParams({ ...Object.fromEntries(wanted), order: "newest", limit: String(limit), ...cursor && { cursor } })}`, signal);
+/**
+ * The API's lists lack the transactions of which only the outcome is remembered, so a search also asks for its text as an xid.
+ * @param {URLSearchParams} wanted @param {number} limit @param {string} cursor @param {AbortSignal} signal
+ */
+async function readPage(wanted, limit, cursor, signal) {
+  const xid = !cursor && wanted.size === 1 && wanted.get("search") || "";
+  const query = new URLSearchParams({ ...Object.fromEntries(wanted), order: "newest", limit: String(limit), ...cursor && { cursor } });
+  const [page, exact] = await Promise.all([askLeader(`v1/transactions?${query}`, signal), /^(?!\.\.?$)[A-Za-z0-9._-]{1,64}$/.test(xid)
+    && ask(`v1/transactions/${xid}?consistency=stale`, { signal }).catch((error) => {
+      if (!refuses(error)) {
+        throw error;
+      }
+    })]);
+  const whole = page.transactions.find((/** @type {any} */ one) => one.xid === xid) || exact || [];
+  return { ...page, transactions: [whole, page.transactions.filter((/** @type {any} */ one) => one.xid !== xid)].flat() };
 }
 
 /** Saves all pages of the list as a file. @param {"CSV" | "JSON"} format @param {URLSearchParams} wanted @param {AbortSignal} signal */
@@ -137,28 +167,19 @@ export async function show(place, wanted, live, first) {
     }
     fail(error); // next to the filters, where it can be corrected
   });
-  const exports = /** @type {const} */ (["CSV", "JSON"]).map((format) => asking(t("export", { format }), () => save(format, wanted, live.signal)));
-  place.replaceChildren(element("h1", {}, t("transactions")), filters(wanted, again, exports), rows, more);
+  place.replaceChildren(element("h1", {}, t("transactions")), filters(wanted, again, live.signal), rows, more);
 }
 
 /** Opens the transaction if the text matches only one. @param {any} place @param {URLSearchParams} typed @param {import("./main.js").Life} live */
 export async function search(place, typed, live) {
   const text = (typed.get("q") || "").trim();
   const wanted = new URLSearchParams({ search: text });
-  // Lists lack the transactions of which only the outcome is remembered.
-  const [page, exact] = await Promise.all([readPage(wanted, 50, "", live.signal), /^(?!\.\.?$)[A-Za-z0-9._-]{1,64}$/.test(text)
-    && ask(`v1/transactions/${text}?consistency=stale`, { signal: live.signal }).catch((error) => {
-      if (!refuses(error)) {
-        throw error;
-      }
-    })]);
-  const others = page.transactions.filter((/** @type {any} */ one) => one.xid !== text);
-  const whole = page.transactions.find((/** @type {any} */ one) => one.xid === text) || exact;
-  const found = whole ? [whole, ...others] : others;
+  const page = await readPage(wanted, 50, "", live.signal);
+  const [first, second] = page.transactions;
   // order-170 must not pass for order-17, so the beginning of an xid gets a list.
-  if (found.length === 1 && (whole || !found[0].xid.startsWith(text))) {
-    location.replace(`#/transactions/${encodeURIComponent(found[0].xid)}`);
+  if (first && !second && (first.xid === text || !first.xid.startsWith(text))) {
+    location.replace(`#/transactions/${encodeURIComponent(first.xid)}`);
   } else {
-    await show(place, wanted, live, { ...page, transactions: found });
+    await show(place, wanted, live, page);
   }
 }

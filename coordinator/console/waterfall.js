@@ -82,7 +82,7 @@ function legend(spans, hasFolds, isDecided) {
 function asTable({ begin, decision, rows, locks }, outcome) {
   return table(t("timeline"), [t("branch"), t("phase"), t("begins"), t("duration"), t("failedAttempts")], [
     ...[{ name: t("locks"), spans: locks }, ...rows].flatMap(({ name, spans }) =>
-      spans.map((span) => [name, t(`span_${span.kind}`), duration(span.from - begin), lengthOf(span), span.failures.length || ""])),
+      spans.map((span) => [name, t(`span_${span.kind}`), duration(span.from - begin), lengthOf(span), span.failed])),
     ...decision === undefined ? [] : [[t("decision"), word(outcome), duration(decision - begin), "", ""]]]);
 }
 

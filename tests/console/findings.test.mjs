@@ -8,6 +8,7 @@ import { chinese } from "./console/chinese.js";
 import { csv } from "./console/csv.js";
 import { english } from "./console/english.js";
 import { findings } from "./console/health.js";
+import { shorten } from "./console/texts.js";
 import { zone } from "./console/time.js";
 import { trend } from "./console/trend.js";
 
@@ -112,4 +113,13 @@ test("old advice does not call a service slow that has recovered", () => {
 test("the banner names a database without free connections", () => {
   const check = { advice: [{ condition: "no-free-connections", subjects: ["inventory"] }, { condition: "not-pinned", subjects: ["order"] }] };
   assert.deepEqual(stoppages(check).map(({ brief }) => brief), ["No free database connections for inventory"]);
+});
+
+test("shortened text ends with a whole character", () => {
+  for (const character of ["😀", "👍🏽", "👩‍👩‍👧", "🇩🇪", "e\u0301"]) {
+    for (let length = 2; length < 2 + character.length; length += 1) {
+      assert.equal(shorten(`ab${character}cd`, length), "ab…");
+    }
+    assert.equal(shorten(`ab${character}cd`, 2 + character.length), `ab${character}…`);
+  }
 });

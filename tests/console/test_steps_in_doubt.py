@@ -27,6 +27,7 @@ def test_an_operator_says_what_became_of_a_call(tmp_path, look):
         page.go_forward()
         page.get_by_role("button", name="Mark send as done").click()
         result = '{"id":1541815603606036481,"price":1.50}'
+        expect(page.get_by_role("textbox", name="Result")).to_be_empty()
         page.get_by_role("textbox", name="Result").fill(result[:-1])
         expect(page.locator("[name=result]:invalid")).to_have_count(1)
         page.get_by_role("textbox", name="Result").fill(result)
