@@ -4,7 +4,6 @@ import hashlib
 import re
 
 import pytest
-from fake_participant import answer
 from plain_service import PlainService
 from playwright.sync_api import expect
 from stack import Cluster, call, register_participant, wait_until
@@ -52,7 +51,10 @@ def test_an_abort_after_the_commit_says_so(calm, look):
 def test_spaces_are_no_reason_and_cancel_takes_no_request_back(calm, look):
     call("PUT", f"{calm.url}/v1/transactions/open-7", {"mode": "interactive", "timeout": "5m"})
     held = []
-    page = look(f"{calm.url}/console/#/transactions/open-7", lambda page: page.route("**/abort", lambda route: held.append(route)))
+    page = look(
+        f"{calm.url}/console/#/transactions/open-7",
+        lambda page: page.route("**/abort", lambda route: held.append(route)),
+    )
     confirm(page, "Abort…", "   ")
     expect(page.locator("[name=reason]:invalid")).to_have_count(1)
     page.keyboard.type("stuck")
@@ -89,7 +91,11 @@ class Guarded:
 
     def admit(self, **roles):
         fresh = self.file.with_suffix(".new")
-        fresh.write_text("".join(f"token {role} {name} {hashlib.sha256(name.encode()).hexdigest()}\n" for name, role in roles.items()))
+        fresh.write_text(
+            "".join(
+                f"token {role} {name} {hashlib.sha256(name.encode()).hexdigest()}\n" for name, role in roles.items()
+            )
+        )
         fresh.replace(self.file)
 
     def ask(self, name, method, path, body=None):
@@ -108,7 +114,10 @@ def guarded(tmp_path):
 
 def test_an_action_is_not_sent_again_for_the_next_person(guarded, look):
     held = []
-    page = look(f"{guarded.url}/console/#/transactions/open-1", lambda page: page.route("**/abort", lambda route: held.append(route), times=1))
+    page = look(
+        f"{guarded.url}/console/#/transactions/open-1",
+        lambda page: page.route("**/abort", lambda route: held.append(route), times=1),
+    )
     sign_in(page, "ada")
     with page.expect_request("**/abort"):
         confirm(page, "Abort…")

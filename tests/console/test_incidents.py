@@ -9,9 +9,16 @@ from stack import Cluster, call, register_participant
 
 LANGUAGES = pytest.mark.parametrize("locale", ["en-US", "zh-CN"])
 CHINESE = {
-    "Retry now": "立即重试", "Mark hotel as settled": "将 hotel 标记为已人工处理", "events as a list": "个事件的列表", "times until": "共",
-    "no answer": "无响应", "No answer from stock": "stock 或其数据库没有应答", "reaches no leader": "联系不到领导者", "newer actions may be missing": "可能缺少较新的操作",
-    "has not undone it yet": "尚未撤销", "sees no leader": "看不到领导者",
+    "Retry now": "立即重试",
+    "Mark hotel as settled": "将 hotel 标记为已人工处理",
+    "events as a list": "个事件的列表",
+    "times until": "共",
+    "no answer": "无响应",
+    "No answer from stock": "stock 或其数据库没有应答",
+    "reaches no leader": "联系不到领导者",
+    "newer actions may be missing": "可能缺少较新的操作",
+    "has not undone it yet": "尚未撤销",
+    "sees no leader": "看不到领导者",
 }
 
 
@@ -35,9 +42,18 @@ def keep_picture(page, name):
 @LANGUAGES
 def test_a_stuck_saga_is_followed_to_its_end(shop, phone, said, locale):
     hotels = shop.participants["orders"]
-    hotels.script("commit-one-phase", answer(200, outcome="committed"), answer(200, outcome="aborted", reason="the booking is closed"))
-    shop.participants["payments"].script("commit-one-phase", *[answer(500)] * 3, answer(200, outcome="aborted", reason="card declined"))
-    steps = [{"name": step, "participant": name, "payload": {}, "compensation": {}} for step, name in (("hotel", "orders"), ("pay", "payments"))]
+    hotels.script(
+        "commit-one-phase",
+        answer(200, outcome="committed"),
+        answer(200, outcome="aborted", reason="the booking is closed"),
+    )
+    shop.participants["payments"].script(
+        "commit-one-phase", *[answer(500)] * 3, answer(200, outcome="aborted", reason="card declined")
+    )
+    steps = [
+        {"name": step, "participant": name, "payload": {}, "compensation": {}}
+        for step, name in (("hotel", "orders"), ("pay", "payments"))
+    ]
     shop.put("trip-1", {"protocol": "saga", "steps": steps})
     page = phone(f"{shop.url}/console/#/transactions/trip-1")
     expect(page.locator(".sentence")).to_contain_text(said("has not undone it yet"))

@@ -13,9 +13,18 @@ def search(page, text):
 
 
 def test_each_lock_is_reached_and_each_session_told_apart(calm, look):
-    sessions = [call("POST", f"{calm.url}/v1/sessions", {"owner": "billing", "ttl": "60s", "metadata": {"host": host}}).json["session"] for host in "ab"]
+    sessions = [
+        call("POST", f"{calm.url}/v1/sessions", {"owner": "billing", "ttl": "60s", "metadata": {"host": host}}).json[
+            "session"
+        ]
+        for host in "ab"
+    ]
     for number in range(210):
-        claim = {"session": sessions[number == 209], "claim": f"claim-of-lock-{number}", "locks": [{"name": f"lock-{number:03}"}]}
+        claim = {
+            "session": sessions[number == 209],
+            "claim": f"claim-of-lock-{number}",
+            "locks": [{"name": f"lock-{number:03}"}],
+        }
         assert call("POST", f"{calm.url}/v1/locks", claim).status == 200
     page = look(f"{calm.url}/console/#/locks")
     locks = page.get_by_role("table", name="Locks").locator("tbody tr")
@@ -81,6 +90,10 @@ def test_list_search_and_page_agree_on_an_expired_transaction(tmp_path, look):
         for xid in ("old", "new", "newer"):
             call("PUT", f"{url}/v1/transactions/{xid}", {"mode": "interactive"})
             call("POST", f"{url}/v1/transactions/{xid}/commit", {"wait_for": "completion"})
-        wait_until(lambda: call("GET", f"{url}/v1/transactions/old").member("details_expired"), "its details have expired")
+        wait_until(
+            lambda: call("GET", f"{url}/v1/transactions/old").member("details_expired"), "its details have expired"
+        )
         for place in ("transactions?search=old", "search?q=old"):
-            expect(look(f"{url}/console/#/{place}").locator("main")).to_contain_text(re.compile("committed. Its details have expired"))
+            expect(look(f"{url}/console/#/{place}").locator("main")).to_contain_text(
+                re.compile("committed. Its details have expired")
+            )

@@ -276,6 +276,10 @@ std::string text_of(const Reply& reply) {
             text += "\n       " + milliseconds(event.at.time_since_epoch()) + " " + event.event;
             text += event.branch ? " branch " + std::to_string(event.branch->value()) : "";
             text += event.detail.empty() ? "" : " \"" + event.detail + "\"";
+            if (event.count > 1) {
+                text += " " + std::to_string(event.count) + " times until " +
+                        milliseconds(event.last_at.time_since_epoch());
+            }
         }
         return text;
     }

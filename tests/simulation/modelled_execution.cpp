@@ -159,8 +159,6 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
         return tagged("INSERT 0 1"); // nobody reads it here
     case Shape::book_nothing:
         return tagged("UPDATE 0");
-    case Shape::check_examination:
-        return truth(timeline_.chance(950));
     case Shape::book:
         return book(backend, statement);
     default:

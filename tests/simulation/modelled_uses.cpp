@@ -48,6 +48,8 @@ ModelledPostgres::OneResult ModelledPostgres::execute_use(Backend& backend,
         }
         return tagged("INSERT 0 " + std::to_string(xids.size()));
     }
+    case Shape::check_examination:
+        return truth(timeline_.chance(950));
     case Shape::claim_all:
         return claim_all(backend, statement);
     case Shape::read_use: {

@@ -117,10 +117,8 @@ void World::follow(Course course) {
         course == Course::shared_services ? share_services() : share_services_with_sagas();
         break;
     case Course::shared_commits:
-        share_commits();
-        break;
     case Course::tickets:
-        keep_parts_open();
+        course == Course::tickets ? keep_parts_open() : share_commits();
         break;
     }
 }

@@ -14,13 +14,21 @@ def events(node, name):
 
 
 def test_a_failing_api_holds_no_other_back_on_its_host(tmp_path):
-    with Cluster(1, tmp_path, {"participants.breaker_failures": "1", "participants.breaker_open": "1m"}) as cluster, PlainService() as host:
+    with (
+        Cluster(1, tmp_path, {"participants.breaker_failures": "1", "participants.breaker_open": "1m"}) as cluster,
+        PlainService() as host,
+    ):
         cluster.start()
 
         def begin(name):
             register_participant(cluster, name, host.url, plain={"do": {"path": f"/{name}", "repeats": True}})
             steps = [{"name": "do", "participant": name, "payload": {"order": name}, "pivot": True}]
-            call("PUT", f"{cluster.urls[0]}/v1/transactions/{name}", {"protocol": "saga", "steps": steps}, headers={"Prefer": "respond-async"})
+            call(
+                "PUT",
+                f"{cluster.urls[0]}/v1/transactions/{name}",
+                {"protocol": "saga", "steps": steps},
+                headers={"Prefer": "respond-async"},
+            )
             return lambda: call("GET", f"{cluster.urls[0]}/v1/transactions/{name}").text
 
         host.script("lost")
@@ -34,7 +42,10 @@ def test_a_failing_api_holds_no_other_back_on_its_host(tmp_path):
 def test_a_redirect_is_named_with_its_target(api, cluster, make_participant, xid):
     moved = make_participant()
     moved.script("prepare", answer(308, {"Location": "https://shop.example/v1"}, raw=b""))
-    assert "a redirect to https://shop.example/v1" in api("PUT", f"/v1/transactions/{xid}", transaction(moved, make_participant(), timeout="1s")).json["detail"]
+    assert (
+        "a redirect to https://shop.example/v1"
+        in api("PUT", f"/v1/transactions/{xid}", transaction(moved, make_participant(), timeout="1s")).json["detail"]
+    )
     with PlainService() as ingress:
         ingress.script(*[(308, b"", {"Location": "https://shop.example/facts"})] * 10)
         register_participant(cluster, "behind-an-ingress", ingress.url)
@@ -47,14 +58,19 @@ def test_a_wrong_body_is_not_blamed_on_its_status(api, cluster, make_participant
     odd = make_participant()
     odd.script("prepare", answer(200, raw=b"yes"), answer(200, vote="yes"))
     api("PUT", f"/v1/transactions/{xid}", transaction(odd, make_participant()))
-    assert [one["trouble"] for one in events(cluster.nodes[0], "participant_trouble") if one["xid"] == xid] == ["unusable_answer"]
+    assert [one["trouble"] for one in events(cluster.nodes[0], "participant_trouble") if one["xid"] == xid] == [
+        "unusable_answer"
+    ]
 
 
 def test_a_refusal_for_size_or_nesting_names_the_limit(api, make_participant, xid):
     body = transaction(make_participant())
     body["branches"][0]["payload"] = json.loads("[" * 300 + "]" * 300)
     assert "nested deeper than" in api("PUT", f"/v1/transactions/{xid}", body).text
-    assert "bytes (api.body_limit)" in call("PUT", f"{api.url}/v1/transactions/{xid}", headers={"Content-Length": "100000000"}).text
+    assert (
+        "bytes (api.body_limit)"
+        in call("PUT", f"{api.url}/v1/transactions/{xid}", headers={"Content-Length": "100000000"}).text
+    )
 
 
 def test_a_wish_for_grpc_is_answered_at_the_start(tmp_path, monkeypatch):

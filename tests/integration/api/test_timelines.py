@@ -10,7 +10,11 @@ from stack import Cluster, wait_until
 
 DONE = answer(200, outcome="committed")
 REFUSED = answer(200, outcome="aborted", reason="closed")
-HURRIED = {"transactions.retry_initial": "1ms", "transactions.retry_cap": "2ms", "participants.breaker_failures": "1000000"}
+HURRIED = {
+    "transactions.retry_initial": "1ms",
+    "transactions.retry_cap": "2ms",
+    "participants.breaker_failures": "1000000",
+}
 
 
 @pytest.fixture
@@ -21,16 +25,28 @@ def own(tmp_path):
 
 
 def begin_saga(api, *participants):
-    steps = [{"name": f"step-{at}", "participant": one.name, "payload": {}, "compensation": {}} for at, one in enumerate(participants)]
-    api("PUT", "/v1/transactions/trip", {"protocol": "saga", "timeout": "10m", "steps": steps}, {"Prefer": "respond-async"})
+    steps = [
+        {"name": f"step-{at}", "participant": one.name, "payload": {}, "compensation": {}}
+        for at, one in enumerate(participants)
+    ]
+    api(
+        "PUT",
+        "/v1/transactions/trip",
+        {"protocol": "saga", "timeout": "10m", "steps": steps},
+        {"Prefer": "respond-async"},
+    )
 
 
 def when_it_is(api, state):
-    return wait_until(lambda: (saga := api("GET", "/v1/transactions/trip").json)["state"] == state and saga, f"the saga is {state}")
+    return wait_until(
+        lambda: (saga := api("GET", "/v1/transactions/trip").json)["state"] == state and saga, f"the saga is {state}"
+    )
 
 
 @pytest.mark.parametrize("errors", [1, 300], ids=["equal", "different"])
-def test_hundreds_of_failures_leave_room_for_the_retry_the_undo_and_the_end(own, specification, make_participant, errors):
+def test_hundreds_of_failures_leave_room_for_the_retry_the_undo_and_the_end(
+    own, specification, make_participant, errors
+):
     api = Api(own.urls[0], specification)
     hotels, cards = make_participant(own), make_participant(own)
     cards.script("commit-one-phase", *(answer(500, reason=f"error {number}") for number in range(errors)))
@@ -39,14 +55,22 @@ def test_hundreds_of_failures_leave_room_for_the_retry_the_undo_and_the_end(own,
     api("POST", "/v1/transactions/trip/retry", {"reason": "mended"})
     cards.script("commit-one-phase", REFUSED)
     timeline = when_it_is(api, "aborted")["timeline"]
-    names = [name for name, _ in groupby(one["event"] for one in timeline if one["event"] not in ("call_failed", "events_dropped", "turned_back"))]
+    names = [
+        name
+        for name, _ in groupby(
+            one["event"] for one in timeline if one["event"] not in ("call_failed", "events_dropped", "turned_back")
+        )
+    ]
     assert names == ["begun", "step_done", "retry_requested", "step_refused", "decided_abort", "step_undone", "ended"]
     failures = [one for one in timeline if one["event"] == "call_failed"]
     dropped = sum(int(one["detail"]) for one in timeline if one["event"] == "events_dropped")
     assert sum(one.get("count", 1) for one in failures) + dropped == len(cards.calls) - 1
     if errors == 1:
         assert dropped == 0 and failures[0]["at"] < failures[0]["last_at"]
-        assert f"{failures[0]['count']} times until {failures[0]['last_at']}" in concordat([api.url], "txn", "get", "trip").stdout
+        assert (
+            f"{failures[0]['count']} times until {failures[0]['last_at']}"
+            in concordat([api.url], "txn", "get", "trip").stdout
+        )
 
 
 def test_a_new_leader_neither_dates_the_decision_nor_counts_earlier_attempts(own, specification, make_participant):

@@ -31,9 +31,16 @@ def test_steps_share_a_commit_and_answer_the_same_when_they_are_repeated(databas
         return {xid: {"steps": [insert(xid), {"hooks": "it"}], "result": f'["{xid}", "\\\\"]'} for xid in xids}
 
     xids = wait_until_shared(database, service, payloads)
-    expected = [{"status": 200, "outcome": "committed", "result": [xid, "\\"], "use": FIRST, "state": "committed"} for xid in xids]
+    expected = [
+        {"status": 200, "outcome": "committed", "result": [xid, "\\"], "use": FIRST, "state": "committed"}
+        for xid in xids
+    ]
     service.stop()
-    assert counter(service, "steps") == database.execute("SELECT count(*) FROM item")[0][0] > counter(service, "step_commits")
+    assert (
+        counter(service, "steps")
+        == database.execute("SELECT count(*) FROM item")[0][0]
+        > counter(service, "step_commits")
+    )
     assert all(f"hook {xid} it committed\n" in service.lines for xid in xids)
     assert service.lines.count("after commit\n") == counter(service, "steps")
     service.start()
@@ -81,7 +88,9 @@ def until_a_group_meets(limit, database, scene):
 
 def test_a_step_that_waits_for_a_row_delays_no_other_and_has_its_own_time(database, service, pool):
     database.execute("INSERT INTO item VALUES ('hot', 1000000), ('free', 1000000)")
-    waits_long = "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query_start < now() - interval '100 ms'"
+    waits_long = (
+        "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query_start < now() - interval '100 ms'"
+    )
 
     def scene():
         wait_until_shared(database, service, lambda xids: {xid: {"steps": [take("free")]} for xid in xids})
@@ -90,7 +99,9 @@ def test_a_step_that_waits_for_a_row_delays_no_other_and_has_its_own_time(databa
         with psycopg.connect(database.url) as holder:
             holder.execute("UPDATE item SET value = value WHERE name = 'hot'")
             answers = pool.submit(batch, service, {xid: {"steps": [take(name)]} for xid, name in names.items()})
-            wait_until(lambda: database.execute(ended) == [(4,)] and database.execute(waits_long), "only one step waits")
+            wait_until(
+                lambda: database.execute(ended) == [(4,)] and database.execute(waits_long), "only one step waits"
+            )
         assert [answer["outcome"] for answer in answers.result()] == ["committed"] * 5
 
     until_a_group_meets("lock timeout", database, scene)
@@ -99,7 +110,10 @@ def test_a_step_that_waits_for_a_row_delays_no_other_and_has_its_own_time(databa
 def test_a_slow_statement_gets_its_own_time(database, service):
     def counting(xids, numbers):
         count = "INSERT INTO item SELECT $1, count(*) FROM generate_series(1, $2::int)"
-        return {xid: {"steps": [{"add": count, "values": [xid, str(number)]}]} for xid, number in zip(xids, numbers, strict=False)}
+        return {
+            xid: {"steps": [{"add": count, "values": [xid, str(number)]}]}
+            for xid, number in zip(xids, numbers, strict=False)
+        }
 
     def scene():
         wait_until_shared(database, service, lambda xids: counting(xids, range(100)))
@@ -113,19 +127,31 @@ def test_a_slow_statement_gets_its_own_time(database, service):
 
 def test_sharing_ends_with_a_trigger_and_returns_without_it(database, service):
     wait_until_shared(database, service)
-    database.execute("CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
-                     "CREATE TRIGGER note AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()")
+    database.execute(
+        "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+        "CREATE TRIGGER note AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()"
+    )
     assert not shares(database, service)
     database.execute("DROP TRIGGER note ON item")
     wait_until_shared(database, service)
 
 
 def test_the_name_of_a_time_column_may_be_a_part_of_other_words(database, service):
-    database.execute("CREATE TABLE placed_orders (id text PRIMARY KEY, at timestamptz DEFAULT now(), placed timestamptz DEFAULT now())")
-    wait_until_shared(database, service, lambda xids: {xid: {"steps": [{"add": "INSERT INTO placed_orders (id) VALUES ($1)", "values": [xid]}]} for xid in xids})
+    database.execute(
+        "CREATE TABLE placed_orders (id text PRIMARY KEY, at timestamptz DEFAULT now(), placed date DEFAULT now())"
+    )
+    wait_until_shared(
+        database,
+        service,
+        lambda xids: {
+            xid: {"steps": [{"add": "INSERT INTO placed_orders (id) VALUES ($1)", "values": [xid]}]} for xid in xids
+        },
+    )
 
 
-@pytest.mark.parametrize("options", [{"isolation": "serializable"}, {"style": "reservation"}, {"setting": "app.tenant"}], ids=str)
+@pytest.mark.parametrize(
+    "options", [{"isolation": "serializable"}, {"style": "reservation"}, {"setting": "app.tenant"}], ids=str
+)
 def test_steps_of_other_services_run_alone(database, options):
     service = database.service(batch_patience_ms=60_000, **options)
     assert not any(shares(database, service, metadata={"tenant": "a"}) for _ in range(10))
@@ -133,7 +159,9 @@ def test_steps_of_other_services_run_alone(database, options):
 
 def test_undos_and_single_branches_run_alone(database, service):
     def undos(xids):
-        return {xid: {"compensates": "a", "branch": 0, "payload": {"steps": [insert(xid)]}, "result": None} for xid in xids}
+        return {
+            xid: {"compensates": "a", "branch": 0, "payload": {"steps": [insert(xid)]}, "result": None} for xid in xids
+        }
 
     wait_until_shared(database, service)
     assert not any(shares(database, service, undos, branch=32768) for _ in range(3))

@@ -40,14 +40,15 @@ struct Obstacle {
     std::vector<std::optional<std::string>> values{};
 };
 
-inline std::vector<Obstacle> obstacles() {
+inline std::string mark(const std::string& value) {
+    return "INSERT INTO mark SELECT " + value + " ON CONFLICT DO NOTHING";
+}
+
+inline std::vector<Obstacle> obstacles_in_the_schema() {
     const std::string visit = "INSERT INTO visit (code) VALUES (1) ON CONFLICT DO NOTHING";
     const auto column = [&visit](const std::string& definition) {
         return Obstacle{visit, "ALTER TABLE visit ADD extra " + definition,
                         "ALTER TABLE visit DROP extra CASCADE"};
-    };
-    const auto mark = [](const std::string& value) {
-        return "INSERT INTO mark SELECT " + value + " ON CONFLICT DO NOTHING";
     };
     const std::string trigger = "CREATE TRIGGER it AFTER INSERT OR UPDATE ON ";
     const std::string fires = " FOR EACH ROW EXECUTE FUNCTION on_write();";
@@ -101,6 +102,12 @@ inline std::vector<Obstacle> obstacles() {
          "1)'; "
          "CREATE CAST (int AS point) WITH FUNCTION placed",
          "DROP FUNCTION placed CASCADE", false},
+    };
+}
+
+inline std::vector<Obstacle> obstacles() {
+    std::vector<Obstacle> all = obstacles_in_the_schema();
+    const Obstacle in_statements[] = {
         {"SELECT LEAVE_MARK(1)"},
         {R"(SELECT U&"leave_m\0061rk"(1))"},
         {"SELECT 1 AS code INTO TEMP scratch"},
@@ -125,6 +132,8 @@ inline std::vector<Obstacle> obstacles() {
         {mark("'now'::timestamptz")},
         {.statement = mark("$1::timestamptz"), .values = {" Now"}},
     };
+    all.insert(all.end(), std::begin(in_statements), std::end(in_statements));
+    return all;
 }
 
 } // namespace generated
