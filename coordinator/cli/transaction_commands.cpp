@@ -277,7 +277,7 @@ ExitCode report_undecided(const TransactionFacts& facts) {
     if (!facts.outcome.empty()) {
         return ExitCode::ok;
     }
-    fmt::print(stderr, "concordat: {} is not decided yet{}\n", facts.xid,
+    fmt::print(stderr, "concordat: {} is not decided yet, and can still commit{}\n", facts.xid,
                facts.waits_for.empty() ? "" : "; it waits for");
     for (const std::string& one : facts.waits_for) {
         fmt::print(stderr, "  {}\n", one);

@@ -25,7 +25,7 @@ export function say(text) {
  * @property {boolean} [isReasonOptional]
  * @property {Array<{ name: string, label: string, value?: string, optional?: boolean, check?: (typed: string) => string }>} [fields] `check` says what is wrong
  * @property {() => Promise<void>} [before] reads what `body` needs
- * @property {(told: any) => string | false} [warn] what the answer or the refusal means, if the dialog must stay to say it
+ * @property {(error: any) => string | false} [explain] what a refusal means here
  * @property {() => void} [done]
  */
 
@@ -95,22 +95,18 @@ function open(deed) {
       const unread = await deed.before?.().catch((error) => ({ done: 0, error: Object.assign(error, { effect: "none" }) }));
       const all = requests();
       const { done, told, error } = unread ? { ...unread, told: null } : await send(all, confirmer);
-      const warning = deed.warn?.(error || told);
       mustWarn = false;
-      if (warning) {
-        answer.textContent = warning;
-        go.disabled = !error;
-      } else if (error) {
+      if (error) {
         const isHarmless = error instanceof Problem && error.effect === "none";
-        answer.textContent = sentences(all.length > 1 && t("partlyDone", { done, n: all.length }),
+        answer.textContent = deed.explain?.(error) || sentences(all.length > 1 && t("partlyDone", { done, n: all.length }),
           isHarmless && done > 0 ? t("period", { text: error.message }) : t(isHarmless ? "noEffect" : "unknownEffect", { why: error.message }));
         go.disabled = !isHarmless;
+        if (!dialog.open) {
+          say(answer.textContent);
+        }
       } else {
         say(t(told.isOnlyAccepted ? "requested" : "succeeded", { name: deed.name }));
         dialog.close();
-      }
-      if (!dialog.open && (warning || error)) {
-        say(answer.textContent);
       }
       deed.done?.();
     } },

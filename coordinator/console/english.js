@@ -60,7 +60,7 @@ export const english = {
   token: "Token",
   tokenRefused: "The node rejects the token. It is wrong, or it was revoked.",
   tokenHelp: "The token stays in this tab. An operator creates one with",
-  signedOut: "you are signed out, because the node rejects the token",
+  signedOut: "you are signed out: the node rejects the token",
 
   // Group
   leads: "Node {id} is the leader.",
@@ -244,7 +244,7 @@ export const english = {
   justBegun: "Just begun.",
   committedAt: "Committed at {time}.",
   abortedAt: "Aborted at {time}: {why}.",
-  expired: "Ended at {time}: {outcome}. Its details have expired.",
+  expired: "Finished at {time}: {outcome}. Its details have expired.",
   notConfirmed: ["{names} has not confirmed it yet", "{names} have not confirmed it yet"],
   notUndone: ["{names} has not undone it yet", "{names} have not undone it yet"],
   votedNo: "{name} said no",
@@ -254,9 +254,9 @@ export const english = {
   retryDoes: "Repeats all waiting calls at once, instead of after their back-off.",
   abort: "Abort…",
   abortName: "Abort {xid}",
-  abortDoes: "The transaction is undecided. If the abort succeeds, all of its participants undo their work.",
-  abortRequested: "The abort is requested, but the transaction can still commit.",
-  abortTooLate: "The transaction has already committed.",
+  abortDoes: "Unless it is too late, all participants undo their work.",
+  mayCommit: "An abort is requested, but it can still commit, and {waits}.",
+  notFinished: "It is not finished.",
   undoOf: "the undo of {step}",
   answerDone: "Mark {call} as done",
   answerDoneDoes: "The result of the call is unknown ({why}). Confirm this only if you have found it in the data of {name}. The saga then continues.",
@@ -305,7 +305,7 @@ export const english = {
   folded: "long wait, folded",
   eventsDropped: ["The leader has not kept {n} later event. Bars may be missing or end early.", "The leader has not kept {n} later events. Bars may be missing or end early."],
   resumedAt: "This leader took over at {time}. The times of earlier calls are not known.",
-  noTimes: "No times of calls are known. The leader keeps them only for recent transactions.",
+  noTimes: "No times of calls are known. The leader keeps them only for its own recent transactions.",
   decision: "decision",
   eventList: ["{n} event as a list", "{n} events as a list"],
   repeated: "{event}, {n} times until {time}",
@@ -425,7 +425,7 @@ export const english = {
   action: "Action",
   object: "Object",
   noActions: "No operator has done anything yet.",
-  auditStale: "This node reaches no leader, so newer actions may be missing.",
+  auditStale: "Without a leader, newer actions may be missing.",
 
   // Words of the API
   word_2pc: "two-phase",

@@ -3,7 +3,7 @@
 import { askPages } from "./api.js";
 import { button } from "./act.js";
 import { draw, element, field, finding, more, table, when } from "./dom.js";
-import { because, t } from "./texts.js";
+import { because, shorten, t } from "./texts.js";
 import { since } from "./time.js";
 import { linkTo } from "./transactions.js";
 
@@ -40,7 +40,7 @@ function lease(ttl) {
 /** Sessions of one owner differ in their id, their locks and their metadata. @param {any} session */
 function rowOf({ session: id = "", owner, holds = [], metadata = {}, opened_at, ttl }) {
   const name = id ? `${owner} …${id.slice(-6)}` : owner;
-  const held = holds.join(", ");
+  const held = shorten(holds.join(", "), 160);
   return [name, held, Object.entries(metadata).map((pair) => pair.join("=")).join(" "), when(opened_at), lease(ttl), id && button({
     name: t("endName", { name }), path: `v1/sessions/${encodeURIComponent(id)}`, method: "DELETE", reason: "query", isReasonOptional: true,
     does: [element("p", {}, t("endDoes")), held && because(t("locks"), held)],
@@ -56,8 +56,8 @@ function search(wanted) {
   element("p", { class: "buttons" }, element("button", { class: "deed" }, t("apply"))));
 }
 
-/** @param {any} place @param {URLSearchParams} typed @param {import("./main.js").Life} live */
-export async function show(place, typed, live) {
+/** @param {any} place @param {import("./main.js").Life} live @param {URLSearchParams} typed */
+export async function show(place, live, typed) {
   const wanted = { locks: PAGE, sessions: PAGE };
   const readList = (/** @type {"locks" | "sessions"} */ kind, /** @type {string[]} */ ...filters) =>
     askPages(`v1/${kind}`, kind, wanted[kind], live.signal, Object.fromEntries(filters.map((name) => [name, typed.get(name)?.trim()]).filter(([, value]) => value)))

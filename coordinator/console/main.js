@@ -74,20 +74,17 @@ function life(signal) {
 
 /** @param {string} name @param {string} item @param {string} query @param {any} live */
 function open(name, item, query, live) {
-  const place = at("main");
+  const [place, wanted] = [at("main"), new URLSearchParams(query)];
   if (name === "transactions" && item) {
     return transaction.show(place, item, live);
   }
   if (name === "search") {
-    return transactions.search(place, new URLSearchParams(query), live);
+    return transactions.search(place, wanted, live);
   }
   if (name === "transactions") {
-    return transactions.show(place, new URLSearchParams(query), live);
+    return transactions.show(place, wanted, live);
   }
-  if (name === "locks") {
-    return locks.show(place, new URLSearchParams(query), live);
-  }
-  return ({ participants, group, check, actions: audit }[name] || overview).show(place, live);
+  return ({ participants, locks, group, check, actions: audit }[name] || overview).show(place, live, wanted);
 }
 
 /** In place of a page, with the cause; once, for it is read aloud. @param {string} why */
@@ -133,6 +130,10 @@ async function show() {
   }
 }
 
+function closeAction() {
+  at("deed")?.closest("dialog")?.close();
+}
+
 link.login = login;
 link.changed = () => {
   const [before, who] = [at("caller").textContent, caller.name && `${caller.name} (${caller.roles.join(", ")})`];
@@ -141,6 +142,7 @@ link.changed = () => {
     at("caller").textContent = who;
     introduce();
     if (before) {
+      closeAction(); // somebody else may have filled it in
       show(); // with the buttons of the new roles
     }
   }
@@ -218,7 +220,7 @@ function frame() {
 frame();
 addEventListener("hashchange", () => {
   // Over another page, the dialog of an action would seem to belong to that page.
-  document.querySelector("#deed")?.closest("dialog")?.close();
+  closeAction();
   at("main").focus();
   show();
 });

@@ -59,7 +59,7 @@ function define(stored = {}) {
   const { name = "", base_url = "" } = stored;
   return button({
     name: name ? t("editName", { name }) : t("register"), path: `v1/participants/${name || "{name}"}`, method: "PUT", reason: "none", does: t("registerDoes"),
-    ...!name && { headers: { "If-None-Match": "*" }, warn: ({ status }) => status === 412 && t("exists") },
+    ...!name && { headers: { "If-None-Match": "*" }, explain: ({ status }) => status === 412 && t("exists") },
     fields: [...name ? [] : [{ name: "name", label: t("name") }], { name: "base_url", label: t("baseUrl"), value: base_url }],
     before: async () => { stored = name ? await ask(`v1/participants/${name}?health=true`, { optional: true }) : stored; },
     body: (_, fields) => {
@@ -73,7 +73,14 @@ function define(stored = {}) {
 export async function show(place, live) {
   /** @type {any} */
   let check;
-  live.every(CHECK_INTERVAL, async () => { check = await ask("v1/check", { signal: live.signal, optional: true }).catch(() => undefined); });
+  // A dead service must not pass for healthy at first, nor a slow one delay the page for long.
+  await new Promise((resolve) => {
+    setTimeout(resolve, 200);
+    live.every(CHECK_INTERVAL, async () => {
+      check = await ask("v1/check", { signal: live.signal, optional: true }).catch(() => undefined);
+      resolve(null);
+    });
+  });
   await live.every(2000, async () => {
     const [registered, { traffic, causes, error }] = await Promise.all([read(live.signal), askLeader("v1/summary?traffic=true", live.signal).catch((failure) => ({ error: failure }))]);
     const all = ranked(registered, causes, check);

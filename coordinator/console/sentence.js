@@ -68,7 +68,8 @@ function undecided(transaction, clock) {
   }
   const undone = branches.filter((/** @type {any} */ branch) => ["undoing", "aborting"].includes(branch.phase));
   if (undone.length > 0) {
-    return t("beingUndone", { waits: waitsFor(undone) });
+    // Until a step is undone, the answer to a request that may have arrived can commit the saga.
+    return t(undone.some((/** @type {any} */ { phase }) => phase === "undoing") ? "beingUndone" : "mayCommit", { waits: waitsFor(undone) });
   }
   if (open.length > 0) {
     return t("notDecided", { waits: waitsFor(open) });
@@ -123,5 +124,5 @@ export function sentence(transaction, clock) {
   const names = open.map(nameOf);
   const still = t(outcome === "committed" ? "notConfirmed" : "notUndone", { n: new Set(names).size, names: list(names) });
   const rest = sentences(open.length > 0 && t("period", { text: because(still, troubleOf(open)) }), doubt, delayOf(transaction, clock));
-  return { tone: unfinished, text: sentences(text, rest), rest };
+  return { tone: unfinished, text: sentences(text, rest || (outcome === "aborted" && t("notFinished"))), rest };
 }

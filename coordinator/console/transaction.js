@@ -44,7 +44,7 @@ function deeds({ xid, state, outcome, branches }, again) {
     }),
     !outcome && button({
       name: t("abortName", { xid }), path: `${path}/abort`, method: "POST", done: again, body: (reason) => ({ reason, by_operator: true }), does: t("abortDoes"),
-      headers: { Prefer: "wait=2" }, warn: (told) => told.isOnlyAccepted ? t("abortRequested") : told.outcome === "committed" && t("abortTooLate"),
+      headers: { Prefer: "wait=1" },
     }, t("abort")),
     branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt").map((/** @type {any} */ branch) => answers(xid, path, branch, again)),
     branches.filter((/** @type {any} */ branch) => branch.needs_help && branch.phase !== "in_doubt").map((/** @type {any} */ { step, joined, participant, last_error = "" }) => button({

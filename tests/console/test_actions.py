@@ -32,20 +32,10 @@ def test_an_abort_that_is_only_accepted_is_not_done(calm, look):
         with page.expect_response("**/abort") as answered:
             confirm(page, "Abort…")
         assert answered.value.status == 202
-        expect(page.get_by_role("dialog")).to_contain_text("can still commit")
-        expect(page.locator("#said")).to_be_empty()
+        expect(page.locator("#said")).to_have_text("Abort pay-1: requested")
+        expect(page.locator(".sentence")).to_contain_text("can still commit")
         cards.release()
         expect(page.locator(".sentence")).to_contain_text("Committed")
-
-
-def test_an_abort_after_the_commit_says_so(calm, look):
-    call("PUT", f"{calm.url}/v1/transactions/late-1", {"mode": "interactive", "timeout": "5m"})
-    page = look(f"{calm.url}/console/#/transactions/late-1")
-    page.get_by_role("button", name="Abort…").click()
-    assert call("POST", f"{calm.url}/v1/transactions/late-1/commit", {}).member("outcome") == "committed"
-    page.get_by_label("Reason").fill("it is stuck")
-    page.keyboard.press("Enter")
-    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("committed")
 
 
 def test_spaces_are_no_reason_and_cancel_takes_no_request_back(calm, look):
@@ -125,8 +115,9 @@ def test_an_action_is_not_sent_again_for_the_next_person(guarded, look):
     wait_until(lambda: guarded.ask("ada", "GET", "caller").status == 401, "the token is revoked")
     expect(page.get_by_label("Token", exact=True)).to_be_visible()
     held[0].continue_()
+    expect(page.get_by_text("Nothing has changed")).to_be_attached()
     sign_in(page, "bo")
-    expect(page.get_by_role("dialog")).to_contain_text("Nothing has changed")
+    expect(page.get_by_role("dialog")).to_have_count(0)
     assert guarded.ask("bo", "GET", "transactions/open-1").member("outcome") is None
 
 
