@@ -144,6 +144,10 @@ SHARING = [
         "lost_commit_of_a_group_counts", "S1", "a group counts as committed although its COMMIT has no answer",
         "steps", ("I", "S"),
         (expression(SHARED_STEPS, _COMMIT_FAILS, _COMMIT_FAILS + " && connection.is_usable()"),)),
+    Mutant(
+        "broken_work_waits_for_a_group", "I6", "work that has ignored a broken connection commits on another one",
+        "steps", ("I6",),
+        (expression(SHARED_STEPS, "!connection.is_usable()", "false"),)),
 ]
 
 DATABASE: list[Mutant] = [*ACCEPTORS, *RECOVERING, *ANSWERING, *SHARING]

@@ -95,7 +95,9 @@ std::unique_ptr<store::BegunStep> SharedSteps::begin_step(PrepareOrder order) {
     bool waits = false;
     const auto work = [&](Connection& connection, const PrepareOrder& its) {
         Worked worked = work_(connection, its);
-        if (!std::exchange(may_wait, false) || worked.vote.vote != Vote::yes) {
+        // Work that has ignored a broken connection may have sent nothing, but is not all queued.
+        if (!std::exchange(may_wait, false) || worked.vote.vote != Vote::yes ||
+            !connection.is_usable()) {
             return worked;
         }
         auto queue = connection.take_queue(most_statements);
