@@ -129,7 +129,8 @@ void Locks::serve(RequestToken token, const RenewSessionRequest& request) {
 
 void Locks::serve(RequestToken token, CloseSessionRequest&& request) {
     if (may_use(token, request.session) && turn_.has_room(token)) {
-        if (const auto* open = request.who ? state_.locks().find(request.session) : nullptr) {
+        if (const auto* open = state_.locks().find(request.session);
+            open != nullptr && request.who) {
             registry_.audit(std::move(*request.who), "end-session", open->opened->owner,
                             std::move(request.why));
         }
