@@ -73,7 +73,7 @@ ModelledPostgres::OneResult ModelledPostgres::claim_all(Backend& backend,
                                                         const Statement& statement) {
     std::vector<Statement> steps(elements_of(statement.text(0)).size(), {Shape::claim_new, {}});
     for (const auto& array : statement.values) {
-        for (std::size_t at = 0; std::string & element : elements_of(array.value())) {
+        for (std::size_t at = 0; std::string & element : elements_of(array.value_or("{}"))) {
             steps.at(at++).values.emplace_back(std::move(element));
         }
     }

@@ -25,7 +25,7 @@ void expect_all_to_run_at_once(const Submit& submit) {
             ends.push_back(task.get_future());
             ASSERT_TRUE(submit(std::move(task)));
         }
-        for (std::future<void>& end : ends) {
+        for (const std::future<void>& end : ends) {
             ASSERT_EQ(end.wait_for(std::chrono::seconds(60)), std::future_status::ready);
         }
     }

@@ -19,6 +19,7 @@
 #include <iterator>
 #include <map>
 #include <string>
+#include <tuple>
 #include <utility>
 
 namespace concordat::postgres {
@@ -139,12 +140,12 @@ std::chrono::milliseconds SharedSteps::commit_together(std::span<store::BegunSte
     }
     if (const auto lease = store_.connect_for_work()) {
         // Only here does the session prepare the statements. It needs no retry of its own.
-        static_cast<void>((*lease)->with_retry([&] {
+        std::ignore = (*lease)->with_retry([&] {
             for (int left = most_attempts; left > 0 && try_together(**lease, group);) {
                 left = (*lease)->reset() ? left - 1 : 0;
             }
             return SqlDone();
-        }));
+        });
     }
     // Groups that do not pay may take a fiftieth of the time.
     const bool has_paid =

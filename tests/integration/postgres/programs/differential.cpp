@@ -443,7 +443,7 @@ void play_batches(const PostgresOptions& options, std::uint64_t seed, PlainBranc
             !statement.sql.contains("val(")) {
             throw std::runtime_error("it fails by itself: " + statement.sql);
         }
-        if (is_shared() || is_shared() || is_shared()) {
+        if (std::ranges::any_of(std::views::iota(0, 3), [&](int) { return is_shared(); })) {
             throw std::runtime_error(
                 fmt::format("shared: {}\nafter: {}", statement.sql, obstacle.comes));
         }
