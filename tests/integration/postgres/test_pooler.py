@@ -64,7 +64,8 @@ def test_tables_are_not_made_in_shared_sessions(empty_database: Database) -> Non
         pooled = pooler.url(empty_database.name)
         assert "run `concordat schema apply --database URL` on a direct connection" in refusal_at_the_start(pooled)
         assert empty_database.service(url=pooled, decision_database=empty_database.url).why_not_ready() == ""
-        assert empty_database.execute("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == [(0,)]
+        locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+        wait_until(lambda: empty_database.execute(locks) == [(0,)], "no lock stays")  # services take some for a moment
 
 
 def test_prepared_branches_need_a_route_for_decisions(database: Database) -> None:

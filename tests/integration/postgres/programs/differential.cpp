@@ -25,6 +25,7 @@
 
 #include <iostream>
 #include <map>
+#include <ranges>
 
 namespace {
 
