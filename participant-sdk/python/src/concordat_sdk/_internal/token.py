@@ -12,7 +12,7 @@ from concordat_sdk._internal.http_calls import bearer
 
 log = logging.getLogger("concordat")
 
-FIRST_WORD = re.compile(rb"(?:\xef\xbb\xbf)?\s*([!-~]+)(?:\s|\Z)")
+FIRST_WORD = re.compile(r"\s*([!-~]+)(?:\s|\Z)")
 
 
 class Token:
@@ -38,10 +38,12 @@ class Token:
 
     def _read(self, file: Path) -> str | None:
         try:
-            word = FIRST_WORD.match(file.read_bytes())
+            word = FIRST_WORD.match(file.read_text(encoding="utf-8-sig"))
         except OSError as error:
             return str(error)
+        except UnicodeDecodeError as error:
+            return f"{file} is not UTF-8: {error.reason}"
         if not word:
             return f"{file} has no token in ASCII"
-        self._text = word[1].decode()
+        self._text = word[1]
         return None
