@@ -31,8 +31,8 @@ from concordat_sdk import (
     schema_sql,
     wsgi,
 )
+from concordat_sdk._internal.joining.part import OpenPart
 from concordat_sdk._internal.open_parts import forwarding
-from concordat_sdk._internal.open_parts.owner import OpenPart
 from concordat_sdk._internal.open_parts.tickets import Ticket
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.django import JoiningMiddleware

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
 
+from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.errors import NoTransaction, WorkEnded
 from concordat_sdk.exchange import Exchange
-
-if TYPE_CHECKING:
-    from concordat_sdk._internal.runtime import Runtime
 
 FIRST_PAUSE_SECONDS = 0.02
 LONGEST_PAUSE_SECONDS = 1

@@ -9,6 +9,7 @@ import asyncio
 import functools
 import http.client
 import io
+import ipaddress
 import socket
 import ssl
 import urllib.error
@@ -107,6 +108,15 @@ def base_urls(urls: Iterable[str]) -> list[str]:
     for url in found:
         _split(url)
     return found
+
+
+def address_of(url: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    """Returns the IP address in a URL, or None for a host name other than localhost."""
+    try:
+        host = urlsplit(url).hostname or ""
+        return ipaddress.ip_address("127.0.0.1" if host == "localhost" else host)
+    except ValueError:
+        return None
 
 
 def bearer(token: str | None) -> dict[str, str]:

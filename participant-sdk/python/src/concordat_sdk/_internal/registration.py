@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import ipaddress
 import json
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
 
-from concordat_sdk._internal.http_calls import Response
+from concordat_sdk._internal.http_calls import Response, address_of
 from concordat_sdk._internal.identity import database_header
 from concordat_sdk._internal.secret import REMEDY
-
-if TYPE_CHECKING:
-    from concordat_sdk.options import Settings
+from concordat_sdk.options import Settings
 
 LONGEST_PAUSE = 5  # polls between two attempts
 MOST_SECRETS = 256  # that failed attempts may add up to
@@ -21,18 +16,10 @@ NO_SECRET = "has no secret from its cluster yet: start and upgrade all nodes, or
 NO_KEYS = "has not declared its metadata keys yet: start and upgrade all nodes"
 
 
-def _address(url: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-    try:
-        host = urlsplit(url).hostname or ""
-        return ipaddress.ip_address("127.0.0.1" if host == "localhost" else host)
-    except ValueError:
-        return None
-
-
 def check_url(url: str | None, coordinators: list[str]) -> None:
     """Raises ValueError for 0.0.0.0 or [::], unless all coordinators run on this machine."""
-    own = _address(url or "")
-    are_here = all(one is not None and (one.is_loopback or one.is_unspecified) for one in map(_address, coordinators))
+    own = address_of(url or "")
+    are_here = all(one is not None and (one.is_loopback or one.is_unspecified) for one in map(address_of, coordinators))
     if own is not None and own.is_unspecified and not are_here:
         raise ValueError(
             f"coordinators on other machines cannot call {url}: set url to this service's host or load balancer"

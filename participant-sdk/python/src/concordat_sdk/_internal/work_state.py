@@ -5,43 +5,22 @@ from __future__ import annotations
 import contextlib
 import contextvars
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NoReturn
 
 from concordat_sdk._internal.doubts import Doubts
-from concordat_sdk.errors import Doubt
-
-if TYPE_CHECKING:
-    from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.inner.fallible_work import FallibleWork
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 
 current: contextvars.ContextVar[WorkState | None] = contextvars.ContextVar("concordat_work", default=None)
 
 
-class WorkState:
+class WorkState(FallibleWork):
     """Any thread may call it."""
 
     def __init__(self, doubts: Doubts) -> None:
-        self.doubts = doubts
-        self.is_open = False
+        super().__init__(doubts)
         self.inner: InnerTransactions | None = None  # if the store lends its connection
         self.others: list[InnerTransactions] = []  # of its blocks in second databases
         self.fenced: set[str] = set()  # the names of locks
-        self.failure: Exception | None = None
-        self.has_only_rolled_back = True  # no other cause has failed the work
-
-    def fail(self, error: Exception, *, is_rollback: bool = False) -> None:
-        """Makes the work fail at its end. The first doubt counts, or else the first error."""
-        self.has_only_rolled_back &= is_rollback
-        if self.failure is None or (isinstance(error, Doubt) and not isinstance(self.failure, Doubt)):
-            self.failure = error
-
-    def note_doubt(self, kind: str, text: str, *, place: str | None = None) -> Doubt:
-        """Reports a violation, which fails the work at its end. Returns its error."""
-        self.fail(error := Doubt(self.doubts.note(kind, text, place)))
-        return error
-
-    def doubt(self, kind: str, text: str, *, place: str | None = None) -> NoReturn:
-        """Reports a violation, and raises its error."""
-        raise self.note_doubt(kind, text, place=place)
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:

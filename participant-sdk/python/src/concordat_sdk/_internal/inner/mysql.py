@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import logging
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from concordat_sdk._internal.inner import messages
+from concordat_sdk._internal.inner.fallible_work import FallibleWork
 from concordat_sdk._internal.inner.server import AlreadyJoined, Server
 from concordat_sdk._internal.inner.statements import Effect, Statement
 from concordat_sdk._internal.inner.transaction import Transaction
-from concordat_sdk._internal.work_state import WorkState
+from concordat_sdk._internal.mysql.driver import Link
 from concordat_sdk.errors import error_number
 from concordat_sdk.store import Adapter, resolved
-
-if TYPE_CHECKING:
-    from concordat_sdk._internal.mysql.driver import Link
 
 DUPLICATE_KEY = 1062
 ROLLED_BACK = (1020, 1213)
@@ -67,7 +65,7 @@ class MysqlServer(Server):
             tx.counter = await self._count() if tx.counter is None else tx.counter
             self._first_counter = tx.counter if self._first_counter is None else self._first_counter
 
-    async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
+    async def next_request(self, ended: Transaction | None, work: FallibleWork) -> None:
         if self.hides_setting:
             work.doubt("unclear-setting", messages.SESSION_VARIABLES)
 

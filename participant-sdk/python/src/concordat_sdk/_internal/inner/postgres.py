@@ -9,10 +9,10 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
+from concordat_sdk._internal.inner.fallible_work import FallibleWork
 from concordat_sdk._internal.inner.server import AlreadyJoined, Query, Server
 from concordat_sdk._internal.inner.statements import Effect, Statement
 from concordat_sdk._internal.inner.transaction import Transaction
-from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.errors import WorkEnded, sqlstate
 
 CATALOG_SECONDS = 10
@@ -128,7 +128,7 @@ class PostgresServer(Server):
         self._originals |= await self._values(unknown)
         self.hides_setting |= statement.hides_setting
 
-    async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
+    async def next_request(self, ended: Transaction | None, work: FallibleWork) -> None:
         # It hides the settings of the session too, because alone a pool may reset them.
         if self.hides_setting:
             work.doubt("unclear-setting", f"a setting with a computed name {UNCLEAR}")
@@ -165,7 +165,7 @@ class PostgresServer(Server):
     async def has_deferred_constraints(self) -> bool:
         return not self._handle_sets_constraints and bool((await self._catalog.get()).get("defer"))
 
-    async def commit(self, tx: Transaction, work: WorkState, *, checks: bool, raises: bool) -> Exception | None:
+    async def commit(self, tx: Transaction, work: FallibleWork, *, checks: bool, raises: bool) -> Exception | None:
         changed = [name for name, value in (await self._values(tx.compared)).items() if value != tx.compared[name]]
         if changed or tx.hides_setting:
             work.doubt("unclear-setting", f"the setting {', '.join(changed) or 'with a computed name'} {UNCLEAR}")

@@ -6,9 +6,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from concordat_sdk._internal.inner.fallible_work import FallibleWork
 from concordat_sdk._internal.inner.statements import Statement
 from concordat_sdk._internal.inner.transaction import Transaction
-from concordat_sdk._internal.work_state import WorkState
 
 Query = Callable[[str], Awaitable[Any]]  # sends SQL without parameters, and returns the first value
 
@@ -79,7 +79,7 @@ class Server(ABC):
     async def save_settings(self, tx: Transaction) -> None:
         """Reads the local settings of a reader that steps aside."""
 
-    async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
+    async def next_request(self, ended: Transaction | None, work: FallibleWork) -> None:
         """Undoes what earlier requests have left in the session. The end of `ended` has not been sent."""
 
     async def restore_session(self) -> None:
@@ -89,6 +89,6 @@ class Server(ABC):
         """Tells whether a COMMIT can find a violation."""
         return False
 
-    async def commit(self, tx: Transaction, work: WorkState, *, checks: bool, raises: bool) -> Exception | None:
+    async def commit(self, tx: Transaction, work: FallibleWork, *, checks: bool, raises: bool) -> Exception | None:
         """Does to a held transaction what its COMMIT would do. Returns a violation if that must undo it."""
         return None

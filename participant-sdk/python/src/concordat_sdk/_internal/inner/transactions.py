@@ -11,11 +11,11 @@ from typing import Any
 
 from concordat_sdk._internal.gate import ENDED, Gate, _caller
 from concordat_sdk._internal.inner import messages
+from concordat_sdk._internal.inner.fallible_work import FallibleWork
 from concordat_sdk._internal.inner.server import Query, Server
 from concordat_sdk._internal.inner.statements import LEVELS, Effect, Statement
 from concordat_sdk._internal.inner.transaction import Transaction
 from concordat_sdk._internal.inner.turns import Turns
-from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Doubt, WorkEnded, describe, sqlstate
 
@@ -32,7 +32,7 @@ class InnerTransactions:
     statement, and is dropped if none follows.
     """
 
-    def __init__(self, server: Server, work: WorkState, scheduler: Scheduler, *, is_function: bool = False) -> None:
+    def __init__(self, server: Server, work: FallibleWork, scheduler: Scheduler, *, is_function: bool = False) -> None:
         self.server = server
         self.work = work
         self.root = Transaction()  # the statements of the work's own handle
@@ -72,7 +72,7 @@ class InnerTransactions:
             await self.server.restart(level, commits=True)
         self._is_whole = self._is_held = True
 
-    async def next_request(self, work: WorkState, level: str | None) -> InnerTransactions:
+    async def next_request(self, work: FallibleWork, level: str | None) -> InnerTransactions:
         """Follows `close` in a part that stays open. All transactions of the new state machine are later ones."""
         following = InnerTransactions(self.server, work, self._turns._scheduler)
         following._is_held = following.has_written = True

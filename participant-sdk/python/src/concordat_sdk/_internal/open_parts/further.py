@@ -6,9 +6,8 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
-from concordat_sdk._internal.joining.part import DatabasePart, Entry
+from concordat_sdk._internal.joining.part import DatabasePart, Entry, OpenPart, lost
 from concordat_sdk._internal.open_parts.instance import OWN_PORTS, Instance
-from concordat_sdk._internal.open_parts.owner import OpenPart, lost
 from concordat_sdk._internal.open_parts.tickets import Ticket
 from concordat_sdk._internal.runtime import Runtime
 from concordat_sdk.joining.scope import PartFailed
@@ -58,7 +57,7 @@ def further_part(entry: Entry, ticket: Ticket, instance: Instance, runtime: Runt
     if ticket.owner != instance.url:
         raise PartFailed("part-lost", f"the work of this transaction at {ticket.participant} is at another replica")
     opened = runtime._open_parts.by_id.get(ticket.id)
-    if opened is not None and opened.xid == entry.xid:
+    if isinstance(opened, OpenPart) and opened.xid == entry.xid:
         return FurtherPart(entry, opened, ticket.requests)
     if runtime._open_parts.has_issued(ticket.id):
         raise lost(ticket.participant)

@@ -8,8 +8,8 @@ import ssl
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from concordat_sdk._internal.http_calls import address_of
 from concordat_sdk._internal.open_parts.tickets import OWNER, Ticket
-from concordat_sdk._internal.registration import _address
 from concordat_sdk._internal.secret import REMEDY
 from concordat_sdk.joining.scope import PartFailed
 
@@ -29,7 +29,7 @@ def checked_instance_url(url: str | None, secret_file: str | None) -> str | None
     url = url.removesuffix("/")
     if not (OWNER.fullmatch(url) and _has_host_and_port(url)):
         raise ValueError(f"instance_url must have only a scheme, a host and a port, as in http://orders-0:80: {url!r}")
-    if (address := _address(url)) is not None and address.is_unspecified:
+    if (address := address_of(url)) is not None and address.is_unspecified:
         raise ValueError(f"other replicas cannot call the wildcard address {url}: set instance_url to this one's host")
     if not secret_file:
         raise ValueError(f"instance_url needs a secret, which signs the tickets of open parts: {REMEDY}")

@@ -6,19 +6,24 @@ import contextvars
 import queue
 import secrets
 import threading
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from concordat_sdk.concurrency import Job, Scheduler, Tasks, detached, run
 
-if TYPE_CHECKING:
-    from concordat_sdk._internal.open_parts.owner import OpenPart
+
+class Closable(Protocol):
+    """An open part, as its registry sees it."""
+
+    async def close(self, count: int, step: dict[str, Any]) -> None: ...
+
+    async def end(self, why: str | None) -> None: ...
 
 
 class OpenParts:
     """Any thread may call it. Each part has a task or a thread, which waits at the leader."""
 
     def __init__(self, scheduler: Scheduler) -> None:
-        self.by_id: dict[str, OpenPart] = {}
+        self.by_id: dict[str, Closable] = {}
         self.has_stopped = False
         self._scheduler = scheduler
         self._prefix = secrets.token_hex(4)
