@@ -48,6 +48,8 @@ LOADED_LATER = (
     # A name service of an older system may ask for these. The system's own copies do not fit our glibc.
     *("libdl.so.2", "libpthread.so.0", "libresolv.so.2", "librt.so.1"),
 )
+# The modules with which iconv reads the answers of external APIs. All of glibc's would take 8 MB.
+CHARSET_MODULES = r"ISO8859-\d+|CP125\d|UTF-16"
 # The programs contain code from the packages of these headers, so their notices belong to the archive too.
 COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "raft.h")
 # Debian's notices refer to the full texts in this folder.
@@ -175,6 +177,17 @@ def notices(packages: Iterable[Package]) -> Tree:
     return tree
 
 
+def charsets(folder: Path) -> Tree:
+    """Returns the modules of iconv, and the lines of its configuration that name them."""
+    texts = [file.read_text("utf-8") for file in (folder / "gconv-modules", *folder.glob("gconv-modules.d/*.conf"))]
+    lines = [line.split() for text in texts for line in text.splitlines()]
+    modules = [line for line in lines if line[:1] == ["module"] and re.fullmatch(CHARSET_MODULES, line[3])]
+    names = {line[1] for line in modules}
+    aliases = [line for line in lines if line[:1] == ["alias"] and line[2] in names]
+    tree = {f"lib/gconv/{line[3]}.so": (folder / f"{line[3]}.so").read_bytes() for line in modules}
+    return tree | {"lib/gconv/gconv-modules": "".join(" ".join(line) + "\n" for line in aliases + modules).encode()}
+
+
 def collect(build: Path, names: Iterable[str] = PROGRAMS) -> tuple[Tree, list[Package]]:
     """Returns the tree of these programs, and the packages that its libraries come from."""
     programs = [build / "bin" / name for name in names]
@@ -190,7 +203,7 @@ def collect(build: Path, names: Iterable[str] = PROGRAMS) -> tuple[Tree, list[Pa
     packages = [its_package if package.name == its_package.name else package for package in packages]
 
     launcher = stripped(build / "bin/concordat_launcher")
-    tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()} | of_gcc
+    tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()} | of_gcc | charsets(system / "gconv")
     for program in programs:
         tree[f"bin/{program.name}"] = launcher
         tree[f"libexec/{program.name}"] = stripped(program)

@@ -119,9 +119,6 @@ void CredentialWatch::poll_secret() {
         in_force_.secret = *secret_.latest;
         sinks_.secret(in_force_.secret);
         log_taken_file(file);
-        if (const auto doubt = wire::doubt_about_secret(in_force_.secret); !doubt.empty()) {
-            log_doubt("the secret in " + file + " " + std::string(doubt));
-        }
     }
 }
 

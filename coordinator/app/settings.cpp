@@ -6,7 +6,6 @@
 #include "participant-sdk/base/daemon/processors.hpp"
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
-#include "participant-sdk/base/wire/text_file.hpp"
 
 #include <fmt/format.h>
 
@@ -345,14 +344,7 @@ constexpr Setting other_settings[] = {
          if (text.empty()) {
              return Assigned{};
          }
-         const std::string file(text);
-         const auto taken = store(transport::read_secret(file), c.participants.group_secret);
-         // Taken as it is: made better, it would lock out all participants.
-         if (const auto doubt = wire::doubt_about_secret(c.participants.group_secret);
-             !doubt.empty()) {
-             c.warnings.push_back(fmt::format("the secret in {} {}", file, doubt));
-         }
-         return taken;
+         return store(transport::read_secret(std::string(text)), c.participants.group_secret);
      },
      OnReload::taken},
     {"participants.headers_directory", "",

@@ -56,9 +56,6 @@ ExitCode print_line(const TokenWish& wish, const std::string& file, bool is_name
                    "again with a new file as --token-file\n",
                    wish.name, file);
     }
-    if (const auto doubt = wire::doubt_about_secret(*token); !doubt.empty()) {
-        fmt::print(stderr, "concordat: the token in {} {}\n", file, doubt);
-    }
     fmt::print("token {} {} {}{}{}\n", fmt::join(wish.roles, ","), wish.name,
                transport::digest_of(*token),
                wish.lock_prefixes.empty() ? "" : " locks=", fmt::join(wish.lock_prefixes, ","));

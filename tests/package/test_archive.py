@@ -60,6 +60,16 @@ def test_a_transaction_runs_over_tls_with_the_authorities_of_the_system(root):
     check_transaction_over_tls(root)
 
 
+def test_iconv_finds_the_charsets_of_the_archive(packages, tmp_path):
+    subprocess.run(["tar", "-xf", packages[0], "--strip-components=1"], cwd=tmp_path, check=True)
+    convert = ["iconv", "-f", "windows-1252", "-t", "utf-8"]
+    environment = os.environ | {"GCONV_PATH": str(tmp_path / "lib/gconv"), "LD_DEBUG": "files"}
+    done = subprocess.run(convert, input=b"\x80", env=environment, capture_output=True, check=True)
+    assert done.stdout.decode() == "€"
+    assert f"{tmp_path}/lib/gconv/CP1252.so" in done.stderr.decode()
+    assert b"GCONV_PATH" in (tmp_path / "bin/concordatd").read_bytes()
+
+
 def test_an_event_is_published(root):
     mock = [program("kafka_probe"), "mock", "1", TOPIC]
     with subprocess.Popen(mock, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as broker:

@@ -76,6 +76,8 @@ int main(int argc, char** argv) {
     use_system_authorities();
     if (name == "concordat-relay") {
         ::setenv("SASL_PATH", (home + "/lib/sasl2").c_str(), 0); // Kerberos for Kafka
+    } else if (name == "concordatd") {
+        ::setenv("GCONV_PATH", (home + "/lib/gconv").c_str(), 1); // the charsets of iconv
     }
 
     // The loader replaces $ORIGIN by the program's folder, whose path may then contain a colon.

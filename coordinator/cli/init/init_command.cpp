@@ -150,10 +150,6 @@ void add_caller(const Plan& plan, const Folder& folder) {
     for (const Address& node : plan.nodes) {
         const fs::path file = folder_of(plan, node) / "access";
         const std::string text = or_throw(wire::read_text_file(file));
-        std::ifstream bytes(file, std::ios::binary);
-        if (std::string(std::istreambuf_iterator<char>(bytes), {}).contains('\0')) {
-            throw std::runtime_error(file.string() + " is in UTF-16. Save it as UTF-8 first");
-        }
         if (const std::string name = folder.path.filename(); text.contains(" " + name + " ")) {
             fmt::print(stderr,
                        "concordat: warning: {} has an earlier token of {}. Delete that line to "

@@ -7,7 +7,12 @@
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 
+#include <iconv.h>
+
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
 #include <charconv>
 #include <cstdint>
 
@@ -16,7 +21,6 @@ namespace {
 
 constexpr std::string_view white_space = " \t\r\n";
 constexpr std::string_view form_type = "application/x-www-form-urlencoded";
-constexpr std::uint32_t replacement_character = 0xFFFD;
 
 std::optional<std::string> valid_json(std::string_view text) {
     wire::JsonReader reader(text);
@@ -24,21 +28,39 @@ std::optional<std::string> valid_json(std::string_view text) {
     return json && reader.finish() ? std::optional{std::string(*json)} : std::nullopt;
 }
 
-/// UTF-8 stays as it is, because servers often label it as Latin-1.
-std::string as_utf8(std::string_view text, std::string_view content_type) {
-    const std::string type = in_lower_case(content_type);
-    const bool is_latin1 = (type.contains("iso-8859-1") && !type.contains("iso-8859-15")) ||
-                           type.contains("latin1") || type.contains("windows-1252");
-    std::string out;
-    for (std::size_t at = 0; at < text.size();) {
-        const std::size_t length = wire::utf8_length(text, at);
-        const auto byte = static_cast<unsigned char>(text[at]);
-        if (length == 0) {
-            wire::append_utf8(out, is_latin1 && byte >= 0xA0 ? byte : replacement_character);
-        }
-        out += text.substr(at, length);
-        at += std::max<std::size_t>(length, 1);
+/// The value of the parameter "charset"; empty without one.
+std::string charset_of(std::string_view content_type) {
+    constexpr std::string_view parameter = "charset=";
+    std::string name = in_lower_case(content_type);
+    name.erase(0, std::min(name.find(parameter), name.size())).erase(0, parameter.size());
+    std::erase(name, '"');
+    return name.substr(0, name.find_first_of("; /"));
+}
+
+/// Text in the charset that `content_type` declares. It is taken for UTF-8 if iconv does not know
+/// that charset. Bytes that are no character become U+FFFD.
+std::string as_utf8(std::string text, std::string_view content_type) {
+    const std::string charset = charset_of(content_type);
+    iconv_t converter = ::iconv_open("UTF-8", charset.empty() ? "UTF-8" : charset.c_str());
+    if (std::bit_cast<std::intptr_t>(converter) == -1) {
+        return charset.empty() ? text : as_utf8(std::move(text), {});
     }
+    std::string out;
+    char* in = text.data();
+    for (std::size_t left = text.size(); left > 0;) {
+        std::array<char, 4096> block{};
+        char* end = block.data();
+        std::size_t room = block.size();
+        const bool is_stuck =
+            ::iconv(converter, &in, &left, &end, &room) == SIZE_MAX && errno != E2BIG;
+        out.append(block.data(), end);
+        if (is_stuck && left > 0) {
+            out += "\uFFFD";
+            ++in;
+            --left;
+        }
+    }
+    ::iconv_close(converter);
     return out;
 }
 
@@ -95,14 +117,13 @@ std::string form_as_json(std::string_view form, std::string_view content_type) {
 std::optional<std::string> json_in(std::string_view body, std::string_view content_type) {
     auto json = valid_json(body);
     if (!json) {
-        json = valid_json(without_half_pairs(as_utf8(body, content_type)));
+        json = valid_json(without_half_pairs(as_utf8(std::string(body), content_type)));
     }
     return json;
 }
 
 std::string text_in(std::string_view body, std::string_view content_type) {
-    body.remove_prefix(std::min(body.find_first_not_of(white_space), body.size()));
-    return as_utf8(body.substr(0, body.find_last_not_of(white_space) + 1), content_type);
+    return std::string(wire::trimmed(as_utf8(std::string(body), content_type)));
 }
 
 std::string_view content_type_of(const transport::Response& response) {

@@ -13,8 +13,8 @@
 namespace concordat::http::plain {
 
 /// The body as valid JSON in UTF-8; nothing if it is not JSON. One bad character must not hide the
-/// outcome of a call: Latin-1 is converted if `content_type` names it, and other broken characters
-/// become U+FFFD.
+/// outcome of a call: text that is not UTF-8 is converted from the charset of `content_type`, and
+/// broken characters become U+FFFD.
 [[nodiscard]] std::optional<std::string> json_in(std::string_view body,
                                                  std::string_view content_type = {});
 

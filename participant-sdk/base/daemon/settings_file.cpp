@@ -18,7 +18,7 @@ public:
         : catalogue_(catalogue), path_(path) {}
 
     void read() {
-        const auto text = wire::read_text_file(path_);
+        const auto text = wire::read_file(path_); // yaml-cpp decodes it
         if (!text) {
             file_.complaints.push_back(text.error());
             return;
@@ -53,7 +53,11 @@ private:
         if (mark.is_null()) {
             return "";
         }
-        text = text.substr(0, text.find('\n', static_cast<std::size_t>(std::max(mark.pos, 0))));
+        std::size_t end = text.find('\n');
+        for (int line = 0; line < mark.line && end != std::string_view::npos; ++line) {
+            end = text.find('\n', end + 1);
+        }
+        text = text.substr(0, end);
         std::size_t begin = text.rfind('\n') + 1;
         const std::string_view line = text.substr(begin);
         if (line.substr(0, line.find_first_not_of(" \t")).find('\t') != std::string_view::npos) {
@@ -115,6 +119,9 @@ private:
         if (!is_new) {
             complain(mark, fmt::format("'{}' stands in line {}, too. Remove one of the two", key,
                                        first->second));
+        }
+        if (const auto checked = wire::text_as_saved(text); !checked) {
+            complain(mark, fmt::format("'{}' is not text in UTF-8: save the file as UTF-8", key));
         }
         file_.values.push_back({key, {std::move(text), place(mark)}});
     }

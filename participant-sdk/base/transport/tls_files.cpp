@@ -32,14 +32,6 @@ Text read_text(const std::string& file) {
     if (text->find_first_not_of(" \t\n") == std::string::npos) {
         return std::unexpected(file + std::string(wire::is_empty));
     }
-    // Files that were joined, the first without an end of its last line.
-    constexpr std::string_view begin = "-----BEGIN ";
-    for (std::size_t at = begin.size(); (at = text->find(begin, at)) != std::string::npos; ++at) {
-        const std::size_t before = text->find_last_not_of(" \t", at - 1);
-        if (before != std::string::npos && text->at(before) == '-') {
-            text->insert(at++, 1, '\n');
-        }
-    }
     const std::size_t last_begin = text->rfind("-----BEGIN ");
     if (last_begin == std::string::npos) {
         return wrong(file, "is not PEM: no line starts with -----BEGIN");
@@ -69,7 +61,8 @@ parse_certificates(const std::string& file, const std::string& text) {
     const bool at_the_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
     const std::string reason = take_openssl_error();
     if (!at_the_end) {
-        return wrong(file, "is damaged: " + reason);
+        return wrong(file, "is damaged: " + reason +
+                               ". Each -----BEGIN and -----END needs a line of its own");
     }
     if (certificates.empty() && holds_key(text)) {
         return wrong(file, "holds a private key and no certificate; are the two files exchanged?");

@@ -49,6 +49,12 @@ std::size_t count_characters(std::string_view text) noexcept {
     return count;
 }
 
+std::string_view trimmed(std::string_view text) noexcept {
+    constexpr std::string_view blanks = " \t\r\n";
+    text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+    return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
 std::string_view first_bytes(std::string_view text, std::size_t limit) noexcept {
     std::size_t end = 0;
     while (end < text.size()) {

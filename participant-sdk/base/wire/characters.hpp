@@ -25,6 +25,9 @@ void append_utf8(std::string& out, std::uint32_t code);
     return text.find_first_not_of(" \t\r\n") == std::string_view::npos;
 }
 
+/// Without spaces, tabs and line breaks at either end.
+[[nodiscard]] std::string_view trimmed(std::string_view text) noexcept;
+
 /// The begin of `text` that has at most so many bytes; never ends inside a character.
 [[nodiscard]] std::string_view first_bytes(std::string_view text, std::size_t limit) noexcept;
 

@@ -1,9 +1,6 @@
 #pragma once
 
-// Text that people and programs have saved, whatever they saved it with.
-//
-// Editors and shells put a byte order mark in front, write UTF-16 (PowerShell's ">") and end lines
-// in three ways. What a file says of itself is heeded, and nothing is guessed.
+// Text files in UTF-8, also with the byte order mark and the line ends that Windows writes.
 //
 // Threading: any thread; reading blocks. Errors: sentences that begin with the file's name and tell
 // the cause, never the content.
@@ -24,13 +21,17 @@ enum class OtherBytes : bool { refused, kept };
 
 inline constexpr std::size_t largest_text_file = 16UL << 20;
 
+/// The bytes of a file, a pipe or a device. A larger one than `limit` is refused without being read
+/// to its end.
+[[nodiscard]] std::expected<std::string, std::string>
+read_file(const std::string& path, std::size_t limit = largest_text_file);
+
 /// The text in UTF-8, its lines ending in '\n', without a byte order mark. The error is the end of
 /// a sentence: "is …".
 [[nodiscard]] std::expected<std::string, std::string>
 text_as_saved(std::string bytes, OtherBytes others = OtherBytes::refused);
 
-/// The same for a file, a pipe or a device. A larger one than `limit` is refused without being read
-/// to its end.
+/// Both of these.
 [[nodiscard]] std::expected<std::string, std::string>
 read_text_file(const std::string& path, OtherBytes others = OtherBytes::refused,
                std::size_t limit = largest_text_file);
@@ -44,9 +45,5 @@ read_text_file(const std::string& path, OtherBytes others = OtherBytes::refused,
 
 /// The first word: a token.
 [[nodiscard]] std::expected<std::string, std::string> read_first_word(const std::string& path);
-
-/// What somebody may have saved who did not mean it: quotes, or "NAME=" in front. They count as
-/// part of the secret. The end of a sentence, empty when there is no doubt.
-[[nodiscard]] std::string_view doubt_about_secret(std::string_view secret) noexcept;
 
 } // namespace concordat::wire

@@ -2,7 +2,6 @@
 
 #include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
-#include "participant-sdk/base/wire/pem_joint.hpp"
 #include "participant-sdk/src/kafka/access_token.hpp"
 
 #include <fmt/format.h>
@@ -165,11 +164,6 @@ std::string trouble_with_certificates(const rd_kafka_conf_t* configuration) {
                                   value_of(configuration, "ssl.certificate.location"),
                               .key_file = value_of(configuration, "ssl.key.location"),
                               .ca_file = value_of(configuration, "ssl.ca.location")};
-    for (const std::string& file : {files.certificate_file, files.key_file, files.ca_file}) {
-        if (std::string joint = wire::joint_in_pem(file); !joint.empty()) {
-            return joint;
-        }
-    }
     std::error_code ignored;
     if (files.ca_file == "probe" || std::filesystem::is_directory(files.ca_file, ignored)) {
         files.ca_file.clear();

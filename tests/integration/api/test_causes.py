@@ -22,7 +22,7 @@ def joined(tmp_path):
     text = Certificates(tmp_path / "made").authority.read_text(encoding="ascii")
     file = tmp_path / "joined.pem"
     file.write_text(text.strip() + text, encoding="ascii")
-    return file, text.count("\n")
+    return file
 
 
 def test_refused_connections():
@@ -33,7 +33,6 @@ def test_refused_connections():
 
 def test_joined_certificates_of_a_database(joined):
     """libpq reads them when a server has said that it speaks TLS."""
-    file, line = joined
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def speak_tls():
@@ -47,10 +46,10 @@ def test_joined_certificates_of_a_database(joined):
         thread = threading.Thread(target=speak_tls)
         thread.start()
         told = complaint("schema", "apply", "--database",
-                         f"host=127.0.0.1 port={server.getsockname()[1]} dbname=x user=x sslmode=verify-ca sslrootcert={file}")
+                         f"host=127.0.0.1 port={server.getsockname()[1]} dbname=x user=x sslmode=verify-ca sslrootcert={joined}")
         server.shutdown(socket.SHUT_RDWR)
         thread.join()
-    assert f'{file} has "-----END" and "-----BEGIN" in one line, line {line}' in told
+    assert f'"{joined}": bad end line' in told
 
 
 def test_authorities_that_cannot_sign(tmp_path):

@@ -132,7 +132,7 @@ def test_functions_stay_while_a_saga_uses_them(api, make, xid):
 
 
 def test_the_command_line_takes_a_file_as_windows_saves_it(api, tmp_path, xid):
-    (tmp_path / "cards.json").write_text(json.dumps({"do": {"path": "/do", "form": True}}, indent=1), encoding="utf-16", newline="\r\n")
+    (tmp_path / "cards.json").write_text(json.dumps({"do": {"path": "/do", "form": True}}, indent=1), encoding="utf-8-sig", newline="\r\n")
     with PlainService() as cards:
         cards.name = "from-a-file"
         words = [api.url, "participant", "set", cards.name, "--url", cards.url + "/v1", "--metadata", "tenant=X-Tenant", "--plain"]

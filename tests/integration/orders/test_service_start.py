@@ -43,7 +43,7 @@ def test_a_service_waits_for_its_database(shop, tmp_path):
 @pytest.mark.parametrize(("arguments", "status", "wanted"), [
     ([], 2, "SERVICE_DATABASE"),
     (["--database", "postgresql://h/d"], 2, "SERVICE_COORDINATORS"),
-    (["--database", "oracle://u:secret@h/d", "--coordinator", "http://127.0.0.1:1"], 2, "libpq reads postgresql:// only"),
+    (["--database", "oracle://u:secret@h/d", "--coordinator", "http://127.0.0.1:1"], 2, "cannot be read by libpq. Write postgresql://"),
     (["--database", "postgresql://h/d", "--coordinator", "localhost:8700"], 2, "SERVICE_COORDINATORS or --coordinator: localhost"),
     (["--name", "My_Service"], 2, "SERVICE_NAME"),
     (["--listen", "8081"], 2, "--listen is not host:port"),

@@ -186,7 +186,6 @@ TEST(Configuration, reads_the_files_that_it_names) {
     const auto taken = resolve(*collect(with("participants.secret_file", script.path())));
     ASSERT_TRUE(taken);
     EXPECT_EQ(taken->participants.group_secret, "SECRET='0123456789abcdef'");
-    EXPECT_THAT(taken->warnings, ElementsAre(HasSubstr("begins with NAME=")));
 }
 
 TEST(Configuration, reports_all_errors_at_once) {

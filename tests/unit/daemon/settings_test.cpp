@@ -69,9 +69,7 @@ TEST(Settings, are_the_same_however_a_file_was_saved) {
     for (const char c : plain) {
         windows += c == '\n' ? "\r\n" : std::string(1, c);
     }
-    std::string old = plain;
-    std::ranges::replace(old, '\n', '\r');
-    for (const std::string& text : {plain, windows, old, wide}) {
+    for (const std::string& text : {plain, windows, wide}) {
         const auto values = read(text);
         ASSERT_TRUE(values) << values.error().front();
         EXPECT_EQ(values->at("api.listen").text, "[::1]:2");
@@ -92,6 +90,10 @@ TEST(Settings, tell_why_a_file_cannot_be_read) {
                 ElementsAre(HasSubstr("no-break space")));
     EXPECT_THAT(complaints_about("api:\n  port:\u00A0 1\n  # where\n\n  listen: x\n"),
                 ElementsAre(HasSubstr("no-break space")));
+    EXPECT_THAT(complaints_about("\xEF\xBB\xBFlog:\r\n\tlevel: x\r\n"),
+                ElementsAre(HasSubstr("a tab")));
+    EXPECT_THAT(complaints_about("api:\n  listen: m\xFCll\n"),
+                ElementsAre(HasSubstr(":2: 'api.listen' is not text in UTF-8")));
     EXPECT_THAT(complaints_about("- api\n"), ElementsAre(" is not a map of sections"));
     EXPECT_THAT(complaints_about("listen: x\n"), ElementsAre(":1: section 'listen' is not a map"));
 }

@@ -249,6 +249,21 @@ TEST(PlainAnswers, a_bad_character_does_not_hide_the_outcome) {
          {Sent::first, 201, "Created", "done without result|no JSON body"}});
 }
 
+TEST(PlainAnswers, a_declared_charset_is_heeded) {
+    const auto in = [](std::string_view charset) {
+        return std::vector<transport::Header>{{"Content-Type", charset}};
+    };
+    expect_rows(
+        R"(,"reason":"/body")",
+        {{Sent::first, 402, "\xE0", "refused|402: \u0105", in("text/plain; charset=ISO-8859-13")},
+         {Sent::first, 402, "5 \x80", "refused|402: 5 \u20AC",
+          in(R"(text/plain;charset="windows-1252"; a=b)")},
+         {Sent::first, 402, std::string("n\0o\0\n\0", 6), "refused|402: no",
+          in("text/plain; charset=utf-16le")},
+         {Sent::first, 402, "\u00E4\xE4", "refused|402: \u00E4\uFFFD",
+          in("text/plain; charset=unknown")}});
+}
+
 TEST(PlainAnswers, a_reason_may_be_plain_text_or_a_header) {
     const transport::Header latin1{"Content-Type", "text/plain; charset=iso-8859-1"};
     expect_rows(R"(,"reason":"/body")",

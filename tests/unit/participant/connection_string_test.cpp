@@ -74,36 +74,34 @@ TEST(ConnectionString, quotes_values) {
     EXPECT_EQ(read(with_defaults("postgresql://ada:%27%5C%20%3F%40=@db"))["password"], "'\\ ?@=");
 }
 
-// Purpose: a string that cannot be read is refused with the cause, and no part of its password
+// Purpose: a string that cannot be read is refused with a way out, and no part of its password
 // comes back: errors go to logs and to pages that anybody may open.
 TEST(ConnectionString, says_why_it_cannot_be_read_without_quoting_it) {
-    const std::map<std::string, std::string> causes{
-        {"postgresql+psycopg2://ada:topsecret@db/d", "begins with postgresql+psycopg2://"},
-        {"jdbc:postgresql://ada:topsecret@db/d", "begins with jdbc:postgresql://"},
-        {"jdbc:mysql://db/d?password=topsecret", "write mysql://user@"},
-        {"jdbc:mariadb://db/d?password=topsecret", "write mysql://user@"},
-        {"\"postgresql://ada:topsecret@db/d\"", "quotation mark"},
-        {"'host=db password=topsecret'", "quotation mark"},
-        {"postgresql://ada:top%secret@db/d", "write %25"},
-        {"postgresql://ada:topsecret%@db/d", "write %25"},
-        {"postgresql://ada:top@secret@db/d", "write %40"},
-        {"postgresql://ada:top/secret@db/d", "write %2F"},
-        {"postgresql://ada:topsecret@db/d?sslmod=require", "does not know: sslmod"},
-        {"host=db password=top secret", "a value with blanks needs"},
-        {"host=db password=top secret=1", "a value with blanks needs"},
-        {"hots=db password=topsecret", "does not know: hots"},
-        {"host=db port=a password=topsecret", "a port that is no number"},
-        {"Host=db;Password=topsecret", "does not know: Host"},
-        {"host=db;Pwd=topsecret", "has a ; in its host"},
-        {"host=db;Pwd=top secret=1", "neither a URL"},
-        {"ada:top=secret@tcp(db)/d", "neither a URL"},
-        {"topsecret", "neither a URL"},
-    };
-    for (const auto& [conninfo, cause] : causes) {
+    for (const char* const conninfo : {"postgresql+psycopg2://ada:topsecret@db/d",
+                                       "jdbc:postgresql://ada:topsecret@db/d",
+                                       "jdbc:mysql://db/d?password=topsecret",
+                                       "jdbc:mariadb://db/d?password=topsecret",
+                                       "\"postgresql://ada:topsecret@db/d\"",
+                                       "'host=db password=topsecret'",
+                                       "postgresql://ada:top%secret@db/d",
+                                       "postgresql://ada:topsecret%@db/d",
+                                       "postgresql://ada:top@secret@db/d",
+                                       "postgresql://ada:top/secret@db/d",
+                                       "postgresql://ada:topsecret@db/d?sslmod=require",
+                                       "host=db password=top secret",
+                                       "host=db password=top secret=1",
+                                       "hots=db password=topsecret",
+                                       "host=db port=a password=topsecret",
+                                       "Host=db;Password=topsecret",
+                                       "host=db;Pwd=topsecret",
+                                       "host=db;Pwd=top secret=1",
+                                       "ada:top=secret@tcp(db)/d",
+                                       "topsecret"}) {
         const auto refused = connection_string({.conninfo = conninfo, .password_file = {}},
                                                std::chrono::seconds(10));
         ASSERT_FALSE(refused.has_value()) << conninfo;
-        EXPECT_NE(refused.error().find(cause), std::string::npos) << refused.error();
+        EXPECT_NE(refused.error().find("Write postgresql://"), std::string::npos)
+            << refused.error();
         for (const char* const piece : {"top", "secret"}) {
             EXPECT_EQ(refused.error().find(piece), std::string::npos) << refused.error();
         }
@@ -115,7 +113,8 @@ TEST(ConnectionString, takes_what_libpq_reads) {
     for (const char* const conninfo :
          {"", "postgres://", "postgresql://ada:a?b#c:d@db:5432/d?ssl=true&application_name=a%40b",
           "postgresql:///d?host=/run/postgresql", "postgresql://a:1,b:2/d",
-          "postgresql://[::1]/a@b", "host=a,b port=1,2 password='top secret'", "service=shop"}) {
+          "postgresql://[::1]/a@b", "host=a,b port=1,2 password='top secret'", "service=shop",
+          "host=@abstract"}) {
         EXPECT_EQ(postgres::why_unreadable(conninfo), "") << conninfo;
     }
 }

@@ -40,8 +40,8 @@ TEST_F(SecretFile, says_why_it_does_not_serve) {
     EXPECT_EQ(read("").error(), path + " is empty");
     EXPECT_EQ(read("tooshort\n").error(), path + " holds a secret of less than 16 characters");
     EXPECT_EQ(read(std::string("0\0001\0002\0003\000", 8)).error(),
-              path + " is binary (DER or PKCS#12, for instance), or UTF-16 without a byte order "
-                     "mark: save it as text in UTF-8");
+              path +
+                  " is binary (DER or PKCS#12, for instance) or UTF-16: save it as text in UTF-8");
     EXPECT_NE(read_secrets("/nonexistent/secret").error().find("No such file"), std::string::npos);
     EXPECT_NE(read_secrets(::testing::TempDir()).error().find("is a folder"), std::string::npos);
 }

@@ -58,8 +58,8 @@ TEST_F(TlsFilesTest, takes_files_as_people_save_them) {
     std::string unended = own_.certificate;
     unended.pop_back();
     EXPECT_EQ(problem({certificates_.write("unended", unended), key_, ""}), "");
-    EXPECT_EQ(problem({certificates_.write("joined", unended + authority), key_, ""}), "");
-    EXPECT_EQ(problem({certificates_.write("joined", unended + " \t" + authority), key_, ""}), "");
+    expect_problem({certificates_.write("joined", unended + authority), key_, ""},
+                   certificates_.path("joined"), "is damaged: bad end line. Each -----BEGIN");
 }
 
 TEST_F(TlsFilesTest, names_the_file_and_the_cause) {

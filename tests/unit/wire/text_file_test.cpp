@@ -13,17 +13,6 @@ namespace {
 
 constexpr const char* plain = "one: ü€😀\ntwo\n";
 
-std::string utf16(std::u16string_view text, bool is_little) {
-    std::string out;
-    for (const char16_t unit : text) {
-        const char low = static_cast<char>(unit & 0xFFU);
-        const char high = static_cast<char>(unit >> 8U);
-        out += is_little ? low : high;
-        out += is_little ? high : low;
-    }
-    return out;
-}
-
 class TextFile : public ::testing::Test {
 protected:
     TextFile() { std::filesystem::create_directory(folder); }
@@ -37,12 +26,10 @@ protected:
 };
 
 TEST_F(TextFile, is_the_same_however_it_was_saved) {
-    // Purpose: marks, encodings that are marked, and the ends of lines of three systems.
+    // Purpose: a byte order mark, and the line ends of three systems.
     for (const std::string& saved :
          {std::string(plain), std::string("\xEF\xBB\xBF") + plain,
-          std::string("one: ü€😀\r\ntwo\r\n"), std::string("one: ü€😀\rtwo\r"),
-          "\xFF\xFE" + utf16(u"one: ü€😀\r\ntwo\r\n", true),
-          "\xFE\xFF" + utf16(u"one: ü€😀\ntwo\n", false)}) {
+          std::string("one: ü€😀\r\ntwo\r\n"), std::string("one: ü€😀\rtwo\r")}) {
         EXPECT_EQ(read_text_file(with(saved)), plain);
     }
 }
@@ -54,13 +41,11 @@ TEST_F(TextFile, is_refused_with_the_cause) {
               path + "2 cannot be read: No such file or directory");
     EXPECT_EQ(read_text_file(with("a\nM\xFCller\n")).error(),
               path + " is not UTF-8 in line 2: save it as UTF-8");
-    EXPECT_EQ(read_text_file(with(utf16(u"two", true))).error(),
-              path + " is binary (DER or PKCS#12, for instance), or UTF-16 without a byte order "
-                     "mark: save it as text in UTF-8");
+    EXPECT_EQ(read_text_file(with(std::string("\xFF\xFEt\0w\0o\0", 8))).error(),
+              path +
+                  " is binary (DER or PKCS#12, for instance) or UTF-16: save it as text in UTF-8");
     EXPECT_EQ(read_text_file(with("12345"), OtherBytes::refused, 4).error(),
               path + " is larger than 4 bytes");
-    EXPECT_EQ(text_as_saved("\xFF\xFE" + utf16(std::u16string(1, u'\xD800'), true) + "x"),
-              "\uFFFD\uFFFD");
 }
 
 TEST_F(TextFile, holds_a_password_in_its_first_line) {
@@ -69,16 +54,6 @@ TEST_F(TextFile, holds_a_password_in_its_first_line) {
     EXPECT_EQ(read_first_line(with("")).error(), path + " is empty");
     EXPECT_EQ(read_first_word(with("\xEF\xBB\xBF\r\n token \r\n")), "token");
     EXPECT_EQ(read_first_word(with(" \n")).error(), path + " is empty");
-}
-
-TEST(Secret, is_doubted_when_it_looks_like_a_line_of_a_script) {
-    // Purpose: it is taken as it is, so somebody must be told what counts.
-    EXPECT_NE(doubt_about_secret("\"0123456789abcdef\""), "");
-    EXPECT_NE(doubt_about_secret("TOKEN=0123456789abcdef"), "");
-    for (const char* usual : {"c2VjcmV0IG9mIHRoZSBncm91cA==", "0123456789abcdef", "a=b c d e f g",
-                              "MDEyMzQ1Njc4OWFiY2RlZg=", "=", "\""}) {
-        EXPECT_EQ(doubt_about_secret(usual), "") << usual;
-    }
 }
 
 TEST_F(TextFile, a_token_follows_its_file_and_outlasts_an_empty_one) {

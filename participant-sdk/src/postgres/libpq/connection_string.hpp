@@ -12,7 +12,6 @@
 // Threading: any thread.
 
 #include "participant-sdk/base/wire/passwords.hpp"
-#include "participant-sdk/base/wire/pem_joint.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/src/postgres/libpq/host_order.hpp"
 #include "participant-sdk/src/postgres/libpq/silent_peers.hpp"
@@ -46,8 +45,7 @@ inline constexpr const char* takes_no_writes =
     const std::array values{conninfo.c_str(), "unconnected", static_cast<const char*>(nullptr)};
     const std::unique_ptr<PGconn, decltype(&PQfinish)> unconnected(
         PQconnectStartParams(keywords.data(), values.data(), 1), &PQfinish);
-    const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
-        PQconninfo(unconnected.get()), &PQconninfoFree);
+    const ConnectionOptions options(PQconninfo(unconnected.get()), &PQconninfoFree);
     Keywords found;
     for (const PQconninfoOption* option = options.get();
          option != nullptr && option->keyword != nullptr; ++option) {
@@ -68,8 +66,7 @@ inline constexpr const char* takes_no_writes =
 /// name, and with `values` whatever it names. One that libpq cannot read comes back as it is.
 [[nodiscard]] inline std::string with_defaults(const std::string& conninfo, Keywords defaults = {},
                                                Keywords values = {}) {
-    const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
-        PQconninfoParse(conninfo.c_str(), nullptr), &PQconninfoFree);
+    const ConnectionOptions options(PQconninfoParse(conninfo.c_str(), nullptr), &PQconninfoFree);
     if (options == nullptr) {
         return conninfo;
     }
@@ -141,21 +138,10 @@ connection_string(const Server& server, std::chrono::milliseconds patience = sil
     return connection;
 }
 
-/// For people: what libpq says of a connection that it could not open, and what it leaves out.
+/// For people: what libpq says of a connection that it could not open.
 [[nodiscard]] inline std::string why_not_connected(PGconn* connection) {
     std::string why = PQerrorMessage(connection);
     why.erase(why.find_last_not_of('\n') + 1);
-    const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
-        PQconninfo(connection), &PQconninfoFree);
-    for (const PQconninfoOption* option = options.get();
-         option != nullptr && option->keyword != nullptr; ++option) {
-        const std::string file = option->val != nullptr ? option->val : "";
-        if (std::string_view(option->keyword).starts_with("ssl") && !file.empty() &&
-            why.find(file) != std::string::npos) {
-            const std::string joint = wire::joint_in_pem(file);
-            why += (joint.empty() ? "" : ": ") + joint;
-        }
-    }
     return wire::without_passwords(std::move(why));
 }
 
