@@ -8,7 +8,6 @@
 
 #include <concordat/identifiers.hpp>
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -40,8 +39,7 @@ bool fits_environment_file(std::string_view text) {
 
 bool is_reachable_host(const std::string& host) {
     if (host.contains(':') || host.find_first_not_of("0123456789.") == std::string::npos) {
-        in6_addr bytes{};
-        return ::inet_pton(host.contains(':') ? AF_INET6 : AF_INET, host.c_str(), &bytes) == 1 &&
+        return transport::canonical_address(host) && !host.contains('%') &&
                host.find_first_not_of("0.:") != std::string::npos;
     }
     constexpr std::size_t longest_label = 63;
@@ -57,13 +55,7 @@ bool is_reachable_host(const std::string& host) {
 
 /// Gives all spellings of an IPv6 address the same text, for comparisons.
 std::string canonical(const std::string& host) {
-    in6_addr bytes{};
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    if (::inet_pton(AF_INET6, host.c_str(), &bytes) != 1) {
-        return host;
-    }
-    ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
-    return text.data();
+    return transport::canonical_address(host).value_or(host);
 }
 
 /// Reads "HOST[:PORT][,OTHER-NAME[:LISTEN-PORT]]…".

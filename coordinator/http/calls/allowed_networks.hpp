@@ -6,8 +6,6 @@
 // Threading: immutable after parsing. Source: RFC 4632 (CIDR), RFC 4291 §2.5.5.2 (mapped
 // addresses).
 
-#include <array>
-#include <cstdint>
 #include <expected>
 #include <string>
 #include <vector>
@@ -28,13 +26,8 @@ public:
     [[nodiscard]] bool allows(const std::string& ip) const;
 
 private:
-    using Address = std::array<std::uint8_t, 16>; ///< IPv4 as ::ffff:a.b.c.d
-    struct Network {
-        Address address{};
-        unsigned prefix_bits = 0;
-    };
     bool restricted_ = false;
-    std::vector<Network> networks_;
+    std::vector<std::string> networks_;
 };
 
 } // namespace concordat::http

@@ -1,8 +1,7 @@
 #include "participant-sdk/src/mysql/address.hpp"
 
+#include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
-
-#include <arpa/inet.h>
 
 #include <algorithm>
 #include <optional>
@@ -22,14 +21,6 @@ std::string_view cut_off(std::string_view& text, char mark) {
     const std::string_view rest = at == std::string_view::npos ? "" : text.substr(at + 1);
     text = text.substr(0, at);
     return rest;
-}
-
-bool is_loopback(const std::string& host) {
-    constexpr std::uint32_t loopback_network = 127;
-    in_addr address{};
-    return host == "localhost" || host == "::1" ||
-           (inet_pton(AF_INET, host.c_str(), &address) == 1 &&
-            ntohl(address.s_addr) >> 24U == loopback_network);
 }
 
 /// The 40 digits of a SHA-1 digest, or nothing. Connector/C 3.3 knows no other digest.
@@ -64,7 +55,7 @@ std::expected<Address, std::string> with_tls(Address address, std::optional<bool
     }
     const bool asks_for_tls = !address.tls.ca_file.empty() || !address.tls.key_file.empty() ||
                               !address.tls.certificate_file.empty() || address.has_fingerprint();
-    const bool is_local = !address.socket.empty() || is_loopback(address.host);
+    const bool is_local = !address.socket.empty() || transport::is_loopback(address.host);
     address.uses_tls = wants_tls.value_or(asks_for_tls || !is_local);
     return address;
 }

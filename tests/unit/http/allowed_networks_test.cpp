@@ -43,8 +43,8 @@ TEST(AllowedNetworks, compares_prefixes) {
 
 // What is not a network is told, not ignored.
 TEST(AllowedNetworks, refuses_nonsense) {
-    for (const char* bad :
-         {"10.0.0.0/33", "fd00::/129", "10.0.0", "host/8", "10.0.0.0/", "10.0.0.0/8x", ""}) {
+    for (const char* bad : {"10.0.0.0/33", "fd00::/129", "10.0.0", "host/8", "10.0.0.0/",
+                            "10.0.0.0/8x", "10.0.0.0/4294967296", ""}) {
         EXPECT_FALSE(AllowedNetworks::parse({bad})) << bad;
     }
 }
