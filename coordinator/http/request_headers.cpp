@@ -1,22 +1,13 @@
 #include "coordinator/http/request_headers.hpp"
 
 #include "coordinator/http/query_reading.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 
 #include <algorithm>
 
 namespace concordat::http {
 namespace {
-
-std::string_view trimmed(std::string_view text) {
-    while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) {
-        text.remove_prefix(1);
-    }
-    while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) {
-        text.remove_suffix(1);
-    }
-    return text;
-}
 
 void complain(std::vector<Complaint>& complaints, Complaint::Place place, std::string_view where,
               std::string detail) {
@@ -49,13 +40,13 @@ Preferences parse_prefer(const transport::Headers& headers, std::vector<Complain
         std::string_view rest = header.value;
         while (!rest.empty()) {
             const std::size_t comma = std::min(rest.find(','), rest.size());
-            std::string_view preference = trimmed(rest.substr(0, comma));
+            std::string_view preference = wire::trimmed(rest.substr(0, comma));
             rest.remove_prefix(std::min(comma + 1, rest.size()));
-            preference = trimmed(preference.substr(0, preference.find(';')));
+            preference = wire::trimmed(preference.substr(0, preference.find(';')));
             const std::size_t equals = std::min(preference.find('='), preference.size());
-            const std::string_view name = trimmed(preference.substr(0, equals));
+            const std::string_view name = wire::trimmed(preference.substr(0, equals));
             const std::string_view value =
-                trimmed(preference.substr(std::min(equals + 1, preference.size())));
+                wire::trimmed(preference.substr(std::min(equals + 1, preference.size())));
             if (transport::equals_ignoring_case(name, "respond-async")) {
                 preferences.respond_async = true;
             } else if (transport::equals_ignoring_case(name, "carry-vote")) {
@@ -83,7 +74,7 @@ std::string idempotency_key(const transport::Headers& headers, std::vector<Compl
     if (!found) {
         return {};
     }
-    std::string_view key = trimmed(*found);
+    std::string_view key = wire::trimmed(*found);
     if (key.size() >= 2 && key.front() == '"' && key.back() == '"') {
         key = key.substr(1, key.size() - 2);
     }
@@ -117,7 +108,7 @@ bool has_entity_tag(const transport::Headers& headers, std::string_view tag) {
         }
         while (!rest.empty()) { // tags of this server have no commas
             const std::size_t comma = std::min(rest.find(','), rest.size());
-            std::string_view candidate = trimmed(rest.substr(0, comma));
+            std::string_view candidate = wire::trimmed(rest.substr(0, comma));
             rest.remove_prefix(std::min(comma + 1, rest.size()));
             if (candidate.starts_with("W/")) {
                 candidate.remove_prefix(2);
@@ -132,7 +123,7 @@ bool has_entity_tag(const transport::Headers& headers, std::string_view tag) {
 
 bool wants_only_new(const transport::Headers& headers) {
     const auto found = headers.find("If-None-Match");
-    return found && trimmed(*found) == "*" && headers.count("If-None-Match") == 1;
+    return found && wire::trimmed(*found) == "*" && headers.count("If-None-Match") == 1;
 }
 
 void refuse_conditions(const transport::Headers& headers, bool may_be_new,

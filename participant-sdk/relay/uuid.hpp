@@ -1,6 +1,8 @@
 // Event ids.
 #pragma once
 
+#include "participant-sdk/base/wire/hex.hpp"
+
 #include <array>
 #include <cstddef>
 #include <string>
@@ -13,16 +15,11 @@ using Uuid = std::array<char, 16>;
 
 // The usual text form of those bytes.
 [[nodiscard]] inline std::string format_uuid(std::string_view bytes) {
-    std::string text;
-    text.reserve(36);
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) {
-            text.push_back('-');
+    std::string text = wire::to_hex(bytes);
+    for (const std::size_t at : {20UL, 16UL, 12UL, 8UL}) {
+        if (at < text.size()) {
+            text.insert(at, 1, '-');
         }
-        constexpr std::string_view digits = "0123456789abcdef";
-        const auto byte = static_cast<unsigned char>(bytes[i]);
-        text.push_back(digits[byte >> 4U]);
-        text.push_back(digits[byte & 15U]);
     }
     return text;
 }

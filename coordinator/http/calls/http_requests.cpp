@@ -1,6 +1,7 @@
 #include "coordinator/http/calls/http_requests.hpp"
 
 #include "coordinator/http/calls/header_fields.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 
@@ -20,21 +21,13 @@ std::chrono::milliseconds longest_timeout(CallSpan calls) {
     return std::chrono::ceil<std::chrono::milliseconds>(longest);
 }
 
-std::string in_lower_case(std::string_view name) {
-    std::string lower(name);
-    std::ranges::transform(lower, lower.begin(), [](char letter) {
-        return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
-    });
-    return lower;
-}
-
 void append_request(std::string& out, const transport::OutboundRequest& request) {
     wire::ObjectWriter object(out);
     object.text("path", request.target);
     object.key("headers");
     wire::ObjectWriter headers(out);
     for (const auto& [name, value] : request.headers) {
-        headers.text(in_lower_case(name), value);
+        headers.text(wire::in_lower_case(name), value);
     }
     headers.end();
     object.text("body", request.body);

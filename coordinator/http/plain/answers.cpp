@@ -8,6 +8,7 @@
 #include "coordinator/http/plain/requests.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "participant-sdk/base/transport/retry_after.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 
@@ -37,7 +38,7 @@ std::string headers_as_json(const transport::Headers& headers) {
     std::string json = "{";
     for (const transport::Header header : headers) {
         json += json.size() == 1 ? "" : ",";
-        wire::append_json_string(json, in_lower_case(header.name));
+        wire::append_json_string(json, wire::in_lower_case(header.name));
         json += ':';
         wire::append_json_string(json, header.value);
     }

@@ -31,7 +31,7 @@ std::optional<std::string> valid_json(std::string_view text) {
 /// The value of the parameter "charset"; empty without one.
 std::string charset_of(std::string_view content_type) {
     constexpr std::string_view parameter = "charset=";
-    std::string name = in_lower_case(content_type);
+    std::string name = wire::in_lower_case(content_type);
     name.erase(0, std::min(name.find(parameter), name.size())).erase(0, parameter.size());
     std::erase(name, '"');
     return name.substr(0, name.find_first_of("; /"));
@@ -131,13 +131,13 @@ std::string_view content_type_of(const transport::Response& response) {
 }
 
 bool is_media_type_of_hooks(std::string_view media_type) {
-    const std::string type = in_lower_case(media_type);
+    const std::string type = wire::in_lower_case(media_type);
     return type == "application/json" || type.ends_with("+json") || type == form_type;
 }
 
 std::optional<std::string> json_of_hook(std::string_view body, std::string_view content_type) {
     auto json = json_in(body, content_type); // curl calls JSON a form, unless it is told the type
-    if (!json && in_lower_case(content_type).starts_with(form_type)) {
+    if (!json && wire::in_lower_case(content_type).starts_with(form_type)) {
         json = form_as_json(body, content_type);
     }
     return json;
@@ -145,12 +145,12 @@ std::optional<std::string> json_of_hook(std::string_view body, std::string_view 
 
 bool is_html_page(const transport::Response& response) {
     const std::string_view body = response.body;
-    const std::string start =
-        in_lower_case(body.substr(std::min(body.find_first_not_of(white_space), body.size()), 16));
+    const std::string start = wire::in_lower_case(
+        body.substr(std::min(body.find_first_not_of(white_space), body.size()), 16));
     if (start.starts_with("<html") || start.starts_with("<!doctype html")) {
         return true;
     }
-    const std::string type = in_lower_case(content_type_of(response));
+    const std::string type = wire::in_lower_case(content_type_of(response));
     return type.contains("html") &&
            (has_unreadable_body(response) || (body.contains('<') && !json_in(body)));
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/core/ids.hpp"
 #include "coordinator/http/calls/header_fields.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 
 #include <algorithm>
@@ -12,13 +13,6 @@ namespace concordat::http::plain {
 namespace {
 
 constexpr std::size_t largest_headers_file = 16UL << 10;
-
-std::string without_blanks(std::string_view text) {
-    const std::size_t first = text.find_first_not_of(" \t");
-    return first == std::string_view::npos
-               ? std::string()
-               : std::string(text.substr(first, text.find_last_not_of(" \t") + 1 - first));
-}
 
 /// The end of a sentence, or empty.
 std::string take_line(const std::string& line, SecretHeaders& secret) {
@@ -32,12 +26,13 @@ std::string take_line(const std::string& line, SecretHeaders& secret) {
         return {};
     }
     const std::size_t colon = line.find(':');
-    const std::string value =
-        colon == std::string::npos ? std::string() : without_blanks(line.substr(colon + 1));
+    const std::string value = colon == std::string::npos
+                                  ? std::string()
+                                  : std::string(wire::trimmed(line.substr(colon + 1)));
     if (value.empty() || header_value(value) != value) {
         return "must be a header in printable ASCII: Authorization: Bearer <key>";
     }
-    std::string name = without_blanks(line.substr(0, colon));
+    std::string name = std::string(wire::trimmed(line.substr(0, colon)));
     if (transport::equals_ignoring_case(value, "Bearer") ||
         transport::equals_ignoring_case(value, "Basic")) {
         return "has no token after " + value;
@@ -54,7 +49,7 @@ std::expected<SecretHeaders, std::string> headers_in(const std::string& text,
     std::size_t number = 0;
     for (std::string line; std::getline(lines, line);) {
         ++number;
-        line = without_blanks(line);
+        line = std::string(wire::trimmed(line));
         if (const std::string why =
                 line.empty() || line.starts_with('#') ? std::string() : take_line(line, secret);
             !why.empty()) {

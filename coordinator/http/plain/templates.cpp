@@ -2,6 +2,7 @@
 
 #include "coordinator/http/plain/text_templates.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 
@@ -140,16 +141,8 @@ std::optional<std::string_view> find_value(const Values& values, std::string_vie
         return std::nullopt;
     }
     pointer.remove_prefix(1 + root->first.size());
-    return root->first == "headers" ? find_value(root->second, in_lower_case(pointer))
+    return root->first == "headers" ? find_value(root->second, wire::in_lower_case(pointer))
                                     : find_value(root->second, pointer);
-}
-
-std::string in_lower_case(std::string_view text) {
-    std::string lower(text);
-    for (char& c : lower) {
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return lower;
 }
 
 std::optional<std::string> text_of_value(std::string_view json) {

@@ -31,8 +31,6 @@ using Filled = std::expected<std::string, std::string>;
 /// The names in "headers" are in lower case, and a pointer finds them in any case.
 [[nodiscard]] std::optional<std::string_view> find_value(const Values& values,
                                                          std::string_view pointer);
-/// Changes ASCII letters only.
-[[nodiscard]] std::string in_lower_case(std::string_view text);
 /// What a string says, or how a number, true or false is written. Nothing for all other values.
 [[nodiscard]] std::optional<std::string> text_of_value(std::string_view json);
 

@@ -4,6 +4,7 @@
 #include "coordinator/http/plain/requests.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/plain/text_templates.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 
 #include <fmt/format.h>
 
@@ -71,7 +72,7 @@ bool may_have(std::string_view result, std::string_view pointer) {
 }
 
 void check_repeats(std::string_view name, const Function& function, Mistakes& mistakes) {
-    if (in_lower_case(function.key_header) == "false") {
+    if (wire::in_lower_case(function.key_header) == "false") {
         mistakes.push_back(
             {wire::Complaint::Place::body, fmt::format("/plain/{}/repeats", name),
              "names a header, so calls are repeated and can take effect twice. Write false "

@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/character_class.hpp"
 #include "participant-sdk/base/transport/message.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -16,21 +17,11 @@ using detail::is;
 constexpr std::size_t max_method_bytes = 32;
 constexpr std::size_t max_length_digits = 18; // below 2^63 whatever the digits are
 
-constexpr std::string_view trim(std::string_view text) noexcept {
-    while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) {
-        text.remove_prefix(1);
-    }
-    while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) {
-        text.remove_suffix(1);
-    }
-    return text;
-}
-
 // Whether a comma-separated list names the token.
 bool lists(std::string_view list, std::string_view token) noexcept {
     while (!list.empty()) {
         const std::size_t comma = list.find(',');
-        if (equals_ignoring_case(trim(list.substr(0, comma)), token)) {
+        if (equals_ignoring_case(wire::trimmed(list.substr(0, comma)), token)) {
             return true;
         }
         list.remove_prefix(comma == std::string_view::npos ? list.size() : comma + 1);
@@ -161,7 +152,7 @@ private:
         if (!all(detail::value_class, value)) {
             return FramingError::bad_field_value;
         }
-        return field(line.substr(0, colon), trim(value));
+        return field(line.substr(0, colon), wire::trimmed(value));
     }
 
     // The length decides first: most fields are none of the five that matter.

@@ -1,22 +1,16 @@
 #include "participant-sdk/base/transport/message.hpp"
 
+#include "participant-sdk/base/wire/characters.hpp"
+
 #include <algorithm>
 
 namespace concordat::transport {
 
-namespace {
-
-constexpr char lower(char character) noexcept {
-    return character >= 'A' && character <= 'Z' ? static_cast<char>(character + ('a' - 'A'))
-                                                : character;
-}
-
-} // namespace
-
 bool equals_ignoring_case(std::string_view left, std::string_view right) noexcept {
     return left.size() == right.size() &&
-           std::equal(left.begin(), left.end(), right.begin(),
-                      [](char a, char b) { return a == b || lower(a) == lower(b); });
+           std::equal(left.begin(), left.end(), right.begin(), [](char a, char b) {
+               return a == b || wire::in_lower_case(a) == wire::in_lower_case(b);
+           });
 }
 
 void Headers::add(std::string_view name, std::string_view value) {

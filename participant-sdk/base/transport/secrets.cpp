@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 
@@ -14,19 +15,6 @@
 #include <utility>
 
 namespace concordat::transport {
-namespace {
-
-constexpr std::string_view blanks = " \t\r";
-
-std::string_view trimmed(std::string_view line) {
-    const std::size_t begin = line.find_first_not_of(blanks);
-    if (begin == std::string_view::npos) {
-        return {};
-    }
-    return line.substr(begin, line.find_last_not_of(blanks) - begin + 1);
-}
-
-} // namespace
 
 std::expected<std::vector<std::string>, std::string> read_secrets(const std::string& file) {
     const auto text = wire::read_text_file(file, wire::OtherBytes::kept);
@@ -37,7 +25,7 @@ std::expected<std::vector<std::string>, std::string> read_secrets(const std::str
     std::istringstream lines(*text);
     std::string line;
     while (std::getline(lines, line)) {
-        const std::string_view secret = trimmed(line);
+        const std::string_view secret = wire::trimmed(line);
         if (!secret.empty() && secret.size() < shortest_secret) {
             return std::unexpected(file + " holds a secret of less than " +
                                    std::to_string(shortest_secret) + " characters");
@@ -92,7 +80,7 @@ std::string_view bearer_of(std::string_view authorization) noexcept {
     if (!equals_ignoring_case(authorization.substr(0, scheme.size()), scheme)) {
         return {};
     }
-    return trimmed(authorization.substr(scheme.size()));
+    return wire::trimmed(authorization.substr(scheme.size()));
 }
 
 } // namespace concordat::transport

@@ -2,6 +2,8 @@
 
 #include "participant-sdk/base/transport/character_class.hpp"
 #include "participant-sdk/base/transport/message.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
+#include "participant-sdk/base/wire/hex.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -11,14 +13,6 @@ namespace concordat::transport {
 namespace {
 
 constexpr std::size_t max_host_bytes = 253; // RFC 1035 §2.3.4, in presentation form
-
-int hex_digit(char character) noexcept {
-    if (character >= '0' && character <= '9') {
-        return character - '0';
-    }
-    const char folded = static_cast<char>(character | 0x20);
-    return folded >= 'a' && folded <= 'f' ? folded - 'a' + 10 : -1;
-}
 
 std::expected<std::uint16_t, std::string> parse_port(std::string_view text) {
     unsigned port = 0;
@@ -55,9 +49,7 @@ std::expected<Origin, std::string> parse_authority(std::string_view authority, b
                                    "letters, digits and \"-._~\"");
         }
     }
-    std::transform(origin.host.begin(), origin.host.end(), origin.host.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-    });
+    origin.host = wire::in_lower_case(origin.host);
     if (!rest.empty()) {
         const auto port = rest.starts_with(':')
                               ? parse_port(rest.substr(1))
@@ -158,15 +150,11 @@ std::optional<std::string> percent_decode(std::string_view text) {
             decoded.push_back(text[index]);
             continue;
         }
-        if (text.size() - index < 3) {
+        const auto byte = wire::from_hex(text.substr(index + 1, 2));
+        if (!byte || byte->empty() || byte->front() == '\0') {
             return std::nullopt;
         }
-        const int high = hex_digit(text[index + 1]);
-        const int low = hex_digit(text[index + 2]);
-        if (high < 0 || low < 0 || (high == 0 && low == 0)) {
-            return std::nullopt;
-        }
-        decoded.push_back(static_cast<char>(high * 16 + low));
+        decoded += *byte;
         index += 2;
     }
     return decoded;

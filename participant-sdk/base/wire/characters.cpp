@@ -55,6 +55,12 @@ std::string_view trimmed(std::string_view text) noexcept {
     return text.substr(0, text.find_last_not_of(blanks) + 1);
 }
 
+std::string in_lower_case(std::string_view text) {
+    std::string lower(text);
+    std::ranges::transform(lower, lower.begin(), [](char c) { return in_lower_case(c); });
+    return lower;
+}
+
 std::string_view first_bytes(std::string_view text, std::size_t limit) noexcept {
     std::size_t end = 0;
     while (end < text.size()) {

@@ -28,6 +28,12 @@ void append_utf8(std::string& out, std::uint32_t code);
 /// Without spaces, tabs and line breaks at either end.
 [[nodiscard]] std::string_view trimmed(std::string_view text) noexcept;
 
+/// Changes only ASCII letters, whatever the locale is.
+[[nodiscard]] constexpr char in_lower_case(char c) noexcept {
+    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+[[nodiscard]] std::string in_lower_case(std::string_view text);
+
 /// The begin of `text` that has at most so many bytes; never ends inside a character.
 [[nodiscard]] std::string_view first_bytes(std::string_view text, std::size_t limit) noexcept;
 

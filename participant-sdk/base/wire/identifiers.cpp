@@ -1,4 +1,5 @@
 #include "participant-sdk/base/wire/characters.hpp"
+#include "participant-sdk/base/wire/hex.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/base/wire/submitted_xid.hpp"
@@ -6,6 +7,7 @@
 #include <concordat/identifiers.hpp>
 
 #include <array>
+#include <bit>
 #include <chrono>
 #include <cstdio>
 #include <random>
@@ -61,17 +63,9 @@ std::optional<Xid> Xid::parse(std::string_view text) {
 Xid Xid::random() {
     // Each call asks the system: a process that was forked or restored must not repeat itself.
     std::random_device source;
-    static constexpr std::string_view digits = "0123456789abcdef";
-    std::string text;
-    text.reserve(32);
-    for (int word = 0; word < 4; ++word) {
-        std::uint32_t bits = source();
-        for (int digit = 0; digit < 8; ++digit) {
-            text += digits[bits & 0xFU];
-            bits >>= 4U;
-        }
-    }
-    return Xid(std::move(text));
+    const std::array<std::uint32_t, 4> words{source(), source(), source(), source()};
+    const auto bytes = std::bit_cast<std::array<char, sizeof words>>(words);
+    return Xid(wire::to_hex({bytes.data(), bytes.size()}));
 }
 
 std::optional<ParticipantName> ParticipantName::parse(std::string_view text) {

@@ -1,6 +1,7 @@
 #include "participant-sdk/src/kafka/client.hpp"
 
 #include "participant-sdk/base/transport/tls.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/src/kafka/access_token.hpp"
 
@@ -144,9 +145,8 @@ std::expected<void, std::string> settle_protocol(Properties& properties) {
     const char* const derived = !login.empty()         ? "sasl_ssl"
                                 : !certificate.empty() ? "ssl"
                                                        : "plaintext";
-    std::string protocol = properties.try_emplace("security.protocol", derived).first->second;
-    std::ranges::transform(protocol, protocol.begin(),
-                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    const std::string protocol =
+        wire::in_lower_case(properties.try_emplace("security.protocol", derived).first->second);
     const bool drops_certificate = !certificate.empty() && protocol.ends_with("plaintext");
     if (drops_certificate || (!login.empty() && (protocol == "plaintext" || protocol == "ssl"))) {
         return std::unexpected(fmt::format(

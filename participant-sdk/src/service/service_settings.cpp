@@ -1,6 +1,7 @@
 // Service: its settings, and their check.
 
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
@@ -108,7 +109,7 @@ void Service::Impl::declare() {
 // These come after the program's own settings, because an older program may use the same names.
 void Service::Impl::declare_later_settings() {
     const auto take = [](std::string text) -> std::string {
-        std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
+        text = wire::in_lower_case(text);
         if (text != "true" && text != "yes" && text != "on" && text != "1") {
             return wire::strict_stays_on;
         }

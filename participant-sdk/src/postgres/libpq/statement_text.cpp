@@ -1,5 +1,7 @@
 #include "participant-sdk/src/postgres/libpq/statement_text.hpp"
 
+#include "participant-sdk/base/wire/characters.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -20,12 +22,8 @@ bool is_letter(char c) {
            static_cast<unsigned char>(c) >= 0x80;
 }
 
-char lower_case(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-
 bool is_same_letter(char c, char lower) {
-    return lower_case(c) == lower;
+    return wire::in_lower_case(c) == lower;
 }
 
 // Here and below, `words` are in lower case.
@@ -207,7 +205,7 @@ std::string savepoint_name(std::string_view sql) {
         name = token;
     }
     std::erase(name, '"');
-    std::ranges::transform(name, name.begin(), lower_case);
+    name = wire::in_lower_case(name);
     return name.substr(0, longest_identifier);
 }
 
