@@ -58,5 +58,5 @@ concordat_add_library(
         storage/storage_opening.cpp
     PUBLIC concordat::core concordat::transport
     PRIVATE concordat_dep::raft concordat_dep::boost concordat_dep::openssl concordat_dep::spdlog
-            concordat_dep::fmt concordat_backup_file)
+            concordat_dep::fmt concordat_dep::isal concordat_backup_file)
 concordat_add_protobuf(concordat_log FILES encoding/command.proto)

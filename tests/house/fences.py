@@ -64,6 +64,7 @@ ROOMS = {
 ADAPTERS = {
     "<raft.h>": ("coordinator/log/",),
     "<raft/": ("coordinator/log/",),
+    "<isa-l/": ("coordinator/log/encoding/crc32c.cpp",),
     "<pqxx/": ("participant-sdk/", "coordinator/cli/", "tests/"),
     "<libpq-fe.h>": ("participant-sdk/", "coordinator/cli/", "tests/"),
     "<mysql.h>": ("participant-sdk/src/mysql/session.cpp",),

@@ -1,7 +1,6 @@
 #pragma once
 
-// CRC-32C (Castagnoli), as in iSCSI (RFC 3720, appendix B.4). Uses the processor's instruction
-// where there is one. Thread-safe.
+// CRC-32C (Castagnoli), as in iSCSI (RFC 3720, appendix B.4). Thread-safe.
 
 #include <cstdint>
 #include <string_view>
