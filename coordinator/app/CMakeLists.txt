@@ -7,7 +7,7 @@ concordat_add_library(
             pod_advice.cpp pod_watch.cpp replicated_coordinator.cpp restore.cpp restore_source.cpp settings.cpp
             tls_settings.cpp work_watch.cpp
     PUBLIC concordat_core concordat_log concordat_http concordat_kubernetes concordat_transport concordat_daemon
-    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::prometheus)
+    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::prometheus)
 target_compile_definitions(concordat_app PUBLIC CONCORDAT_VERSION="${PROJECT_VERSION}")
 
 concordat_add_executable(

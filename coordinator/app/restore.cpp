@@ -4,9 +4,10 @@
 #include "coordinator/app/restore_source.hpp"
 #include "coordinator/log/backup_file.hpp"
 #include "participant-sdk/base/transport/client.hpp"
-#include "participant-sdk/base/wire/json_reader.hpp"
 
 #include <fmt/core.h>
+
+#include <nlohmann/json.hpp>
 
 #include <functional>
 #include <future>
@@ -30,17 +31,14 @@ struct RunningNode {
 
 RunningNode read_running_node(std::string_view body) {
     RunningNode node;
-    wire::JsonReader reader(body);
-    reader.lenient_object([&](std::string_view name) {
-        if (name == "cluster") {
-            node.cluster = reader.string().value_or("");
-        } else if (name == "stamp") {
-            node.stamp = reader.string().value_or("");
-        } else {
-            node.has_leader = node.has_leader || name == "leader_id";
-            reader.raw();
-        }
-    });
+    try {
+        const auto document = nlohmann::json::parse(body);
+        node.cluster = document.value("cluster", "");
+        node.stamp = document.value("stamp", "");
+        node.has_leader = document.contains("leader_id");
+    } catch (const nlohmann::json::exception&) {
+        return {}; // something else listens there
+    }
     return node;
 }
 

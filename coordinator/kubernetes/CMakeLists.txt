@@ -4,4 +4,4 @@ concordat_add_library(
     concordat_kubernetes
     SOURCES stateful_set.cpp stateful_set_client.cpp
     PUBLIC concordat_transport
-    PRIVATE concordat_wire concordat_dep::fmt)
+    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json)

@@ -1,102 +1,50 @@
 #include "coordinator/kubernetes/stateful_set.hpp"
 
-#include "participant-sdk/base/wire/json_reader.hpp"
+#include <nlohmann/json.hpp>
 
 #include <limits>
-#include <optional>
-#include <utility>
 
 namespace concordat::kubernetes {
 namespace {
+
+using nlohmann::json;
 
 /// Kubernetes has 32 bits for both numbers.
 constexpr std::uint64_t largest_number = std::numeric_limits<std::int32_t>::max();
 /// More than any group has: what asks for more is no group.
 constexpr std::uint64_t most_pods = 1'000;
 
-void read_spec(wire::JsonReader& reader, StatefulSet& set) {
-    reader.lenient_object([&](std::string_view member) {
-        if (member == "replicas") {
-            set.replicas = reader.integer(0, most_pods).value_or(0);
-        } else if (member == "ordinals") {
-            reader.lenient_object([&](std::string_view part) {
-                if (part == "start") {
-                    set.first = reader.integer(0, largest_number).value_or(0);
-                } else {
-                    reader.raw();
-                }
-            });
-        } else {
-            reader.raw();
-        }
-    });
-}
-
-struct Metadata {
-    bool is_being_deleted = false;
-    std::string annotation;
-};
-
-/// Keeps only the annotation with this name.
-Metadata read_metadata(wire::JsonReader& reader, std::string_view annotation) {
-    Metadata metadata;
-    reader.lenient_object([&](std::string_view part) {
-        if (part != "annotations") {
-            metadata.is_being_deleted = metadata.is_being_deleted || part == "deletionTimestamp";
-            reader.raw();
-            return;
-        }
-        reader.lenient_object([&](std::string_view name) {
-            if (name == annotation) {
-                metadata.annotation = reader.string().value_or("");
-            } else {
-                reader.raw();
-            }
-        });
-    });
-    return metadata;
+std::string annotation_of(const json& metadata, std::string_view name) {
+    return metadata.value("annotations", json::object()).value(name, "");
 }
 
 } // namespace
 
-std::expected<std::string, std::string> read_cluster_id(std::string_view json) {
-    std::optional<Metadata> metadata;
-    wire::JsonReader reader{json};
-    reader.lenient_object([&](std::string_view member) {
-        if (member == "metadata") {
-            metadata = read_metadata(reader, cluster_id_annotation);
-        } else {
-            reader.raw();
-        }
-    });
-    if (!reader.finish() || !metadata) {
+std::expected<std::string, std::string> read_cluster_id(std::string_view text) {
+    try {
+        return annotation_of(json::parse(text).at("metadata"), cluster_id_annotation);
+    } catch (const json::exception&) {
         return std::unexpected("the answer is no ConfigMap");
     }
-    return std::move(metadata->annotation);
 }
 
-std::expected<StatefulSet, std::string> read_stateful_set(std::string_view json) {
-    StatefulSet set;
-    bool has_spec = false;
-    wire::JsonReader reader{json};
-    reader.lenient_object([&](std::string_view member) {
-        if (member == "spec") {
-            has_spec = true;
-            read_spec(reader, set);
-        } else if (member == "metadata") {
-            Metadata metadata = read_metadata(reader, "concordat/cluster-record");
-            set.is_being_deleted = metadata.is_being_deleted;
-            set.record = std::move(metadata.annotation);
-        } else {
-            reader.raw();
+std::expected<StatefulSet, std::string> read_stateful_set(std::string_view text) {
+    try {
+        const json document = json::parse(text);
+        const json& spec = document.at("spec");
+        const json metadata = document.value("metadata", json::object());
+        StatefulSet set;
+        set.first = spec.value("ordinals", json::object()).value("start", set.first);
+        set.replicas = spec.value("replicas", set.replicas);
+        set.is_being_deleted = metadata.contains("deletionTimestamp");
+        set.record = annotation_of(metadata, "concordat/cluster-record");
+        if (set.first > largest_number || set.replicas > most_pods) {
+            return std::unexpected("the StatefulSet's ordinals or replicas are out of range");
         }
-    });
-    if (!reader.finish()) {
-        const wire::Complaint& first = reader.complaints().front();
-        return std::unexpected("the answer is no StatefulSet: " + first.where + " " + first.detail);
+        return set;
+    } catch (const json::exception& error) {
+        return std::unexpected(std::string("the answer is no StatefulSet: ") + error.what());
     }
-    return has_spec ? std::expected<StatefulSet, std::string>{set}
-                    : std::unexpected("the answer is no StatefulSet: it has no spec");
 }
 
 std::vector<std::uint64_t> ordinals_of(const StatefulSet& set) {

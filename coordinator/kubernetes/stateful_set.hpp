@@ -26,13 +26,13 @@ struct StatefulSet {
 };
 
 /// Of an answer of the API server. The error is a sentence.
-[[nodiscard]] std::expected<StatefulSet, std::string> read_stateful_set(std::string_view json);
+[[nodiscard]] std::expected<StatefulSet, std::string> read_stateful_set(std::string_view text);
 
 /// The annotation of that ConfigMap. The chart never sets it, so no upgrade or rollback resets it.
 inline constexpr std::string_view cluster_id_annotation = "concordat/cluster-id";
 
 /// Returns that annotation from an answer of the API server, or an empty text if it is not set.
-[[nodiscard]] std::expected<std::string, std::string> read_cluster_id(std::string_view json);
+[[nodiscard]] std::expected<std::string, std::string> read_cluster_id(std::string_view text);
 
 /// The ordinals of the pods that there shall be, in order.
 [[nodiscard]] std::vector<std::uint64_t> ordinals_of(const StatefulSet& set);

@@ -1,9 +1,9 @@
 #include "coordinator/kubernetes/stateful_set_client.hpp"
 
-#include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include <chrono>
 #include <utility>
@@ -21,16 +21,10 @@ constexpr int status_server_error = 500;
 
 /// Of the API's own error document.
 std::string message_in(const std::string& body) {
-    std::string message;
-    wire::JsonReader reader{body};
-    reader.lenient_object([&](std::string_view member) {
-        if (member == "message") {
-            message = reader.string().value_or("");
-        } else {
-            reader.raw();
-        }
-    });
-    return message;
+    auto document = nlohmann::json::parse(body, nullptr, false);
+    return document.is_object() && document["message"].is_string()
+               ? document["message"].get<std::string>()
+               : "";
 }
 
 StatefulSetClient::Text body_of(transport::Client::Result result) {

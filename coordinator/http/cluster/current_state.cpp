@@ -2,11 +2,11 @@
 
 #include "coordinator/http/api.hpp"
 #include "participant-sdk/base/transport/timer.hpp"
-#include "participant-sdk/base/wire/json_reader.hpp"
+
+#include <nlohmann/json.hpp>
 
 #include <chrono>
 #include <cstdint>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <random>
@@ -25,22 +25,13 @@ struct LeaderPosition {
 
 /// Nothing unless a serving leader has answered.
 std::optional<LeaderPosition> position_in(const transport::Response& cluster) {
-    constexpr auto most = std::numeric_limits<std::uint64_t>::max();
-    LeaderPosition position;
-    bool serves = false;
-    wire::JsonReader reader(cluster.body);
-    reader.lenient_object([&](std::string_view name) {
-        if (name == "serving") {
-            serves = reader.boolean().value_or(false);
-        } else if (name == "term") {
-            position.term = reader.integer(0, most).value_or(0);
-        } else if (name == "applied_index") {
-            position.applied = reader.integer(0, most).value_or(0);
-        } else {
-            reader.raw();
-        }
-    });
-    return serves && reader.finish() ? std::optional(position) : std::nullopt;
+    try {
+        const auto node = nlohmann::json::parse(cluster.body);
+        const LeaderPosition position{node.at("term"), node.at("applied_index")};
+        return node.value("serving", false) ? std::optional(position) : std::nullopt;
+    } catch (const nlohmann::json::exception&) {
+        return std::nullopt;
+    }
 }
 
 /// A leader commits no entry for the read of a finished transaction, so the xid must be unused.

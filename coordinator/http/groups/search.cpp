@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <bitset>
@@ -14,26 +15,20 @@ namespace concordat::http::groups {
 namespace {
 
 std::optional<core::LookupReply> read_lookup(const transport::Response& answer) {
-    core::LookupReply reply;
-    std::optional<core::Known> found;
-    wire::JsonReader reader(answer.body);
-    reader.lenient_object([&](std::string_view name) {
-        if (name == "found") {
-            found = vocabulary::word_from<core::Known>(reader.string().value_or(""));
-        } else if (name == "xid") {
-            reply.xid = core::parse_xid(reader.string().value_or("")).value_or(core::Xid{});
-        } else if (name == "remembers_from") {
-            reply.remembers_from =
-                static_cast<std::uint32_t>(reader.integer(0, core::max_groups).value_or(0));
-        } else {
-            reader.raw();
+    try {
+        const auto document = nlohmann::json::parse(answer.body);
+        const auto found = vocabulary::word_from<core::Known>(document.value("found", ""));
+        if (answer.status != 200 || !found) {
+            return std::nullopt;
         }
-    });
-    if (answer.status != 200 || !reader.finish() || !found) {
+        core::LookupReply reply;
+        reply.found = *found;
+        reply.xid = core::parse_xid(document.value("xid", "")).value_or(core::Xid{});
+        reply.remembers_from = document.value("remembers_from", std::uint32_t{0});
+        return reply;
+    } catch (const nlohmann::json::exception&) {
         return std::nullopt;
     }
-    reply.found = *found;
-    return reply;
 }
 
 class Search : public std::enable_shared_from_this<Search> {
