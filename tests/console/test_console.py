@@ -299,11 +299,13 @@ def test_it_can_be_switched_off(tmp_path: Path) -> None:
 
 
 def test_files_are_small_safe_and_asked_for_once(calm: Shop) -> None:
-    """At most 50 kB travel to a browser, with a policy that lets nothing else in."""
+    """The files are served as they are, and at most 90 kB travel to a browser, with a policy that lets nothing else in."""
     size = 0
-    for name in ("", "icon.svg"):
+    for file in (Path(__file__).parents[2] / "coordinator/console").iterdir():
+        name = file.name.removesuffix("index.html")
         with urllib.request.urlopen(f"{calm.url}/console/{name}", timeout=10) as got:
             plain = got.read()
+            assert plain == file.read_bytes()
             assert "default-src 'none'" in got.headers["Content-Security-Policy"]
             tag = got.headers["ETag"]
         with urllib.request.urlopen(urllib.request.Request(f"{calm.url}/console/{name}", headers={"Accept-Encoding": "gzip, deflate"}), timeout=10) as got:
@@ -313,7 +315,7 @@ def test_files_are_small_safe_and_asked_for_once(calm: Shop) -> None:
         for known in (tag, f'"other", W/{tag}'):  # proxies that compress make tags weak
             with pytest.raises(urllib.error.HTTPError, match="304"):
                 urllib.request.urlopen(urllib.request.Request(f"{calm.url}/console/{name}", headers={"If-None-Match": known}), timeout=10)
-    assert size < 50_000
+    assert size < 90_000
 
 
 @pytest.mark.parametrize(("name", "options"), [

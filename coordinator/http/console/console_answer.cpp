@@ -16,7 +16,8 @@ constexpr std::string_view folder = "/console/";
 // Nothing from elsewhere, and no text that becomes a script.
 constexpr std::string_view content_policy =
     "default-src 'none'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
-    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; ";
+    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; "
+    "script-src 'self'; style-src 'self'";
 
 constexpr std::array<std::pair<std::string_view, std::string_view>, 5> safety{{
     {"X-Content-Type-Options", "nosniff"},
@@ -27,6 +28,12 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 5> safety{{
 }};
 
 std::string_view type_of(std::string_view name) {
+    if (name.ends_with(".js")) {
+        return "text/javascript; charset=utf-8";
+    }
+    if (name.ends_with(".css")) {
+        return "text/css; charset=utf-8";
+    }
     return name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8";
 }
 
@@ -73,8 +80,7 @@ std::optional<transport::Response> console_answer(const transport::Request& requ
         return std::nullopt;
     }
     transport::Response response;
-    response.headers.add("Content-Security-Policy",
-                         std::string(content_policy).append(console_inline_policy()));
+    response.headers.add("Content-Security-Policy", content_policy);
     for (const auto& [header, value] : safety) {
         response.headers.add(header, value);
     }

@@ -19,8 +19,6 @@ struct ConsoleFile {
     std::string_view tag; ///< of this content
 };
 [[nodiscard]] std::span<const ConsoleFile> console_files() noexcept;
-/// The directives of a Content-Security-Policy that allow only the page's own script and style.
-[[nodiscard]] std::string_view console_inline_policy() noexcept;
 
 /// Of GET for `/`, which leads there, and for what lies below /console/. Nothing: it is another
 /// path.
