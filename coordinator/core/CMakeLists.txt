@@ -35,9 +35,7 @@ concordat_add_library(
         transactions/calls/waiting_room.cpp
         transactions/cuts/cuts.cpp
         transactions/driver.cpp
-        transactions/histories/repeated_sagas.cpp
         transactions/histories/resolutions.cpp
-        transactions/histories/sealing.cpp
         transactions/histories/uses.cpp
         transactions/histories/wait_list.cpp
         transactions/inquiries.cpp
@@ -74,8 +72,10 @@ concordat_add_library(
         transactions/saga/plain_steps.cpp
         transactions/saga/plan.cpp
         transactions/saga/records.cpp
+        transactions/saga/repeated_sagas.cpp
         transactions/saga/requests.cpp
         transactions/saga/settling.cpp
+        transactions/saga/step_requests.cpp
         transactions/saga/step_results.cpp
         transactions/saga/steps.cpp
         transactions/saga/view.cpp
@@ -83,6 +83,7 @@ concordat_add_library(
         transactions/two_phase/calls.cpp
         transactions/two_phase/driver.cpp
         transactions/two_phase/plan.cpp
+        transactions/two_phase/sealing.cpp
         transactions/two_phase/view.cpp
         transactions/views.cpp
         transactions/waiting_clients.cpp

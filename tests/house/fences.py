@@ -55,7 +55,11 @@ ROOMS = {
         "call_scheduler.hpp": ("volatile_transaction.hpp",),
     },
     "cuts/": {},
-    "histories/": {"earlier_uses.hpp": ("volatile_transaction.hpp",), "uses.hpp": ("begin.cpp", "calls/", "rechecks/")},
+    "histories/": {
+        "earlier_uses.hpp": ("volatile_transaction.hpp",),
+        "uses.hpp": ("begin.cpp", "calls/", "rechecks/"),
+        "wait_list.hpp": ("inquiries.cpp",),
+    },
     "lists/": {},
     "rechecks/": {"last_commits.hpp": ("records/",)},
 }

@@ -9,28 +9,12 @@
 
 namespace concordat::core {
 
-const TransactionRecord* Transactions::find_or_remember(const Xid& xid) {
-    if (const TransactionRecord* record = state_.find(xid)) {
-        return record;
-    }
-    const TransactionTable& known = state_.transactions();
-    const auto remembered = known.find_name(FinishedNames::Kind::xid, xid.value());
-    if (!remembered) {
-        return nullptr;
-    }
-    if (const TransactionRecord* aborted = known.forgotten_aborts().find(xid)) {
-        return aborted;
-    }
-    remembered_ = make_remembered(xid, remembered->ending);
-    return &remembered_;
-}
-
 void Transactions::serve(RequestToken token, GetRequest&& request, bool confirmed) {
     if (!turn_.is_serving() && !request.stale_allowed) {
         turn_.reject_without_leader(token);
         return;
     }
-    const TransactionRecord* record = find_or_remember(request.xid);
+    const TransactionRecord* record = records_.find_or_remember(request.xid);
     if (!turn_.is_serving() || (record != nullptr && is_finished(record->state))) {
         if (record == nullptr) {
             turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
@@ -44,7 +28,7 @@ void Transactions::serve(RequestToken token, GetRequest&& request, bool confirme
         return;
     }
     if (!confirmed && !request.stale_allowed) {
-        confirm(token, std::move(request));
+        confirm(turn_, *this, token, std::move(request));
         return;
     }
     if (record == nullptr) {

@@ -55,4 +55,16 @@ std::string already(const Decide& decision) {
     return "already aborted" + (why.empty() ? "" : ": " + why);
 }
 
+bool is_of_other_caller(Turn& turn, RequestToken token, const Begin& begin,
+                        const std::string& owner) {
+    if (belongs_to(begin, owner)) {
+        return false;
+    }
+    turn.reject(token, RejectCode::forbidden,
+                "the transaction belongs to the caller " + begin.caller +
+                    ". Processes that share a transaction need one name in the access file",
+                begin.xid);
+    return true;
+}
+
 } // namespace concordat::core

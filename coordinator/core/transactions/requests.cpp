@@ -1,9 +1,9 @@
 // Requests about a transaction that exists: enlist, commit or abort, retry.
 
 #include "coordinator/core/memory_weights.hpp"
+#include "coordinator/core/transactions/begin.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
-#include "coordinator/core/transactions/unknown_xid.hpp"
 
 #include <set>
 #include <string_view>
@@ -38,47 +38,18 @@ const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std:
 
 } // namespace
 
-bool Transactions::is_of_other_caller(RequestToken token, const Begin& begin,
-                                      const std::string& owner) {
-    if (belongs_to(begin, owner)) {
-        return false;
-    }
-    turn_.reject(token, RejectCode::forbidden,
-                 "the transaction belongs to the caller " + begin.caller +
-                     ". Processes that share a transaction need one name in the access file",
-                 begin.xid);
-    return true;
-}
-
-/// Once what was proposed for it is applied.
-void Transactions::answer_later(RequestToken token, const Xid& xid,
-                                std::optional<BranchNumber> enlisted) {
-    turn_.after_commit(token, IfLost::unknown, xid, [this, token, xid, enlisted] {
-        const TransactionRecord* record = state_.find(xid);
-        if (record == nullptr) {
-            turn_.reject(token, RejectCode::transaction_not_found, "forgotten", xid);
-        } else if (enlisted && enlisted->value() >= record->begin.branches.size()) {
-            turn_.reject(token, RejectCode::registration_closed,
-                         "the transaction was aborted before the branch joined it", xid);
-        } else {
-            clients_.reply(token, *record);
-        }
-    });
-}
-
 void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confirmed) {
     VolatileTransaction* transaction = live_.find(request.xid);
     if (transaction == nullptr) {
-        if (find_or_remember(request.xid) != nullptr) {
+        if (records_.find_or_remember(request.xid) != nullptr) {
             turn_.reject(token, RejectCode::registration_closed, "the transaction is finished",
                          request.xid);
         } else {
-            reject_unknown_xid(turn_, token, request.xid, confirmed,
-                               [&] { confirm(token, std::move(request)); });
+            reject_unknown_xid(turn_, *this, token, std::move(request), confirmed);
         }
         return;
     }
-    if (is_of_other_caller(token, transaction->begin, request.owner)) {
+    if (is_of_other_caller(turn_, token, transaction->begin, request.owner)) {
         return;
     }
     if (transaction->stage == Stage::queued) {
@@ -96,7 +67,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
     if (const VolatileBranch* known = enlisted_with(*transaction, request.branch.enlist_key)) {
         if (turn_.has_room(token, true)) {
             turn_.propose(ReadBarrier{}); // the first copy may not be committed yet
-            answer_later(token, transaction->xid, known->branch);
+            clients_.answer_later(token, transaction->xid, known->branch);
         }
         return;
     }
@@ -105,7 +76,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
                      "at most " + std::to_string(options_.max_branches) + " branches", request.xid);
         return;
     }
-    auto refusal = check_branch(request.branch);
+    auto refusal = check_branch(registry_, options_, request.branch);
     if (!refusal) {
         refusal = budget_.check(weight::of(request.branch), transaction->flow->usage.bytes,
                                 transaction->flow->caller->usage.bytes);
@@ -118,20 +89,20 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
     if (turn_.has_room(token)) {
         registry_.bind(request.branch);
         transaction->driver->enlist(*transaction, std::move(request.branch));
-        answer_later(token, transaction->xid, transaction->branches.back().branch);
+        clients_.answer_later(token, transaction->xid, transaction->branches.back().branch);
     }
 }
 
 void Transactions::serve(RequestToken token, DecideRequest&& request, bool confirmed) {
     if (VolatileTransaction* transaction = live_.find(request.xid)) {
-        if (!is_of_other_caller(token, transaction->begin, request.owner)) {
+        if (!is_of_other_caller(turn_, token, transaction->begin, request.owner)) {
             decide_live(token, std::move(request), *transaction);
         }
         return;
     }
-    const TransactionRecord* record = find_or_remember(request.xid);
+    const TransactionRecord* record = records_.find_or_remember(request.xid);
     if (record != nullptr) {
-        if (is_of_other_caller(token, record->begin, request.owner)) {
+        if (is_of_other_caller(turn_, token, record->begin, request.owner)) {
             return;
         }
         if (is_committed_with_others(*record, request)) {
@@ -144,7 +115,7 @@ void Transactions::serve(RequestToken token, DecideRequest&& request, bool confi
                          request.xid);
         }
     } else if (!confirmed) {
-        confirm(token, std::move(request));
+        confirm(turn_, *this, token, std::move(request));
     } else if ((!state_.is_restored() && !waits_.is_left_to_peers(request.xid)) ||
                !request.by_operator || request.wanted == Outcome::committed) {
         turn_.reject(token, RejectCode::transaction_not_found, "no such transaction", request.xid);
@@ -152,8 +123,9 @@ void Transactions::serve(RequestToken token, DecideRequest&& request, bool confi
         // For participants that cannot say that none of them knows the outcome.
         registry_.audit(std::move(request.who), "abort", request.xid.value(), request.why);
         waits_.erase(request.xid);
-        propose_tombstone(request.xid, DecisionReason::operator_aborted, std::move(request.why));
-        answer_later(token, request.xid);
+        inquiries_.propose_tombstone(request.xid, DecisionReason::operator_aborted,
+                                     std::move(request.why));
+        clients_.answer_later(token, request.xid);
     }
 }
 
@@ -214,11 +186,10 @@ void Transactions::abort_on_request(VolatileTransaction& transaction,
 void Transactions::serve(RequestToken token, RetryRequest&& request, bool confirmed) {
     VolatileTransaction* transaction = live_.find(request.xid);
     if (transaction == nullptr) {
-        if (const TransactionRecord* record = find_or_remember(request.xid)) {
+        if (const TransactionRecord* record = records_.find_or_remember(request.xid)) {
             clients_.reply(token, *record);
         } else {
-            reject_unknown_xid(turn_, token, request.xid, confirmed,
-                               [&] { confirm(token, std::move(request)); });
+            reject_unknown_xid(turn_, *this, token, std::move(request), confirmed);
         }
         return;
     }
@@ -234,7 +205,7 @@ void Transactions::serve(RequestToken token, RetryRequest&& request, bool confir
     transaction->driver->retry(*transaction);
     registry_.audit(std::move(request.who), "retry", transaction->xid.value(),
                     std::move(request.why));
-    answer_later(token, transaction->xid);
+    clients_.answer_later(token, transaction->xid);
 }
 
 } // namespace concordat::core

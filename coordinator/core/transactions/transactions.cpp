@@ -59,7 +59,10 @@ Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState
       cuts_(leader_context(), calls_, life_),
       rechecks_(leader_context(), calls_, registry),
       waits_(leader_context()),
-      resolutions_(leader_context(), waits_, two_phase_, registry) {}
+      resolutions_(leader_context(), waits_, two_phase_, registry),
+      inquiries_(leader_context(), waits_),
+      ballots_(leader_context(), quorum_, inquiries_),
+      steps_(leader_context(), calls_, clients_, life_, registry, sagas_) {}
 
 Driver& Transactions::driver_of(Protocol protocol) noexcept {
     switch (protocol) {
@@ -204,7 +207,7 @@ std::vector<ParticipantCall> Transactions::take_calls() {
 // ----------------------------------------------------------------------------------- leadership
 
 void Transactions::begin_leadership() {
-    in_office_since_ = turn_.now();
+    inquiries_.begin_leadership();
     sequence_ = options_.has_random_sequences ? random_sequence(capabilities_) : 0;
     calls_.begin_leadership();
     waits_.begin_leadership();

@@ -1,13 +1,11 @@
 #pragma once
 
-// Transactions as clients, operators and participants ask for them. What follows from a request is
-// the work of the Driver of its protocol, of WaitingClients and BranchCalls.
+// Owns all parts of the work on transactions, and gives each request and event to its part. It
+// serves the requests that all protocols share. What follows from them is the work of the Driver of
+// the protocol, of WaitingClients and BranchCalls.
 //
 //   transactions.cpp: events of the log, of time, of leadership; begin.cpp: a new transaction, or
-//   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get; inquiries.cpp;
-//   saga/requests.cpp: steps; saga/answer_requests.cpp: what became of calls of plain services;
-//   quorum/acceptor.cpp: the coordinator group as an acceptor;
-//   lists/summary_request.cpp: the summary
+//   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get
 
 #include "coordinator/core/applied.hpp"
 #include "coordinator/core/random.hpp"
@@ -15,13 +13,13 @@
 #include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/cuts/cuts.hpp"
 #include "coordinator/core/transactions/histories/resolutions.hpp"
-#include "coordinator/core/transactions/inquiry_rule.hpp"
+#include "coordinator/core/transactions/inquiries.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lists/transaction_lists.hpp"
 #include "coordinator/core/transactions/lists/wait_census.hpp"
-#include "coordinator/core/transactions/quorum/driver.hpp"
+#include "coordinator/core/transactions/quorum/acceptor.hpp"
 #include "coordinator/core/transactions/rechecks/rechecks.hpp"
-#include "coordinator/core/transactions/saga/driver.hpp"
+#include "coordinator/core/transactions/saga/step_requests.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
@@ -40,35 +38,22 @@ public:
                  const CoordinatorOptions& options, CapabilitySource& capabilities,
                  MemoryBudget& budget);
 
-    // `confirmed`: a log entry that was appended after the request arrived is committed, so what is
-    // not found does not exist.
+    // Requests. For `confirmed`, see unknown_xid.hpp.
 
     void serve(RequestToken token, BeginRequest&& request);
     void serve(RequestToken token, EnlistRequest&& request, bool confirmed = false);
     void serve(RequestToken token, DecideRequest&& request, bool confirmed = false);
     void serve(RequestToken token, RetryRequest&& request, bool confirmed = false);
-    void serve(RequestToken token, SettleRequest&& request, bool confirmed = false);
-    void serve(RequestToken token, StepRequest&& request, bool confirmed = false);
-    void serve(RequestToken token, AnswerRequest&& request, bool confirmed = false);
-    void serve(RequestToken token, HookRequest&& request, bool confirmed = false);
     void serve(RequestToken token, GetRequest&& request, bool confirmed = false);
-    void serve(RequestToken token, const ListRequest& request) { lists_.add(token, request); }
-    void serve(RequestToken token, const InquiryRequest& request);
-    void serve(RequestToken token, PromiseRequest&& request);
-    void serve(RequestToken token, AcceptRequest&& request);
-    /// `aborts`: the latest ones, newest first.
-    void serve(RequestToken token, const SummaryRequest& request, const std::deque<Xid>& aborts);
-    void serve(RequestToken token, BeginCutRequest&& request) {
-        cuts_.serve(token, std::move(request));
+    void serve(RequestToken token, ListWaitsRequest&&) { turn_.reply(token, waits_.list()); }
+    void serve(RequestToken token, const SummaryRequest& request, const std::deque<Xid>& aborts) {
+        lists_.serve(token, request, aborts, census_);
     }
-    void serve(RequestToken token, const EndCutRequest& request) { cuts_.serve(token, request); }
-    void serve(RequestToken token, const CutStateRequest& request) { cuts_.serve(token, request); }
-    void serve(RequestToken token, RecheckRequest&& request) {
-        rechecks_.serve(token, std::move(request));
-    }
-    void serve(RequestToken token, const ListWaitsRequest&) { turn_.reply(token, waits_.list()); }
-    void serve(RequestToken token, ResolveRequest&& request) {
-        resolutions_.serve(token, std::move(request));
+    /// Any other request goes to the part that takes its type.
+    template <class Request>
+    void serve(RequestToken token, Request&& request) {
+        serve_by(token, std::forward<Request>(request), steps_, inquiries_, ballots_, lists_, cuts_,
+                 rechecks_, resolutions_);
     }
     void forget(RequestToken token);
 
@@ -113,16 +98,23 @@ public:
     }
 
 private:
+    template <class Request, class Part, class... Others>
+    static void serve_by(RequestToken token, Request&& request, Part& part, Others&... others) {
+        if constexpr (requires { part.serve(token, std::forward<Request>(request)); }) {
+            part.serve(token, std::forward<Request>(request));
+        } else {
+            serve_by(token, std::forward<Request>(request), others...);
+        }
+    }
+
     void fire(const TransactionTimer& timer);
     [[nodiscard]] Driver& driver_of(Protocol protocol) noexcept;
 
     [[nodiscard]] std::optional<Rejected> check_begin(const BeginRequest& request);
-    [[nodiscard]] std::optional<Rejected> check_branch(const BranchSpec& branch) const;
     /// The limit that refuses a flow with this many transactions, or by default a large flow.
     [[nodiscard]] std::optional<Rejected> reached_limit(std::size_t of_flow = SIZE_MAX,
                                                         std::size_t of_caller = SIZE_MAX) const;
     [[nodiscard]] Usage usage_of_flow(const BeginRequest& request, Duration timeout);
-    [[nodiscard]] std::optional<Rejected> check_size(std::size_t bytes) const;
     [[nodiscard]] std::optional<Rejected> check_locks(const std::vector<LockWish>& locks) const;
     [[nodiscard]] bool answer_known_key(RequestToken token, const BeginRequest& request);
     [[nodiscard]] std::optional<Xid> remembered_xid(const Xid& key_xid, const Digest& digest) const;
@@ -134,47 +126,8 @@ private:
     void create(RequestToken token, BeginRequest&& request);
     [[nodiscard]] Xid next_server_xid();
 
-    /// True: another caller than `owner` has begun it, and the request has its refusal.
-    [[nodiscard]] bool is_of_other_caller(RequestToken token, const Begin& begin,
-                                          const std::string& owner);
-    [[nodiscard]] bool may_join(RequestToken token, const VolatileTransaction& transaction,
-                                const BranchSpec& step);
-    void answer_ended_step(RequestToken token, const StepRequest& request,
-                           const TransactionRecord& record);
     void decide_live(RequestToken token, DecideRequest&& request, VolatileTransaction& transaction);
     void abort_on_request(VolatileTransaction& transaction, const DecideRequest& request);
-    void answer_later(RequestToken token, const Xid& xid,
-                      std::optional<BranchNumber> enlisted = std::nullopt);
-
-    /// Asks again once it is confirmed.
-    template <class Request>
-    void confirm(RequestToken token, Request&& request) {
-        if (turn_.has_room(token)) {
-            const Xid xid = request.xid;
-            turn_.after_commit(token, IfLost::nothing, xid,
-                               [this, token, asked = std::move(request)]() mutable {
-                                   serve(token, std::move(asked), true);
-                               });
-        }
-    }
-    /// The record, or what is left of a forgotten one; that is valid until the next call.
-    [[nodiscard]] const TransactionRecord* find_or_remember(const Xid& xid);
-    [[nodiscard]] Stamp stamp_of_new_work() const;
-    [[nodiscard]] bool is_of_other_group(const Stamp& stamp) const;
-    /// See InquiryFacts::record_covers_branch. The record must be decided.
-    [[nodiscard]] static bool covers(const TransactionRecord& record, const Stamp& stamp);
-    [[nodiscard]] InquiryFacts facts_of(const InquiryRequest& request);
-    void presume_abort(RequestToken token, const InquiryRequest& request);
-    void inquire_later(RequestToken token, const InquiryRequest& request);
-
-    /// The abort of a transaction that is not known.
-    void propose_tombstone(const Xid& xid, DecisionReason reason, std::string detail,
-                           RunId run = {});
-
-    template <class Request>
-    void promise_or_accept(RequestToken token, const Request& request);
-    template <class Request>
-    void answer_ballot(RequestToken token, const Request& request);
 
     [[nodiscard]] LeaderContext leader_context() {
         return {turn_, state_, options_, budget_, live_, timers_, figures_};
@@ -201,11 +154,13 @@ private:
     Rechecks rechecks_;
     WaitList waits_;
     Resolutions resolutions_;
+    Inquiries inquiries_;
+    BallotRequests ballots_;
+    StepRequests steps_;
+    RecordFinder records_{state_};
     /// Whose BEGIN is not applied yet. Keys are views of the transactions' own.
     std::unordered_map<std::string_view, VolatileTransaction*> keys_in_flight_;
     std::uint64_t sequence_ = 0; ///< of server-made xids in this epoch
-    Instant in_office_since_{};
-    TransactionRecord remembered_; ///< of find_or_remember
 };
 
 } // namespace concordat::core

@@ -234,4 +234,19 @@ void WaitingClients::answer_on_loss(const VolatileTransaction& transaction, cons
     }
 }
 
+void WaitingClients::answer_later(RequestToken token, const Xid& xid,
+                                  std::optional<BranchNumber> enlisted) {
+    turn_.after_commit(token, IfLost::unknown, xid, [this, token, xid, enlisted] {
+        const TransactionRecord* record = state_.find(xid);
+        if (record == nullptr) {
+            turn_.reject(token, RejectCode::transaction_not_found, "forgotten", xid);
+        } else if (enlisted && enlisted->value() >= record->begin.branches.size()) {
+            turn_.reject(token, RejectCode::registration_closed,
+                         "the transaction was aborted before the branch joined it", xid);
+        } else {
+            reply(token, *record);
+        }
+    });
+}
+
 } // namespace concordat::core

@@ -34,6 +34,9 @@ public:
     void reply(RequestToken token, const TransactionRecord& record, bool pending = false,
                bool created = false, bool with_timeline = false,
                std::optional<std::uint16_t> step = std::nullopt);
+    /// Replies once what was proposed for it is applied.
+    void answer_later(RequestToken token, const Xid& xid,
+                      std::optional<BranchNumber> enlisted = std::nullopt);
 
 private:
     [[nodiscard]] bool is_open(const TransactionRecord& record) const;

@@ -22,7 +22,8 @@ namespace concordat::core {
 /// The evidence only grows: from none, to the work of an earlier use, to proof that no earlier use
 /// has committed. A commit needs the work of every branch, and a proof shows one at which the
 /// earlier use can never have done any. It does not say that this use has left nothing to undo.
-/// A saga also accepts an operator's word as proof, and two kinds of refusal (repeated_sagas.cpp).
+/// A saga also accepts an operator's word as proof, and two kinds of refusal
+/// (saga/repeated_sagas.cpp).
 ///
 /// Aborts and the notes of steps log the evidence. A new leader learns the rest again by asking.
 class EarlierUses {

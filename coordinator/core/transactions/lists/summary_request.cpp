@@ -1,6 +1,6 @@
 // The answer to a SummaryRequest. Its cost does not grow with the number of transactions.
 
-#include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/lists/transaction_lists.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 #include <algorithm>
@@ -73,8 +73,8 @@ Traffic traffic_of(const FinishedRecords& records, WallTime now) {
 
 } // namespace
 
-void Transactions::serve(RequestToken token, const SummaryRequest& request,
-                         const std::deque<Xid>& aborts) {
+void TransactionLists::serve(RequestToken token, const SummaryRequest& request,
+                             const std::deque<Xid>& aborts, WaitCensus& census) {
     const auto brief_view = [this](const TransactionRecord& record) {
         const Xid& xid = record.begin.xid;
         TransactionView view =
@@ -86,7 +86,7 @@ void Transactions::serve(RequestToken token, const SummaryRequest& request,
     };
     SummaryReply reply{.unfinished = state_.transactions().unfinished().size()};
     if (turn_.is_serving()) {
-        for (const auto& [cause, group] : reply.waits.emplace(census_.latest()).groups) {
+        for (const auto& [cause, group] : reply.waits.emplace(census.latest()).groups) {
             for (const auto& [begun_at, xid] : group.oldest) {
                 if (const auto* record = state_.find(xid);
                     record != nullptr && !is_finished(record->state)) {
@@ -96,7 +96,7 @@ void Transactions::serve(RequestToken token, const SummaryRequest& request,
         }
     }
     for (const Xid& xid : aborts) {
-        if (const TransactionRecord* record = find_or_remember(xid)) {
+        if (const TransactionRecord* record = records_.find_or_remember(xid)) {
             reply.aborts.push_back(brief_view(*record));
         }
     }

@@ -33,7 +33,7 @@ Rest* first_of(std::vector<Rest>& rests) {
 
 } // namespace
 
-void TransactionLists::add(RequestToken token, const ListRequest& request) {
+void TransactionLists::serve(RequestToken token, const ListRequest& request) {
     const LeaderContext& context = *this;
     lists_.push_back({token,
                       request,

@@ -9,6 +9,8 @@
 
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lists/newest_first.hpp"
+#include "coordinator/core/transactions/lists/wait_census.hpp"
+#include "coordinator/core/transactions/unknown_xid.hpp"
 
 #include <cstddef>
 #include <deque>
@@ -20,7 +22,10 @@ class TransactionLists : LeaderContext {
 public:
     explicit TransactionLists(const LeaderContext& context) : LeaderContext(context) {}
 
-    void add(RequestToken token, const ListRequest& request);
+    void serve(RequestToken token, const ListRequest& request);
+    /// `aborts`: the latest ones, newest first.
+    void serve(RequestToken token, const SummaryRequest& request, const std::deque<Xid>& aborts,
+               WaitCensus& census);
     void forget(RequestToken token);
     /// Once a turn.
     void advance(bool beside_work);
@@ -37,6 +42,7 @@ private:
     [[nodiscard]] bool look(List& list, std::size_t& looks) const;
 
     std::deque<List> lists_;
+    RecordFinder records_{state_};
 };
 
 } // namespace concordat::core

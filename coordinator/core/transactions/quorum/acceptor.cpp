@@ -1,9 +1,5 @@
-// The coordinator group as an acceptor of quorum 3PC, when the participants are even in number.
-//
-// Before PRECOMMIT the group can still abort by itself, and does: whoever terminates has waited too
-// long. After it, promise and accept are entries of the log before they are answers (Q1).
+#include "coordinator/core/transactions/quorum/acceptor.hpp"
 
-#include "coordinator/core/transactions/transactions.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 
 namespace concordat::core {
@@ -25,16 +21,16 @@ bool is_granted(const AcceptRequest& request, const AcceptorRecord& acceptor) {
 
 } // namespace
 
-void Transactions::serve(RequestToken token, PromiseRequest&& request) {
+void BallotRequests::serve(RequestToken token, const PromiseRequest& request) {
     promise_or_accept(token, request);
 }
 
-void Transactions::serve(RequestToken token, AcceptRequest&& request) {
+void BallotRequests::serve(RequestToken token, const AcceptRequest& request) {
     promise_or_accept(token, request);
 }
 
 template <class Request>
-void Transactions::promise_or_accept(RequestToken token, const Request& request) {
+void BallotRequests::promise_or_accept(RequestToken token, const Request& request) {
     const Xid& xid = request.xid;
     if (request.ballot <= Ballot{}) {
         // Ballot 0 is the group's own: whoever could accept at it could take PRECOMMIT back.
@@ -44,20 +40,21 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
     const InquiryRequest inquiry{
         .xid = xid, .age = request.age, .stamp = request.stamp, .is_ballot = true};
     VolatileTransaction* transaction = live_.find(xid);
-    if (transaction == nullptr || is_of_other_group(request.stamp)) {
+    if (transaction == nullptr || inquiries_.is_of_other_group(request.stamp)) {
         const TransactionRecord* record = state_.find(xid);
-        if (record != nullptr && record->decision && !is_of_other_group(request.stamp) &&
-            (record->decision->outcome == Outcome::committed || covers(*record, request.stamp))) {
+        if (record != nullptr && record->decision && !inquiries_.is_of_other_group(request.stamp) &&
+            (record->decision->outcome == Outcome::committed ||
+             Inquiries::covers(*record, request.stamp))) {
             answer_ballot(token, request);
         } else {
-            serve(token, inquiry);
+            inquiries_.serve(token, inquiry);
         }
         return;
     }
     // The abort of a repetition says nothing about the use that has prepared the branch.
     if (!request.stamp.empty() && request.stamp.run != transaction->begin.run &&
         !transaction->precommit_proposed) {
-        serve(token, inquiry);
+        inquiries_.serve(token, inquiry);
         return;
     }
     if (!wire::are_equal_secrets(transaction->begin.capability, request.capability)) {
@@ -86,7 +83,7 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
 }
 
 template <class Request>
-void Transactions::answer_ballot(RequestToken token, const Request& request) {
+void BallotRequests::answer_ballot(RequestToken token, const Request& request) {
     BallotReply answer;
     answer.xid = request.xid;
     const TransactionRecord* record = state_.find(request.xid);

@@ -2,9 +2,8 @@
 
 #include "coordinator/core/memory_weights.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
+#include "coordinator/core/transactions/saga/step_requests.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
-#include "coordinator/core/transactions/transactions.hpp"
-#include "coordinator/core/transactions/unknown_xid.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 
 namespace concordat::core {
@@ -54,15 +53,14 @@ bool has_large_result(const CallResult::Answer& answer) {
 
 } // namespace
 
-void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confirmed) {
+void StepRequests::serve(RequestToken token, AnswerRequest&& request, bool confirmed) {
     VolatileTransaction* transaction = live_.find(request.xid);
     if (transaction == nullptr) {
-        if (find_or_remember(request.xid) != nullptr) {
+        if (records_.find_or_remember(request.xid) != nullptr) {
             turn_.reject(token, RejectCode::nothing_to_settle, "the transaction is finished",
                          request.xid);
         } else {
-            reject_unknown_xid(turn_, token, request.xid, confirmed,
-                               [&] { confirm(token, std::move(request)); });
+            reject_unknown_xid(turn_, *this, token, std::move(request), confirmed);
         }
         return;
     }
@@ -80,11 +78,11 @@ void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confi
     if (auto why_not = sagas_.answer(branch, std::move(request))) {
         turn_.reject(token, RejectCode::nothing_to_settle, std::move(*why_not), transaction->xid);
     } else {
-        answer_later(token, transaction->xid);
+        clients_.answer_later(token, transaction->xid);
     }
 }
 
-void Transactions::serve(RequestToken token, HookRequest&& request, bool confirmed) {
+void StepRequests::serve(RequestToken token, HookRequest&& request, bool confirmed) {
     // The call was announced, so every serving leader has the record.
     const TransactionRecord* record = state_.find(request.xid);
     const BranchSpec* step = record == nullptr ? nullptr : hooked_step(request, *record);
@@ -131,7 +129,7 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
         turn_.after_commit(token, IfLost::unknown, request.xid,
                            [this, token] { turn_.reply(token, Acknowledged{}); });
     } else if (!confirmed) { // a copy of it may be on its way into the log
-        confirm(token, std::move(request));
+        confirm(turn_, *this, token, std::move(request));
     } else if (repeats_the_log(record->steps[run.step], run, is_done) ||
                (!run.undo && was_given_up(*record, *step, *definition->plain))) {
         turn_.reply(token, Acknowledged{});

@@ -13,8 +13,8 @@
 //
 // driver.cpp: what is called and decided; step_results.cpp: what follows from answers;
 // plain_calls.cpp: what plain services add to that; notes.cpp: what is logged of steps; delays.cpp:
-// when steps start; settling.cpp: what people say; requests.cpp: what clients ask;
-// histories/repeated_sagas.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined
+// when steps start; settling.cpp: what people say; requests.cpp: begin and commit;
+// repeated_sagas.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined
 // steps whose participants vote without a call; open_parts.cpp: joined steps that take further
 // requests.
 //

@@ -5,7 +5,7 @@
 // delivered only after the log has committed it (I3).
 //
 // driver.cpp: proposals, and what follows when they are committed; calls.cpp: what participants are
-// asked, and what they answer; histories/sealing.cpp: aborts that need a proof.
+// asked, and what they answer; sealing.cpp: aborts that need a proof.
 //
 // Sources: Gray & Reuter, Transaction Processing, ch. 10 (two-phase commit, presumed abort);
 // Mohan, Lindsay & Obermarck 1986 (presumed abort, read-only optimisation); Gray & Lamport 2006

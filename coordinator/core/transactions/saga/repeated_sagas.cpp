@@ -1,5 +1,5 @@
-// A repeated saga finds the steps of its earlier use done (uses.hpp). That use may have committed,
-// so the repetition undoes nothing before it has a proof of the opposite.
+// A repeated saga finds the steps of its earlier use done (histories/uses.hpp). That use may have
+// committed, so the repetition undoes nothing before it has a proof of the opposite.
 
 #include "coordinator/core/transactions/saga/driver.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
