@@ -16,6 +16,12 @@ LIBRARIES = {
         r"(?<![\w.\"])concordat\.((?:[a-z]+\.)*)(?:[A-Z]|\*;)",
         lambda _, name: name.replace(".", "/"),
     ),
+    "python": (
+        "src/concordat_sdk/",
+        ".py",
+        r"(?m)^ *(?:from|import) concordat_sdk\.?([\w.]*)",
+        lambda _, name: name.replace(".", "/"),
+    ),
     "typescript": ("src/", ".cjs", r'require\("(\.[^"]*)/[^"/]+"\)', posixpath.join),
 }
 
@@ -38,6 +44,8 @@ def rooms_import_only_what_their_plan_allows(tree: SourceTree) -> list[Violation
                 continue
             for match in re.finditer(pattern, text):
                 other = posixpath.normpath(room_of(room, match[1]))
+                if root + other + suffix in tree.files:  # Python names a module
+                    other = posixpath.dirname(other) or "."
                 if other not in allowed[room]:
                     found.append(Violation(path, line_of(text, match.start()), f"{room} may not import {other}"))
     return found
@@ -52,6 +60,8 @@ CHECKS = {
     rooms_import_only_what_their_plan_allows: [
         _library("go", "a/x.go", 'import "example.org/participant-sdk/go/b"'),
         _library("java", "a/X.java", "import static concordat.b.Y.z;"),
+        _library("python", "a/x.py", "from concordat_sdk.b import y"),
+        _library("python", "b/y.py", "") | _library("python", "a/x.py", "import concordat_sdk.b.y"),
         _library("typescript", "a/x.cjs", 'require("../b/y.cjs")'),
         _library("typescript", "c/x.cjs", ""),
         _library("typescript", "a/x.cjs", "", "a: b\nb: a\n"),

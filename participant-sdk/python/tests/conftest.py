@@ -29,12 +29,13 @@ def patient_library(monkeypatch: pytest.MonkeyPatch) -> None:
 
     test_time_limits.py tests the shipped values.
     """
-    from concordat_sdk import exchange
-    from concordat_sdk._internal import http_calls
+    from concordat_sdk._internal.shared import http_calls
+    from concordat_sdk._internal.shared.coordinators import exchange
 
-    limits = "exchange.LONGEST_ATTEMPT", "exchange.LAST_ATTEMPT", "_internal.connections.WAIT_SECONDS"
-    for name in (*limits, "_internal.joining.part.PLACE_SECONDS", "_internal.joining.part.HOOK_SECONDS"):
-        monkeypatch.setattr(f"concordat_sdk.{name}", 60)
+    limits = "shared.coordinators.exchange.LONGEST_ATTEMPT", "shared.coordinators.exchange.LAST_ATTEMPT"
+    of_parts = "joining.part.PLACE_SECONDS", "joining.part.HOOK_SECONDS"
+    for name in (*limits, "shared.stores.connections.WAIT_SECONDS", *of_parts):
+        monkeypatch.setattr(f"concordat_sdk._internal.{name}", 60)
     for function, name in ((http_calls.request, "timeout"), (exchange.Exchange.request, "attempt")):
         monkeypatch.setitem(function.__kwdefaults__ or {}, name, 60)
 

@@ -4,31 +4,59 @@ It reads the syntax tree, so the list depends neither on the installed framework
 """
 
 import ast
+import re
 from pathlib import Path
 
 
 def public_names(package: Path) -> list[str]:
-    lines = set()
+    modules = {}
     for file in package.rglob("*.py"):
         parts = [part for part in file.relative_to(package.parent).with_suffix("").parts if part != "__init__"]
-        if all(map(is_public, parts)):
-            module, body = ".".join(parts), ast.parse(file.read_text(encoding="utf-8")).body
-            classes = {node.name: node for node in body if isinstance(node, ast.ClassDef)}
-            lines |= {module, *(f"{module}.{line}" for line in (*definitions(body, classes), *reexports(body)))}
+        modules[".".join(parts)] = ast.parse(file.read_text(encoding="utf-8")).body
+    lines = set()
+    for module in filter(is_public_module, modules):
+        offered = *definitions(modules[module], classes_of(module, modules)), *reexports(modules[module], modules)
+        lines |= {module, *(f"{module}.{line}" for line in offered)}
     return sorted(lines)
+
+
+def is_public_module(module):
+    return all(map(is_public, module.split(".")))
 
 
 def is_public(name):
     return not name.startswith("_") or (name.endswith("__") and name not in ("__all__", "__slots__"))
 
 
-def reexports(body):
+def classes_of(module, modules):
+    """Returns the private classes of a module, and those that it imports from private modules."""
+    classes = {}
+    for node in modules[module]:
+        match node:
+            case ast.ClassDef() if not is_public(node.name):
+                classes[node.name] = node
+            case ast.ImportFrom() if node.module in modules and not is_public_module(node.module):
+                names = {alias.name for alias in node.names}
+                found = (one for one in modules[node.module] if isinstance(one, ast.ClassDef))
+                classes |= {one.name: one for one in found if one.name in names}
+    return classes
+
+
+def reexports(body, modules):
+    """A name from a private module is listed with its definition, so it can move between such modules."""
     assigned = {ast.unparse(node.targets[0]): node.value for node in body if isinstance(node, ast.Assign)}
     exported = ast.literal_eval(assigned.get("__all__", "[]"))
     for node in body:
         for alias in node.names if isinstance(node, ast.ImportFrom) else ():
-            if (name := alias.asname or alias.name) in exported or alias.asname == alias.name:
+            if (name := alias.asname or alias.name) not in exported and alias.asname != alias.name:
+                continue
+            if is_public_module(node.module):
                 yield f"{name} = {node.module}.{alias.name}"
+            else:
+                lines = definitions(modules[node.module], classes_of(node.module, modules))
+                yield from (
+                    name + line.removeprefix(alias.name) for line in lines if re.match(rf"{alias.name}\b", line)
+                )
 
 
 def definitions(body, classes):
@@ -59,7 +87,7 @@ def members(node, classes):
             case ast.Attribute(ast.Name("self"), name, ast.Store()) if is_public(name):
                 yield name
     for base in node.bases:
-        if not is_public(name := ast.unparse(base).partition("[")[0]):
+        if (name := ast.unparse(base).partition("[")[0]) in classes:
             yield from members(classes[name], classes)
 
 

@@ -17,7 +17,7 @@ from test_further_requests import client_of, take
 
 def test_a_hook_may_take_a_lock_that_its_caller_holds(url, monkeypatch):
     monkeypatch.setattr("concordat_sdk._internal.joining.part.HOOK_SECONDS", 0.01)
-    monkeypatch.setattr("concordat_sdk.joining.rehearsal.HOOK_SECONDS", 0.01)
+    monkeypatch.setattr("concordat_sdk._internal.testing.rehearsal.HOOK_SECONDS", 0.01)
     service, lock, heard = orders_on(url, name="orders"), threading.Lock(), threading.Event()
     with JoinedRehearsal(service):
         with lock, service.transaction():

@@ -67,7 +67,7 @@ def members(reply, name):
 
 @pytest.fixture
 def patient_batches(monkeypatch):
-    monkeypatch.setattr("concordat_sdk._internal.batches.PATIENCE_SECONDS", 60)
+    monkeypatch.setattr("concordat_sdk._internal.participant.batches.PATIENCE_SECONDS", 60)
 
 
 @pytest.mark.usefixtures("patient_batches")

@@ -2,9 +2,9 @@
 
 from types import SimpleNamespace
 
-from concordat_sdk._internal import clean_up
-from concordat_sdk.concurrency import run
-from concordat_sdk.metrics import Metrics
+from concordat_sdk._internal.participant import clean_up
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.metrics import Metrics
 
 
 def test_clean_up_retries_each_minute_and_warns_once(monkeypatch, caplog):

@@ -28,7 +28,7 @@ from concordat_sdk import (
     TryLater,
 )
 from concordat_sdk._internal.events.cursor import _is_outage
-from concordat_sdk.joining.scope import outgoing_call
+from concordat_sdk._internal.shared.coordinators.scope import outgoing_call
 from concordat_sdk.locks import LockError, Locks
 from opentelemetry import trace
 from support import SOURCE, Node
@@ -67,8 +67,8 @@ class Clock:
 @pytest.fixture(autouse=True)
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    for module in ("client", "exchange"):
-        monkeypatch.setattr(f"concordat_sdk.{module}.time", clock)
+    for module in ("client.client", "shared.coordinators.exchange"):
+        monkeypatch.setattr(f"concordat_sdk._internal.{module}.time", clock)
     return clock
 
 

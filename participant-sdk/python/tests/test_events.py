@@ -17,7 +17,7 @@ import pydantic
 import pytest
 import sqlalchemy as sa
 from concordat_sdk import Events, Participants, Refused, current_branch
-from concordat_sdk._internal import codec
+from concordat_sdk._internal.shared import codec
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.testing import Rehearsal

@@ -31,13 +31,13 @@ from concordat_sdk import (
     schema_sql,
     wsgi,
 )
+from concordat_sdk._internal.joining import forwarding
 from concordat_sdk._internal.joining.part import OpenPart
-from concordat_sdk._internal.open_parts import forwarding
-from concordat_sdk._internal.open_parts.tickets import Ticket
+from concordat_sdk._internal.postgres.sql import PostgresAttempt
+from concordat_sdk._internal.shared.tickets import Ticket
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.django import JoiningMiddleware
 from concordat_sdk.psycopg import PsycopgStore
-from concordat_sdk.sql import PostgresAttempt
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.store import resolved

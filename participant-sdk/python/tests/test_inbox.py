@@ -25,12 +25,12 @@ from concordat_sdk import (
     UnknownRecord,
     current_branch,
 )
-from concordat_sdk._internal import doubts
 from concordat_sdk._internal.events import checks
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor, _is_outage
-from concordat_sdk._internal.http_calls import request
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.shared import doubts
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.http_calls import request
 from concordat_sdk.kafka import _Partition
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.store import resolved

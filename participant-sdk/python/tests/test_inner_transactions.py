@@ -406,7 +406,7 @@ def test_a_listed_database_is_outside_the_transaction(site, database):
 
 @pytest.mark.timeout(60)
 def test_outer_middleware_does_not_wait_for_its_own_request(site, database, monkeypatch):
-    monkeypatch.setattr("concordat_sdk._internal.own_rows.SECONDS", 0.05)
+    monkeypatch.setattr("concordat_sdk._internal.inner.own_rows.SECONDS", 0.05)
     database.execute(ADD)
 
     def last_seen():

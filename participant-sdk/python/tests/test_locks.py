@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import asyncpg
 import pytest
 from concordat_sdk import Aborted, AsyncParticipants, current_branch
-from concordat_sdk._internal.http_calls import request
 from concordat_sdk._internal.locks.lease import Lease
+from concordat_sdk._internal.shared.http_calls import request
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.locks import AsyncLocks, LockError, LockLost, LockRequest, Locks
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal

@@ -28,10 +28,10 @@ from concordat_sdk import (
     TryLater,
     WorkEnded,
 )
-from concordat_sdk._internal import own_rows
+from concordat_sdk._internal.inner import own_rows
 from concordat_sdk._internal.inner.proxies import Driven
+from concordat_sdk._internal.mysql.commits import commit_at_once
 from concordat_sdk._internal.mysql.driver import DriverLink
-from concordat_sdk._internal.mysql_commits import commit_at_once
 from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
@@ -477,7 +477,7 @@ def test_a_consumer_and_a_service_without_probes_find_the_highest_revision(serve
         for revision in (99, 100):
             server.execute("stock", f"CREATE PROCEDURE concordat_receive_{revision}({inputs}) SELECT {revision} = 100")
             stack.callback(server.execute, "stock", f"DROP PROCEDURE concordat_receive_{revision}")
-        monkeypatch.setattr("concordat_sdk._internal.revisions.LONGEST_AGE", 0)
+        monkeypatch.setattr("concordat_sdk._internal.shared.stores.revisions.LONGEST_AGE", 0)
         assert not events.once("shop", record | {"offset": 1}, lambda *_: None)
         wait_until(
             lambda: "receive_100" in service._store._revisions.call("receive", ()), "recovery reads the revisions"

@@ -5,7 +5,7 @@ import os
 
 import pytest
 from concordat_sdk import Aborted, Group, Groups
-from concordat_sdk._internal.http_calls import request
+from concordat_sdk._internal.shared.http_calls import request
 from concordat_sdk.options import Settings
 from concordat_sdk.testing import DevNode
 from support import SOURCE, Node

@@ -188,7 +188,7 @@ def test_an_older_connection_of_asyncpg_cannot_write(url, database, write):
 
 @pytest.fixture
 def short_wait(database, monkeypatch):
-    monkeypatch.setattr("concordat_sdk._internal.own_rows.SECONDS", 0.05)
+    monkeypatch.setattr("concordat_sdk._internal.inner.own_rows.SECONDS", 0.05)
     database.execute(ADD)
 
 

@@ -5,9 +5,9 @@ from concurrent.futures import Future
 from types import SimpleNamespace
 
 import pytest
-from concordat_sdk._internal.blockers import Answer
-from concordat_sdk._internal.places import Places, Right
-from concordat_sdk.calls import Call, Reply
+from concordat_sdk._internal.participant.places import Places, Right
+from concordat_sdk._internal.shared.calls import Call, Reply
+from concordat_sdk._internal.shared.stores.blockers import Answer
 from support import ORDER, orders_on
 
 
@@ -17,7 +17,9 @@ class Process:
     def __init__(self, monkeypatch):
         self.now, self.tick_at, self.asked_at, self.questions = 0.0, None, [], []
         self.holders, self.is_stopping, self.idle = set(), False, 0
-        monkeypatch.setattr("concordat_sdk._internal.places.time", SimpleNamespace(monotonic=lambda: self.now))
+        monkeypatch.setattr(
+            "concordat_sdk._internal.participant.places.time", SimpleNamespace(monotonic=lambda: self.now)
+        )
         self.places = Places(
             SimpleNamespace(_future=Future, spawn=lambda _: setattr(self, "tick_at", self.now)),
             1,

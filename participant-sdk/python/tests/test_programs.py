@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import httpx
 import pytest
 from concordat_sdk import SAME_PAYLOAD, Aborted, Client
-from concordat_sdk._internal.http_calls import request
+from concordat_sdk._internal.shared.http_calls import request
 from fastapi import FastAPI
 from stack import wait_until
 from support import SOURCE

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import psycopg
 import pytest
 from concordat_sdk import Participants
-from concordat_sdk._internal.recovery import Recovery
-from concordat_sdk._internal.registration import check_url
+from concordat_sdk._internal.participant.registration import check_url
+from concordat_sdk._internal.recovery.recovery import Recovery
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.store import run
 from stack import wait_until

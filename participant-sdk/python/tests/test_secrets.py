@@ -11,11 +11,11 @@ import httpx
 import psycopg
 import pytest
 from concordat_sdk import Group, Participants, current_branch
-from concordat_sdk._internal.recovery import Recovery
-from concordat_sdk._internal.registration import MOST_SECRETS
-from concordat_sdk._internal.routes import OF_SERVICE
-from concordat_sdk.calls import ROUTE
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.participant.registration import MOST_SECRETS
+from concordat_sdk._internal.participant.routes import OF_SERVICE
+from concordat_sdk._internal.recovery.recovery import Recovery
+from concordat_sdk._internal.shared.calls import ROUTE
+from concordat_sdk._internal.shared.concurrency import run
 from concordat_sdk.django import view
 from concordat_sdk.psycopg import PsycopgStore
 from django.core.wsgi import get_wsgi_application

@@ -10,11 +10,12 @@ import asyncpg
 import psycopg
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import Participants, metrics
-from concordat_sdk._internal import silence
+from concordat_sdk import Participants
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor
 from concordat_sdk._internal.events.inbox import Inbox
+from concordat_sdk._internal.shared import metrics
+from concordat_sdk._internal.shared.stores import silence
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore

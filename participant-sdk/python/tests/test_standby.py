@@ -5,7 +5,7 @@ import importlib.util
 import pytest
 import sqlalchemy as sa
 from concordat_sdk import Participants, schema_sql
-from concordat_sdk._internal import standby
+from concordat_sdk._internal.shared.stores import standby
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from postgres import UNSYNCED, PostgresCluster
 from stack import wait_until

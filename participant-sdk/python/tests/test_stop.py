@@ -6,7 +6,7 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 import psycopg
 import pytest
 from concordat_sdk import Participants
-from concordat_sdk._internal.http_calls import request
+from concordat_sdk._internal.shared.http_calls import request
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.testing import DevNode, JoinedRehearsal
 from stack import wait_until

@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 from concordat_sdk import Client
-from concordat_sdk._internal import http_calls
-from concordat_sdk._internal.interactive import Interactive
 from concordat_sdk._internal.joining.part import DatabasePart, Entry
-from concordat_sdk._internal.recovery import Recovery
+from concordat_sdk._internal.recovery.recovery import Recovery
+from concordat_sdk._internal.shared import http_calls
+from concordat_sdk._internal.shared.coordinators.interactive import Interactive
+from concordat_sdk._internal.shared.coordinators.scope import PartFailed
 from concordat_sdk.errors import Unavailable
-from concordat_sdk.joining.scope import PartFailed
 from concordat_sdk.store import run
 from support import orders_on
 
@@ -24,8 +24,8 @@ def patient_library():
 @pytest.fixture
 def clock(monkeypatch):
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
-    for module in ("exchange", "_internal.places"):
-        monkeypatch.setattr(f"concordat_sdk.{module}.time", clock)
+    for module in ("shared.coordinators.exchange", "participant.places"):
+        monkeypatch.setattr(f"concordat_sdk._internal.{module}.time", clock)
 
     def time_out(_request, timeout):
         clock.now += timeout

@@ -5,19 +5,22 @@ transaction, runs the work in it, and prepares it. The stores for SQLAlchemy, Dj
 drivers are separate modules. Only those modules import a framework.
 """
 
-from concordat_sdk.branch import Branch, current_branch
-from concordat_sdk.calls import Reply
-from concordat_sdk.client import AsyncClient, AsyncHandle, Client, Handle
-from concordat_sdk.cuts import Cut, CutError
+from concordat_sdk._internal.client.client import AsyncClient, AsyncHandle, Client, Handle
+from concordat_sdk._internal.client.cuts import Cut, CutError
+from concordat_sdk._internal.client.groups import AsyncGroups, Groups, Route
+from concordat_sdk._internal.client.saga import SAME_PAYLOAD, AsyncSaga, Saga
+from concordat_sdk._internal.events.events import AsyncEvents, Events
+from concordat_sdk._internal.events.payloads import Payload
+from concordat_sdk._internal.participant.branch import Branch, current_branch
+from concordat_sdk._internal.participants import AsyncParticipants, Participants
+from concordat_sdk._internal.postgres.sql import schema_sql
+from concordat_sdk._internal.shared.calls import Reply
+from concordat_sdk._internal.shared.coordinators.exchange import Submission
+from concordat_sdk._internal.shared.coordinators.group_list import Group
+from concordat_sdk._internal.shared.coordinators.scope import current_xid, outgoing_call, outside
 from concordat_sdk.errors import Conflict, Doubt, NoTransaction, Refused, TryLater, UnknownRecord, WorkEnded
-from concordat_sdk.events import AsyncEvents, Events
-from concordat_sdk.group_list import Group
-from concordat_sdk.groups import AsyncGroups, Groups, Route
-from concordat_sdk.joining.scope import current_xid, outgoing_call, outside
 from concordat_sdk.mysql.schema import mysql_schema_statements
 from concordat_sdk.options import Options
-from concordat_sdk.participants import AsyncParticipants, Participants
-from concordat_sdk.payloads import Payload
 from concordat_sdk.results import (
     Aborted,
     AlreadyCommitted,
@@ -28,8 +31,6 @@ from concordat_sdk.results import (
     Status,
     TransactionError,
 )
-from concordat_sdk.saga import SAME_PAYLOAD, AsyncSaga, Saga
-from concordat_sdk.sql import schema_sql
 from concordat_sdk.store import AsyncStore, Store
 
 __all__ = [
@@ -67,6 +68,7 @@ __all__ = [
     "SagaStopped",
     "Status",
     "Store",
+    "Submission",
     "TransactionError",
     "TryLater",
     "UnknownRecord",

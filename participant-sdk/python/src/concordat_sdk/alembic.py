@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from concordat_sdk._internal.mysql_install import needed_statements
+from concordat_sdk._internal.adapters.mysql_install import needed_statements
+from concordat_sdk._internal.postgres.sql import schema_sql
 from concordat_sdk.mysql.schema import mysql_schema_statements
-from concordat_sdk.sql import schema_sql
 
 
 def include_name(name: str | None, type_: str, parent_names: Mapping[Any, Any]) -> bool:

@@ -10,12 +10,12 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from concordat_sdk._internal import web
+from concordat_sdk._internal.joining import forwarding
 from concordat_sdk._internal.joining.callee import Callee, HeldResponse, Joins, Request, _forward
-from concordat_sdk._internal.open_parts import forwarding
-from concordat_sdk.concurrency import run, uninterrupted
-from concordat_sdk.joining.scope import TRANSACTION, _PlainRequest
-from concordat_sdk.participants import AsyncParticipants, Participants
+from concordat_sdk._internal.participants import AsyncParticipants, Participants
+from concordat_sdk._internal.shared import web
+from concordat_sdk._internal.shared.concurrency import run, uninterrupted
+from concordat_sdk._internal.shared.coordinators.scope import TRANSACTION, _PlainRequest
 
 _HEADER = TRANSACTION.lower().encode()
 MAX_THREADS = 1024  # they start on demand, and max_parts rejects requests long before

@@ -9,9 +9,9 @@ from wsgiref.types import WSGIEnvironment
 import flask
 from werkzeug.exceptions import HTTPException
 
+from concordat_sdk._internal.client.client import Client
 from concordat_sdk._internal.joining.callee import HeldResponse
-from concordat_sdk.client import Client
-from concordat_sdk.participants import Participants
+from concordat_sdk._internal.participants import Participants
 from concordat_sdk.wsgi import RESPONSE, JoiningMiddleware
 
 

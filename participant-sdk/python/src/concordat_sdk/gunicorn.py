@@ -6,7 +6,7 @@ import os
 import socket
 from typing import Any
 
-from concordat_sdk._internal.open_parts.instance import worker_ports
+from concordat_sdk._internal.joining.instance import worker_ports
 
 
 def post_fork(_server: Any, worker: Any) -> None:

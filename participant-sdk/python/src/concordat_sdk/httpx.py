@@ -8,9 +8,9 @@ from typing import Any, TypeVar
 
 import httpx
 
-from concordat_sdk._internal.doubts import check_switch
-from concordat_sdk._internal.hooks import Hooks, raise_if
-from concordat_sdk.joining.scope import outgoing_call
+from concordat_sdk._internal.adapters.hooks import Hooks, raise_if
+from concordat_sdk._internal.shared.coordinators.scope import outgoing_call
+from concordat_sdk._internal.shared.doubts import check_switch
 
 Client = TypeVar("Client", bound=httpx.Client | httpx.AsyncClient)
 ORIGIN = "concordat.origin"  # httpx copies the extensions of a request to its redirects

@@ -21,13 +21,13 @@ from confluent_kafka import (
     TopicPartition,
 )
 
-from concordat_sdk import concurrency
 from concordat_sdk._internal.events.consumer_state import ConsumerState
 from concordat_sdk._internal.events.cursor import Cursor
+from concordat_sdk._internal.events.events import KEEP_DAYS
 from concordat_sdk._internal.events.inbox import Inbox
+from concordat_sdk._internal.shared import concurrency
+from concordat_sdk._internal.shared.metrics import Metrics
 from concordat_sdk.errors import describe
-from concordat_sdk.events import KEEP_DAYS
-from concordat_sdk.metrics import Metrics
 from concordat_sdk.store import Adapter, AsyncStore, Store, Tx
 
 _log = logging.getLogger("concordat")

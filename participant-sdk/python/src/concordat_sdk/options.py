@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
-from concordat_sdk._internal.doubts import check_switch
-from concordat_sdk._internal.http_calls import base_urls
-from concordat_sdk._internal.open_parts.instance import checked_instance_url
-from concordat_sdk._internal.token import Token
-from concordat_sdk.group_list import Group, checked
+from concordat_sdk._internal.joining.instance import checked_instance_url
+from concordat_sdk._internal.shared.coordinators.group_list import Group, checked
+from concordat_sdk._internal.shared.doubts import check_switch
+from concordat_sdk._internal.shared.http_calls import base_urls
+from concordat_sdk._internal.shared.token import Token
 from concordat_sdk.store import AsyncStore, Store
 
 

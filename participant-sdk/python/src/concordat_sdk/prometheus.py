@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary, proxy
 
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge
 
-from concordat_sdk.metrics import Family, Metrics
+from concordat_sdk._internal.shared.metrics import Family, Metrics
 
 
 class _Source(Protocol):

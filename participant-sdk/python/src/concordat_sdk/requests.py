@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 
 import requests
 
-from concordat_sdk._internal.doubts import check_switch
-from concordat_sdk.joining.scope import outgoing_call
+from concordat_sdk._internal.shared.coordinators.scope import outgoing_call
+from concordat_sdk._internal.shared.doubts import check_switch
 
 Session = TypeVar("Session", bound=requests.Session)
 DIVERTED = "_concordat_diverted"  # the attribute of a request that a redirect has led to another origin

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
-from concordat_sdk._internal import codec, numbers, outages
+from concordat_sdk._internal.shared import codec, numbers, outages
 
 T = TypeVar("T")
 _NOT_ASKED = 'a branch or a held step must ask for it with "result": True, and any other step must return one'

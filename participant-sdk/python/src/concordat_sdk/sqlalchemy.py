@@ -12,26 +12,26 @@ from typing import Any, NoReturn, cast
 import sqlalchemy as sa
 from sqlalchemy.orm import Session, sessionmaker
 
-from concordat_sdk._internal import silence, standby
-from concordat_sdk._internal import sqlalchemy_lending as lending
-from concordat_sdk._internal.gate import Gate, is_closed, is_in_transaction
-from concordat_sdk._internal.hooks import raise_if
-from concordat_sdk._internal.inner.borrower import Borrower
-from concordat_sdk._internal.inner.transactions import InnerTransactions
-from concordat_sdk._internal.joining.sqlalchemy_connections import (
+from concordat_sdk._internal.adapters import sqlalchemy_lending as lending
+from concordat_sdk._internal.adapters.hooks import raise_if
+from concordat_sdk._internal.adapters.sqlalchemy_connections import (
     BorrowedConnection,
     _guard_methods,
     _unguard_methods,
     lend_connections,
     pass_through,
 )
-from concordat_sdk._internal.joining.sqlalchemy_sessions import SharedSessions, awaits_outcome, watch_sessions
+from concordat_sdk._internal.adapters.sqlalchemy_hooks import hook_problem
+from concordat_sdk._internal.adapters.sqlalchemy_sessions import SharedSessions, awaits_outcome, watch_sessions
+from concordat_sdk._internal.inner.borrower import Borrower
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.mysql.gate import MysqlGate
 from concordat_sdk._internal.mysql.sqlalchemy import DRIVERS, ConnectionLink, HeldConnection
-from concordat_sdk._internal.sqlalchemy_hooks import hook_problem
-from concordat_sdk.branch import Branch
+from concordat_sdk._internal.participant.branch import Branch
+from concordat_sdk._internal.shared.coordinators.scope import current_scope
+from concordat_sdk._internal.shared.gate import Gate, is_closed, is_in_transaction
+from concordat_sdk._internal.shared.stores import silence, standby
 from concordat_sdk.errors import WorkEnded
-from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.store import Value, is_connection_lost, numbered
 
 AT_ONCE = {"no_parameters": True}  # a % is no placeholder, and several statements go as one message

@@ -9,8 +9,8 @@ from typing import Any
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.util import greenlet_spawn
 
-from concordat_sdk._internal.hooks import raise_if
-from concordat_sdk.branch import Branch
+from concordat_sdk._internal.adapters.hooks import raise_if
+from concordat_sdk._internal.participant.branch import Branch
 from concordat_sdk.sqlalchemy import (
     TRANSACTION,
     Engine,

@@ -46,9 +46,9 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
 from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
-from concordat_sdk._internal.revisions import revisions_of
-from concordat_sdk._internal.shortcuts import shortcut_of
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.stores.revisions import revisions_of
+from concordat_sdk._internal.shared.stores.shortcuts import shortcut_of
 from concordat_sdk.errors import first_line, is_connection_lost, message, sqlstate
 
 __all__ = [

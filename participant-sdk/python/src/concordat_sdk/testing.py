@@ -17,14 +17,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Self
 
-from concordat_sdk._internal import codec
-from concordat_sdk.calls import FIRST_UNDO_BRANCH, Call, Reply
-from concordat_sdk.concurrency import run
-from concordat_sdk.dev_node import DevNode
+from concordat_sdk._internal.participants import AsyncParticipants, Participants
+from concordat_sdk._internal.service import Service
+from concordat_sdk._internal.shared import codec
+from concordat_sdk._internal.shared.calls import FIRST_UNDO_BRANCH, Call, Reply
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.testing.dev_node import DevNode
+from concordat_sdk._internal.testing.rehearsal import RECEIPT, AsyncJoinedRehearsal, JoinedRehearsal
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused, TryLater
-from concordat_sdk.joining.rehearsal import RECEIPT, AsyncJoinedRehearsal, JoinedRehearsal
-from concordat_sdk.participants import AsyncParticipants, Participants
-from concordat_sdk.service import Service
 
 __all__ = [
     "RECEIPT",

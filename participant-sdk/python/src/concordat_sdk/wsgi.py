@@ -8,13 +8,14 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from concordat_sdk._internal import own_rows, web
+from concordat_sdk._internal.client.client import Client
+from concordat_sdk._internal.inner import own_rows
+from concordat_sdk._internal.joining import forwarding
 from concordat_sdk._internal.joining.callee import Callee, HeldResponse, Request, _forward
-from concordat_sdk._internal.open_parts import forwarding
-from concordat_sdk.client import Client
-from concordat_sdk.concurrency import run
-from concordat_sdk.joining.scope import _PlainRequest
-from concordat_sdk.participants import Participants
+from concordat_sdk._internal.participants import Participants
+from concordat_sdk._internal.shared import web
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.coordinators.scope import _PlainRequest
 
 RESPONSE = "concordat.response"  # the key of the HeldResponse in the environ of a joined request
 

@@ -14,11 +14,11 @@ from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-u
 from django.db import connections  # type: ignore[import-untyped]
 from django.db.models import signals  # type: ignore[import-untyped]
 
-from concordat_sdk._internal.django_bystanders import outside_aliases
+from concordat_sdk._internal.adapters.django_bystanders import outside_aliases
+from concordat_sdk._internal.participants import Participants
 from concordat_sdk.django import schema
 from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.options import Options
-from concordat_sdk.participants import Participants
 
 _ENDPOINTS = ("JOINS", "INDEPENDENT", "ISOLATION", "REQUIRED")
 _SETTINGS = ("SERVICE", "OUTSIDE_DATABASES", *_ENDPOINTS)  # each follows CONCORDAT_

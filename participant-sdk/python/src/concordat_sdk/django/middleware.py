@@ -14,16 +14,16 @@ from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-u
 from django.http import HttpRequest, HttpResponse  # type: ignore[import-untyped]
 from django.urls import Resolver404, resolve  # type: ignore[import-untyped]
 
-from concordat_sdk._internal import web
-from concordat_sdk._internal.django_bystanders import outside_aliases
+from concordat_sdk._internal.adapters.django_bystanders import outside_aliases
+from concordat_sdk._internal.joining import forwarding
 from concordat_sdk._internal.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk._internal.joining.part import DatabasePart
-from concordat_sdk._internal.open_parts import forwarding
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.participants import Participants
+from concordat_sdk._internal.shared import web
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.coordinators.scope import _PlainRequest
 from concordat_sdk.django.service import get_service
 from concordat_sdk.django.views import view
-from concordat_sdk.joining.scope import _PlainRequest
-from concordat_sdk.participants import Participants
 from concordat_sdk.wsgi import RESPONSE
 
 _HAS_VIEW_MIDDLEWARE = "concordat.view_middleware"  # a key of META

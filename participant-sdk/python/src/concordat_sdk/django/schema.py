@@ -9,11 +9,11 @@ from typing import Any
 from django.conf import settings  # type: ignore[import-untyped]
 from django.db import router  # type: ignore[import-untyped]
 
-from concordat_sdk import sql
-from concordat_sdk._internal.mysql_install import needed_statements
+from concordat_sdk._internal.adapters.mysql_install import needed_statements
+from concordat_sdk._internal.participants import Participants
+from concordat_sdk._internal.postgres import sql
 from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.mysql import schema as mysql
-from concordat_sdk.participants import Participants
 
 LABEL = "concordat"
 _recoveries = ExitStack()

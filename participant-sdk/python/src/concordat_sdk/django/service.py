@@ -11,9 +11,9 @@ from django.conf import settings  # type: ignore[import-untyped]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.utils.module_loading import import_string  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.joining.blocks import TransactionBlock
+from concordat_sdk._internal.participants import Participants
 from concordat_sdk.django.store import DjangoStore
-from concordat_sdk.joining.blocks import TransactionBlock
-from concordat_sdk.participants import Participants
 
 _lock = threading.Lock()
 

@@ -11,17 +11,17 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
-from concordat_sdk._internal import silence, standby
-from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watch_connections
-from concordat_sdk._internal.django_hooks import hook_problem
-from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
-from concordat_sdk._internal.django_parking import Parked, Session
-from concordat_sdk._internal.django_rollbacks import forbid_silent_rollback
-from concordat_sdk._internal.gate import ENDED, Gate, Proxy, is_in_transaction
+from concordat_sdk._internal.adapters.django_bystanders import OwnRows, database_of, watch_connections
+from concordat_sdk._internal.adapters.django_hooks import hook_problem
+from concordat_sdk._internal.adapters.django_lending import LENT, Lending, with_tenant
+from concordat_sdk._internal.adapters.django_parking import Parked, Session
+from concordat_sdk._internal.adapters.django_rollbacks import forbid_silent_rollback
 from concordat_sdk._internal.inner.proxies import first_value
 from concordat_sdk._internal.mysql.driver import DriverLink
 from concordat_sdk._internal.mysql.gate import MysqlGate
-from concordat_sdk.branch import Branch
+from concordat_sdk._internal.participant.branch import Branch
+from concordat_sdk._internal.shared.gate import ENDED, Gate, Proxy, is_in_transaction
+from concordat_sdk._internal.shared.stores import silence, standby
 from concordat_sdk.errors import MYSQL_DRIVERS, WorkEnded
 from concordat_sdk.store import Value, is_connection_lost
 

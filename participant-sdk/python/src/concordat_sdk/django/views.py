@@ -9,8 +9,8 @@ from django.db import connections, transaction  # type: ignore[import-untyped]
 from django.http import HttpRequest, HttpResponse  # type: ignore[import-untyped]
 from django.views.decorators.csrf import csrf_exempt  # type: ignore[import-untyped]
 
-from concordat_sdk._internal.web import read_wsgi_body
-from concordat_sdk.participants import Participants
+from concordat_sdk._internal.participants import Participants
+from concordat_sdk._internal.shared.web import read_wsgi_body
 
 
 def view(service: Participants[Any]) -> Callable[..., HttpResponse]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from typing import Self, Unpack
 
-from concordat_sdk.concurrency import Blocking, run
+from concordat_sdk._internal.shared.concurrency import Blocking, run
 from concordat_sdk.locks.held import Lock
 from concordat_sdk.locks.owner import Owner
 from concordat_sdk.locks.values import LockOptions, LockState, Wanted

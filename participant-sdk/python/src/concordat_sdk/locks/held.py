@@ -9,9 +9,9 @@ import threading
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
-from concordat_sdk._internal.lock_doubts import LockWatch
+from concordat_sdk._internal.locks.lock_doubts import LockWatch
 from concordat_sdk._internal.locks.session import Session
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.shared.concurrency import run
 from concordat_sdk.locks.values import LockLost
 
 

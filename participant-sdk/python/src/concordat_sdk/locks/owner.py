@@ -13,11 +13,11 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, TypeVar
 from urllib.parse import quote
 
-from concordat_sdk._internal import codec, outages
 from concordat_sdk._internal.locks.lease import Lease, now
 from concordat_sdk._internal.locks.session import Session
-from concordat_sdk.concurrency import Scheduler, Tasks, Threads, call_function, pause
-from concordat_sdk.exchange import Exchange, duration
+from concordat_sdk._internal.shared import codec, outages
+from concordat_sdk._internal.shared.concurrency import Scheduler, Tasks, Threads, call_function, pause
+from concordat_sdk._internal.shared.coordinators.exchange import Exchange, duration
 from concordat_sdk.locks.held import AsyncLock, Held
 from concordat_sdk.locks.values import (
     LockError,

@@ -7,15 +7,15 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from typing import Any, cast
 
-from concordat_sdk._internal import silence
-from concordat_sdk._internal.gate import Gate
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor, Transparent, WatchedConnection
 from concordat_sdk._internal.mysql.driver import DriverLink
 from concordat_sdk._internal.mysql.gate import MysqlGate
 from concordat_sdk._internal.mysql.pool import Pool
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.shared.concurrency import run
+from concordat_sdk._internal.shared.gate import Gate
+from concordat_sdk._internal.shared.stores import silence
 from concordat_sdk.errors import WorkEnded, is_connection_lost, is_of_mysql_driver
 from concordat_sdk.store import Value
 

@@ -11,10 +11,10 @@ from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from concordat_sdk import metrics
-from concordat_sdk._internal import silence
 from concordat_sdk._internal.events.inbox import Inbox
 from concordat_sdk._internal.events.records import Record
+from concordat_sdk._internal.shared import metrics
+from concordat_sdk._internal.shared.stores import silence
 
 log = logging.getLogger("concordat")
 

@@ -9,12 +9,13 @@ import logging
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
-from concordat_sdk import errors, metrics
-from concordat_sdk._internal import silence
-from concordat_sdk._internal.database import PING
+from concordat_sdk import errors
 from concordat_sdk._internal.events.consumer_state import ConsumerState, Taken
 from concordat_sdk._internal.events.inbox import span
-from concordat_sdk.exchange import is_xid
+from concordat_sdk._internal.shared import metrics
+from concordat_sdk._internal.shared.coordinators.exchange import is_xid
+from concordat_sdk._internal.shared.stores import silence
+from concordat_sdk._internal.shared.stores.database import PING
 from concordat_sdk.results import NotBegun, OutcomeUnknown
 from concordat_sdk.store import Value, resolved
 

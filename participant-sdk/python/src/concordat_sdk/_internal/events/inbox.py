@@ -11,13 +11,13 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from concordat_sdk import metrics
-from concordat_sdk._internal import schema_floor, silence, tracing
-from concordat_sdk._internal.database import PING
-from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
 from concordat_sdk._internal.events.records import Record
 from concordat_sdk._internal.mysql import events as mysql
+from concordat_sdk._internal.shared import metrics, schema_floor, tracing
+from concordat_sdk._internal.shared.doubts import Doubts
+from concordat_sdk._internal.shared.stores import silence
+from concordat_sdk._internal.shared.stores.database import PING
 from concordat_sdk.errors import UnknownRecord, describe, error_number, sqlstate
 from concordat_sdk.store import Adapter, Value, resolved
 

@@ -8,12 +8,12 @@ import uuid
 from collections.abc import Mapping
 from typing import Any
 
-from concordat_sdk._internal import codec, tracing
-from concordat_sdk._internal.database import Database
-from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import BYTES, has_transaction, require_stable_text
+from concordat_sdk._internal.events.payloads import Payload
 from concordat_sdk._internal.mysql.events import TOPIC
-from concordat_sdk.payloads import Payload
+from concordat_sdk._internal.shared import codec, tracing
+from concordat_sdk._internal.shared.doubts import Doubts
+from concordat_sdk._internal.shared.stores.database import Database
 from concordat_sdk.store import Adapter
 
 MAX_PAYLOAD = 900_000

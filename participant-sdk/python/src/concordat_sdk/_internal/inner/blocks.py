@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
-from concordat_sdk._internal.work_state import WorkState
+from concordat_sdk._internal.inner.work_state import WorkState
 from concordat_sdk.store import Adapter
 
 NOT_LENT = "this store cannot change the isolation level inside a branch: declare `isolation` for the whole transaction"

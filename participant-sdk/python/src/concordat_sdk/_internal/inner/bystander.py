@@ -6,11 +6,10 @@ import contextlib
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
-from concordat_sdk._internal import own_rows
-from concordat_sdk._internal.inner import messages
+from concordat_sdk._internal.inner import messages, own_rows
 from concordat_sdk._internal.inner.server import Query
 from concordat_sdk._internal.inner.statements import Effect, Statement, read_statement
-from concordat_sdk._internal.work_state import WorkState, current_work
+from concordat_sdk._internal.inner.work_state import WorkState, current_work
 from concordat_sdk.errors import Doubt, error_code
 
 IS_READ_ONLY = ("25006", 1792)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NoReturn
 
-from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.shared.doubts import Doubts
 from concordat_sdk.errors import Doubt
 
 

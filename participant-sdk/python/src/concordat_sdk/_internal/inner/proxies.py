@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol, Self
 
-from concordat_sdk.concurrency import run
+from concordat_sdk._internal.shared.concurrency import run
 
 Drive = Callable[[Any], Any]  # finishes a coroutine in blocking code
 

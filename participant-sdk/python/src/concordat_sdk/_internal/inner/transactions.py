@@ -9,14 +9,14 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
-from concordat_sdk._internal.gate import ENDED, Gate, _caller
 from concordat_sdk._internal.inner import messages
 from concordat_sdk._internal.inner.fallible_work import FallibleWork
 from concordat_sdk._internal.inner.server import Query, Server
 from concordat_sdk._internal.inner.statements import LEVELS, Effect, Statement
 from concordat_sdk._internal.inner.transaction import Transaction
 from concordat_sdk._internal.inner.turns import Turns
-from concordat_sdk.concurrency import Scheduler
+from concordat_sdk._internal.shared.concurrency import Scheduler
+from concordat_sdk._internal.shared.gate import ENDED, Gate, _caller
 from concordat_sdk.errors import Doubt, WorkEnded, describe, sqlstate
 
 TURN_SECONDS = 5

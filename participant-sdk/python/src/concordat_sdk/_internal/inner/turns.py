@@ -6,8 +6,8 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
-from concordat_sdk._internal.gate import _caller
-from concordat_sdk.concurrency import Scheduler
+from concordat_sdk._internal.shared.concurrency import Scheduler
+from concordat_sdk._internal.shared.gate import _caller
 
 HOUR = 3600
 

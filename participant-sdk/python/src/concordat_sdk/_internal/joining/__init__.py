@@ -1,1 +1,1 @@
-"""The machinery of joined transactions."""
+"""Endpoints that join a transaction, and their callers. docs/internals/joining.md describes the protocol."""

@@ -12,17 +12,16 @@ from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any, Protocol
 
-from concordat_sdk._internal import forks, own_rows, tracing
+from concordat_sdk._internal.inner import own_rows
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk._internal.joining.endpoints import Endpoint, endpoints_of
+from concordat_sdk._internal.joining.forwarding import Forwarded, Owner
+from concordat_sdk._internal.joining.instance import OWN_PORTS, worker_ports
 from concordat_sdk._internal.joining.member import NO_NAME, Member
 from concordat_sdk._internal.joining.part import DatabasePart, Entry, Part
-from concordat_sdk._internal.open_parts.forwarding import Forwarded, Owner
-from concordat_sdk._internal.open_parts.instance import OWN_PORTS, worker_ports
-from concordat_sdk._internal.open_parts.tickets import FORWARDED, OPEN, Tickets, read_tickets
-from concordat_sdk.errors import Doubt
-from concordat_sdk.exchange import is_xid
-from concordat_sdk.joining.scope import (
+from concordat_sdk._internal.shared import forks, tracing
+from concordat_sdk._internal.shared.coordinators.exchange import is_xid
+from concordat_sdk._internal.shared.coordinators.scope import (
     CALLERS,
     READS,
     SERVICE_NAME,
@@ -32,6 +31,8 @@ from concordat_sdk.joining.scope import (
     PartFailed,
     Scope,
 )
+from concordat_sdk._internal.shared.tickets import FORWARDED, OPEN, Tickets, read_tickets
+from concordat_sdk.errors import Doubt
 
 log = logging.getLogger("concordat")
 

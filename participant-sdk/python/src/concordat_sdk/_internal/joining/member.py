@@ -9,21 +9,29 @@ from dataclasses import replace
 from typing import Any
 
 from concordat_sdk import errors
-from concordat_sdk._internal import outages, own_rows, tracing
-from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.inner import own_rows
 from concordat_sdk._internal.inner.blocks import inner_block
-from concordat_sdk._internal.interactive import COMPLETION_SECONDS, Interactive
+from concordat_sdk._internal.inner.work_state import WorkState
+from concordat_sdk._internal.joining.further import further_part
+from concordat_sdk._internal.joining.instance import Instance
 from concordat_sdk._internal.joining.part import DatabasePart, Entry, Part
-from concordat_sdk._internal.open_parts.further import further_part
-from concordat_sdk._internal.open_parts.instance import Instance
-from concordat_sdk._internal.open_parts.tickets import Tickets
-from concordat_sdk._internal.private_context import InPrivateContext
-from concordat_sdk._internal.runtime import Runtime
-from concordat_sdk._internal.work_state import WorkState
-from concordat_sdk.concurrency import uninterrupted
-from concordat_sdk.exchange import Exchange, _check_outside
-from concordat_sdk.group_list import Group, new_joined_xid
-from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope, outside
+from concordat_sdk._internal.participant.runtime import Runtime
+from concordat_sdk._internal.shared import outages, tracing
+from concordat_sdk._internal.shared.concurrency import uninterrupted
+from concordat_sdk._internal.shared.coordinators.exchange import Exchange, _check_outside
+from concordat_sdk._internal.shared.coordinators.group_list import Group, new_joined_xid
+from concordat_sdk._internal.shared.coordinators.interactive import COMPLETION_SECONDS, Interactive
+from concordat_sdk._internal.shared.coordinators.scope import (
+    SERVICE_NAME,
+    PartFailed,
+    Scope,
+    _opening,
+    current_scope,
+    outside,
+)
+from concordat_sdk._internal.shared.doubts import Doubts
+from concordat_sdk._internal.shared.private_context import InPrivateContext
+from concordat_sdk._internal.shared.tickets import Tickets
 from concordat_sdk.results import Aborted, NotBegun, OutcomeUnknown, read_status, result_of
 
 NO_NAME = "a service needs a name to join transactions: set the option name"

@@ -12,27 +12,26 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Any
 
-from concordat_sdk import errors, metrics
-from concordat_sdk._internal import codec, outages, tracing
-from concordat_sdk._internal.commit_wait import CommitWait
-from concordat_sdk._internal.database import Attempt
-from concordat_sdk._internal.http_calls import Response
+from concordat_sdk import errors
 from concordat_sdk._internal.inner.messages import UNUSED
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
 from concordat_sdk._internal.inner.transactions import InnerTransactions
-from concordat_sdk._internal.interactive import Interactive
-from concordat_sdk._internal.open_parts import tickets
-from concordat_sdk._internal.open_parts.instance import Instance
-from concordat_sdk._internal.places import Ticket
-from concordat_sdk._internal.recovery import Recovery
-from concordat_sdk._internal.runtime import Runtime
-from concordat_sdk._internal.work import RollBack
-from concordat_sdk.branch import BranchState
-from concordat_sdk.calls import Call, member, read_call
-from concordat_sdk.concurrency import uninterrupted
-from concordat_sdk.exchange import HOLD_SECONDS
-from concordat_sdk.joining.scope import CannotPrepare, PartFailed, Scope
+from concordat_sdk._internal.joining.commit_wait import CommitWait
+from concordat_sdk._internal.joining.instance import Instance
+from concordat_sdk._internal.participant.branch import BranchState
+from concordat_sdk._internal.participant.places import Ticket
+from concordat_sdk._internal.participant.runtime import Runtime
+from concordat_sdk._internal.participant.work import RollBack
+from concordat_sdk._internal.recovery.recovery import Recovery
+from concordat_sdk._internal.shared import codec, metrics, outages, tickets, tracing
+from concordat_sdk._internal.shared.calls import Call, member, read_call
+from concordat_sdk._internal.shared.concurrency import uninterrupted
+from concordat_sdk._internal.shared.coordinators.exchange import HOLD_SECONDS
+from concordat_sdk._internal.shared.coordinators.interactive import Interactive
+from concordat_sdk._internal.shared.coordinators.scope import CannotPrepare, PartFailed, Scope
+from concordat_sdk._internal.shared.http_calls import Response
+from concordat_sdk._internal.shared.stores.database import Attempt
 
 log = logging.getLogger("concordat")
 

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from concordat_sdk._internal.locks.lease import Lease, now
-from concordat_sdk.concurrency import Scheduler, Tasks, uninterrupted
-from concordat_sdk.exchange import Exchange
+from concordat_sdk._internal.shared.concurrency import Scheduler, Tasks, uninterrupted
+from concordat_sdk._internal.shared.coordinators.exchange import Exchange
 
 LONGEST_WAIT = 0.25  # timers do not count the time that the machine sleeps
 SHORTEST_PAUSE = 0.01

@@ -9,16 +9,16 @@ from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager
 from typing import Any
 
-from concordat_sdk._internal import numbers
-from concordat_sdk._internal.database import Attempt, SchemaInfo
-from concordat_sdk._internal.inner.mysql import MysqlServer
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.mysql.commits import FAILS_IF_READ_ONLY
 from concordat_sdk._internal.mysql.driver import Link
-from concordat_sdk._internal.mysql_commits import FAILS_IF_READ_ONLY
-from concordat_sdk.calls import Call
+from concordat_sdk._internal.mysql.inner import MysqlServer
+from concordat_sdk._internal.shared import numbers
+from concordat_sdk._internal.shared.calls import Call
+from concordat_sdk._internal.shared.coordinators.exchange import XID
+from concordat_sdk._internal.shared.stores.database import Attempt, SchemaInfo
 from concordat_sdk.errors import EffectUnknown, error_number, is_connection_lost, message
-from concordat_sdk.exchange import XID
 from concordat_sdk.store import Adapter, Value, resolved, run
 
 DUPLICATE_KEY = 1062

@@ -8,16 +8,16 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from concordat_sdk._internal import numbers, schema_floor
-from concordat_sdk._internal.blockers import Answer
-from concordat_sdk._internal.database import Attempt, Database, SchemaInfo
 from concordat_sdk._internal.mysql.attempt import MysqlAttempt, _xa_id_of
+from concordat_sdk._internal.mysql.commits import commit_at_once
 from concordat_sdk._internal.mysql.driver import Link
-from concordat_sdk._internal.mysql_commits import commit_at_once
-from concordat_sdk._internal.revisions import Revisions
-from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
+from concordat_sdk._internal.shared import numbers, schema_floor
+from concordat_sdk._internal.shared.calls import COMMITTED, Call, Reply, reply_of
+from concordat_sdk._internal.shared.coordinators.exchange import XID
+from concordat_sdk._internal.shared.stores.blockers import Answer
+from concordat_sdk._internal.shared.stores.database import Attempt, Database, SchemaInfo
+from concordat_sdk._internal.shared.stores.revisions import Revisions
 from concordat_sdk.errors import as_conflict, error_number, is_conflict, is_connection_lost, message
-from concordat_sdk.exchange import XID
 from concordat_sdk.store import Value, resolved
 
 log = logging.getLogger("concordat")

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol, Self
 
-from concordat_sdk._internal.mysql_commits import allow_several_statements
+from concordat_sdk._internal.mysql.commits import allow_several_statements
 from concordat_sdk.store import DecisionConnection, Value
 
 Rows = list[list[Any]]

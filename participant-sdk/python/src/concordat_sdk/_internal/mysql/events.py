@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from concordat_sdk._internal.gate import ENDED
+from concordat_sdk._internal.shared.gate import ENDED
 from concordat_sdk.errors import WorkEnded, error_number
 from concordat_sdk.store import Adapter
 

@@ -7,7 +7,7 @@ import re
 import threading
 from collections.abc import Callable, Iterator
 
-from concordat_sdk._internal.gate import Gate
+from concordat_sdk._internal.shared.gate import Gate
 from concordat_sdk.errors import WorkEnded, error_number
 
 ROLLED_BACK = (1020, 1213)  # after these errors the whole transaction is gone

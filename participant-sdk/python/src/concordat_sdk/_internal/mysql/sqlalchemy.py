@@ -8,8 +8,8 @@ from typing import NoReturn, Self
 
 import sqlalchemy as sa
 
-from concordat_sdk._internal.gate import ENDED
 from concordat_sdk._internal.mysql.driver import DriverLink, Rows
+from concordat_sdk._internal.shared.gate import ENDED
 from concordat_sdk.errors import Unavailable, WorkEnded
 from concordat_sdk.store import Value
 

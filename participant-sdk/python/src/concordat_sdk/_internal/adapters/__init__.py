@@ -1,0 +1,1 @@
+"""What the stores need from drivers and ORMs, including their private hooks."""

@@ -1,0 +1,1 @@
+"""Starts transactions, sagas and cuts."""

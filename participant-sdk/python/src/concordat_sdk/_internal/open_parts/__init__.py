@@ -1,1 +1,0 @@
-"""Parts that stay open for further requests. docs/internals/open-parts.md has the protocol."""

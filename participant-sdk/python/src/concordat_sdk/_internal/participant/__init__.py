@@ -1,0 +1,1 @@
+"""Serves the coordinators' calls, and runs the service's work."""

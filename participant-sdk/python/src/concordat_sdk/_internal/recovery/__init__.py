@@ -1,0 +1,1 @@
+"""Finds branches in doubt, asks for their outcomes, and ends them."""

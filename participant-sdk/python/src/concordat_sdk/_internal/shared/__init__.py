@@ -1,0 +1,1 @@
+"""HTTP, JSON, metrics and scheduling, which all other folders use."""

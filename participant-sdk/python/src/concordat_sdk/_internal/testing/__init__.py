@@ -1,0 +1,1 @@
+"""The classes that `concordat_sdk.testing` exports."""

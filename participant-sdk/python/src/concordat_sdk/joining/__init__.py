@@ -1,1 +1,0 @@
-"""Endpoints that join a transaction, and their callers. docs/internals/joining.md describes the protocol."""
