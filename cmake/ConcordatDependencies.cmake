@@ -6,7 +6,7 @@
 # concordat_dep::openssl      OpenSSL 3 (ssl and crypto)                TLS, SHA-256
 # concordat_dep::raft         libraft 0.22.1, static                    consensus; only coordinator/log
 # concordat_dep::jemalloc     jemalloc 5, optional                      the allocator of concordatd
-# concordat_dep::zlib         zlib                                      compressed answers; only coordinator/http
+# concordat_dep::zlib         zlib                                      compressed answers; only coordinator/calls
 # concordat_dep::isal         ISA-L                                     CRC-32C; only coordinator/log
 # concordat_dep::pqxx         libpqxx 6.4, or >= 7.7.1                  PostgreSQL, C++
 # concordat_dep::pq           libpq                                     PostgreSQL, binary results

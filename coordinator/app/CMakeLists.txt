@@ -6,7 +6,7 @@ concordat_add_library(
             event_stream.cpp log_swap.cpp memory_share.cpp metrics.cpp node.cpp
             pod_advice.cpp pod_watch.cpp replicated_coordinator.cpp restore.cpp restore_source.cpp settings.cpp
             tls_settings.cpp work_watch.cpp
-    PUBLIC concordat_core concordat_log concordat_http concordat_kubernetes concordat_transport concordat_daemon
+    PUBLIC concordat_core concordat_log concordat_api concordat_kubernetes concordat_transport concordat_daemon
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::prometheus)
 target_compile_definitions(concordat_app PUBLIC CONCORDAT_VERSION="${PROJECT_VERSION}")
 

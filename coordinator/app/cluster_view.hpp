@@ -2,8 +2,8 @@
 
 // Describes a node and its group for the API. Pure functions.
 
+#include "coordinator/api/gateway.hpp"
 #include "coordinator/app/configuration.hpp"
-#include "coordinator/http/gateway.hpp"
 #include "coordinator/log/decision_log.hpp"
 
 #include <string_view>
@@ -11,8 +11,8 @@
 namespace concordat::app {
 
 [[nodiscard]] std::string_view name_of(log::Role role);
-[[nodiscard]] http::ClusterView view_of(const Configuration& configuration,
-                                        const log::Status& status,
-                                        const core::ReplicatedState& state, bool serving);
+[[nodiscard]] api::ClusterView view_of(const Configuration& configuration,
+                                       const log::Status& status,
+                                       const core::ReplicatedState& state, bool serving);
 
 } // namespace concordat::app

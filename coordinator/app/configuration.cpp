@@ -3,7 +3,7 @@
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/settings.hpp"
 #include "coordinator/app/tls_settings.hpp"
-#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/calls/plain/answers.hpp"
 #include "coordinator/log/storage/data_files.hpp"
 #include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -156,7 +156,7 @@ void distribute(Configuration& c) {
     c.participants.has_waiting_room = c.transactions.prepares_in_order;
     c.participants.tls = c.tls;
     c.participants.cluster_name = c.cluster_name;
-    c.transactions.plain_reading = &http::plain::reading;
+    c.transactions.plain_reading = &calls::plain::reading;
     c.tracing.ca_file = c.tls_files.ca_file;
     c.transactions.is_unsafe_url = c.serves_tls() && !c.insecure ? &is_plain_url : nullptr;
     c.api.serves_only_local_names = !c.insecure;

@@ -7,9 +7,9 @@
 //
 // Threading: used by main before any thread exists. Errors: all found at once, as sentences.
 
+#include "coordinator/api/api_options.hpp"
+#include "coordinator/calls/participant_caller.hpp"
 #include "coordinator/core/coordinator_options.hpp"
-#include "coordinator/http/api_options.hpp"
-#include "coordinator/http/calls/participant_caller.hpp"
 #include "coordinator/kubernetes/stateful_set_client.hpp"
 #include "coordinator/log/decision_log.hpp"
 #include "participant-sdk/base/daemon/memory_limit.hpp"
@@ -54,7 +54,7 @@ struct Configuration {
     std::size_t io_threads = 1;
     transport::ServerOptions server{.header_limit_name = "api.header_limit",
                                     .body_limit_name = "api.body_limit"};
-    http::ApiOptions api; ///< with its callers
+    api::ApiOptions api; ///< with its callers
     std::string access_file;
     std::size_t max_queued_requests = 0;
     std::chrono::milliseconds drain_notice{};
@@ -73,7 +73,7 @@ struct Configuration {
     kubernetes::ClientOptions kubernetes;
     [[nodiscard]] bool follows_pods() const { return !kubernetes.stateful_set.empty(); }
     core::CoordinatorOptions transactions;
-    http::CallerOptions participants;
+    calls::CallerOptions participants;
     std::string group_secret_file;
 
     daemon::TraceOptions tracing;

@@ -70,7 +70,7 @@ void CoreLoop::post(std::function<void()> function) {
 }
 
 std::optional<core::RequestToken> CoreLoop::submit(core::ClientRequest request,
-                                                   http::Gateway::ReplyHandler handler) {
+                                                   api::Gateway::ReplyHandler handler) {
     if (queued_requests_.fetch_add(1) >= max_queued_requests_) {
         queued_requests_.fetch_sub(1);
         rejected_.fetch_add(1);
@@ -101,7 +101,7 @@ void CoreLoop::transfer(std::optional<core::NodeId> to, core::OperatorAction aud
     });
 }
 
-void CoreLoop::ask(core::ClientRequest request, http::Gateway::ReplyHandler handler) {
+void CoreLoop::ask(core::ClientRequest request, api::Gateway::ReplyHandler handler) {
     const core::RequestToken token{next_token_.fetch_add(1)};
     handlers_.emplace(token, std::move(handler));
     coordinator_.request(token, std::move(request));

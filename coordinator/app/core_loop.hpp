@@ -7,8 +7,8 @@
 // max_queued_requests; results and log completions are bounded by what is in flight.
 // Ownership: the log, the caller and the observer outlive the loop's thread; stop() joins it.
 
+#include "coordinator/api/gateway.hpp"
 #include "coordinator/app/replicated_coordinator.hpp"
-#include "coordinator/http/gateway.hpp"
 #include "coordinator/log/decision_log.hpp"
 
 #include <atomic>
@@ -49,7 +49,7 @@ public:
     void stop();
 
     std::optional<core::RequestToken> submit(core::ClientRequest request,
-                                             http::Gateway::ReplyHandler handler);
+                                             api::Gateway::ReplyHandler handler);
     void forget(core::RequestToken token);
     void results(std::vector<core::CallResult> results);
     /// Audited change of the group; `done` hears on the core thread why not.
@@ -74,7 +74,7 @@ private:
     struct Arrival {
         core::RequestToken token;
         core::ClientRequest request;
-        http::Gateway::ReplyHandler handler;
+        api::Gateway::ReplyHandler handler;
     };
     struct Forgotten {
         core::RequestToken token;
@@ -85,7 +85,7 @@ private:
     void enqueue(Item item);
     void wake();
     /// Of the core thread itself.
-    void ask(core::ClientRequest request, http::Gateway::ReplyHandler handler);
+    void ask(core::ClientRequest request, api::Gateway::ReplyHandler handler);
     [[nodiscard]] bool wait_for_work(core::Instant until);
     void run();
     [[nodiscard]] core::Instant turn();
@@ -111,7 +111,7 @@ private:
     std::atomic<std::uint64_t> next_token_{1};
 
     std::vector<Item> turn_items_;
-    std::unordered_map<core::RequestToken, http::Gateway::ReplyHandler> handlers_;
+    std::unordered_map<core::RequestToken, api::Gateway::ReplyHandler> handlers_;
     core::Instant published_at_{};
     std::thread thread_;
 };

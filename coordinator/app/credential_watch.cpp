@@ -77,7 +77,7 @@ void CredentialWatch::poll_access() {
         }
         return;
     }
-    auto table = http::AccessTable::parse(*access_.latest);
+    auto table = api::AccessTable::parse(*access_.latest);
     if (table.has_callers() == has_lasted) {
         return; // Callers count when the file has settled, and their absence when it has lasted.
     }
@@ -90,7 +90,7 @@ void CredentialWatch::poll_access() {
     take_access(std::move(table));
 }
 
-void CredentialWatch::take_access(http::AccessTable access) {
+void CredentialWatch::take_access(api::AccessTable access) {
     if (access == in_force_.access) {
         return;
     }

@@ -14,7 +14,7 @@
 // Threading: start() and stop() from one thread, the other members from any. All but refused() may
 // block. The sinks are called one at a time.
 
-#include "coordinator/http/access.hpp"
+#include "coordinator/api/access.hpp"
 
 #include <atomic>
 #include <condition_variable>
@@ -32,12 +32,12 @@ public:
     /// What the settings have read. An empty name: there is no such file.
     struct Credentials {
         std::string access_file;
-        http::AccessTable access;
+        api::AccessTable access;
         std::string secret_file;
         std::string secret;
     };
     struct Sinks {
-        std::function<void(const http::AccessTable&)> access;
+        std::function<void(const api::AccessTable&)> access;
         std::function<void(const std::string&)> secret;
     };
     /// Polls in a row that must find a content, and those for a missing or empty file.
@@ -68,7 +68,7 @@ private:
     };
     void poll_access();
     void poll_secret();
-    void take_access(http::AccessTable access);
+    void take_access(api::AccessTable access);
 
     const Sinks sinks_;
     std::mutex mutex_;

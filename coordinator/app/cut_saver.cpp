@@ -7,7 +7,7 @@
 namespace concordat::app {
 
 void CutSaver::save(const core::Reply& reply, std::uint64_t term, std::vector<log::Member> members,
-                    const std::filesystem::path& directory, http::Gateway::Saved done) {
+                    const std::filesystem::path& directory, api::Gateway::Saved done) {
     const auto* cut = std::get_if<core::CutReply>(&reply);
     if (cut == nullptr) {
         done(std::unexpected("this node has no state of the cut. The leader keeps it for a minute "

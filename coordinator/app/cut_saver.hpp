@@ -4,7 +4,7 @@
 //
 // Threading: save() on the core thread; join() after that thread has ended.
 
-#include "coordinator/http/gateway.hpp"
+#include "coordinator/api/gateway.hpp"
 #include "coordinator/log/decision_log.hpp"
 
 #include <atomic>
@@ -19,7 +19,7 @@ class CutSaver {
 public:
     /// `reply` answers a core::CutStateRequest. The file lies in `directory` until it is open.
     void save(const core::Reply& reply, std::uint64_t term, std::vector<log::Member> members,
-              const std::filesystem::path& directory, http::Gateway::Saved done);
+              const std::filesystem::path& directory, api::Gateway::Saved done);
     void join() { writer_ = {}; }
 
 private:

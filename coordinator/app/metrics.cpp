@@ -174,18 +174,18 @@ void add_cuts_and_losses(Exposition& out, const core::CoordinatorFigures& figure
     }
 }
 
-void add_guarantees(Exposition& out, const http::check::Report& report) {
+void add_guarantees(Exposition& out, const api::check::Report& report) {
     out.family("concordat_guarantee_holds",
                "0 if the leader's last check found that the guarantee fails or is unknown.",
                prometheus::MetricType::Gauge);
-    for (const auto guarantee : vocabulary::all<http::check::Guarantee>) {
-        out.value(report.line(guarantee).verdict() <= http::check::Verdict::accepted ? 1 : 0,
+    for (const auto guarantee : vocabulary::all<api::check::Guarantee>) {
+        out.value(report.line(guarantee).verdict() <= api::check::Verdict::accepted ? 1 : 0,
                   {{"guarantee", std::string(vocabulary::name_of(guarantee))}});
     }
     out.family("concordat_check_findings",
                "1 for each participant or node that the leader's last check has named.",
                prometheus::MetricType::Gauge);
-    for (const auto guarantee : vocabulary::all<http::check::Guarantee>) {
+    for (const auto guarantee : vocabulary::all<api::check::Guarantee>) {
         for (const auto& [condition, subject] : report.line(guarantee).named()) {
             out.value(1, {{"guarantee", std::string(vocabulary::name_of(guarantee))},
                           {"condition", std::string(vocabulary::name_of(condition))},

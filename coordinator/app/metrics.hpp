@@ -3,10 +3,10 @@
 // Renders this node's figures in the Prometheus text format. Every metric is documented in
 // docs/reference/metrics.md; a house check holds the two together.
 
+#include "coordinator/api/check/report.hpp"
 #include "coordinator/app/allocator.hpp"
+#include "coordinator/calls/participant_caller.hpp"
 #include "coordinator/core/coordinator_figures.hpp"
-#include "coordinator/http/calls/participant_caller.hpp"
-#include "coordinator/http/check/report.hpp"
 #include "coordinator/log/decision_log.hpp"
 #include "participant-sdk/base/transport/server.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
@@ -21,7 +21,7 @@ namespace concordat::app {
 struct NodeFigures {
     log::Status log;
     core::CoordinatorFigures transactions;
-    http::CallerFigures calls;
+    calls::CallerFigures calls;
     transport::ServerStatistics server;
     std::size_t queued_requests = 0;
     std::size_t queue_limit = 0;
@@ -37,8 +37,8 @@ struct NodeFigures {
     std::optional<bool> pods_unknown; ///< empty on a node that does not ask Kubernetes
     std::optional<AllocatorFigures> memory;
     std::size_t io_threads = 0;
-    std::size_t refused_files = 0;            ///< of callers, the group's secret and headers
-    std::optional<http::check::Report> check; ///< the last one of a serving leader
+    std::size_t refused_files = 0;           ///< of callers, the group's secret and headers
+    std::optional<api::check::Report> check; ///< the last one of a serving leader
     std::string version;
     std::shared_ptr<const transport::TlsContext> tls; ///< null without
 };

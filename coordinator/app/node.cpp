@@ -1,13 +1,13 @@
 #include "coordinator/app/node.hpp"
 
+#include "coordinator/api/api.hpp"
 #include "coordinator/app/cluster_view.hpp"
 #include "coordinator/app/pod_advice.hpp"
 #include "coordinator/app/tls_settings.hpp"
 #include "coordinator/app/version.hpp"
+#include "coordinator/calls/participant_caller.hpp"
 #include "coordinator/core/levels.hpp"
 #include "coordinator/core/transactions/views.hpp"
-#include "coordinator/http/api.hpp"
-#include "coordinator/http/calls/participant_caller.hpp"
 #include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/transport/io_threads.hpp"
@@ -48,10 +48,10 @@ CredentialWatch::Credentials credentials_of(const Configuration& configuration) 
 }
 
 /// Those that have a URL. A node that is being replaced stands twice in the view.
-std::vector<log::Member> members_with_urls(const http::ClusterView& view,
+std::vector<log::Member> members_with_urls(const api::ClusterView& view,
                                            const std::string& unlisted_url) {
     std::vector<log::Member> members;
-    for (const http::NodeView& node : view.nodes) {
+    for (const api::NodeView& node : view.nodes) {
         const std::string& url = node.is_self && node.api_url.empty() ? unlisted_url : node.api_url;
         if (!url.empty() && (members.empty() || members.back().id != node.id)) {
             members.push_back({node.id, node.peer_address, url});
@@ -83,10 +83,10 @@ std::expected<void, StartError> Node::start() {
     loop_ = std::make_unique<CoreLoop>(with_seed(configuration_.transactions),
                                        configuration_.max_queued_requests,
                                        static_cast<CoreObserver&>(*this));
-    caller_ = std::make_shared<http::ParticipantCaller>(
+    caller_ = std::make_shared<calls::ParticipantCaller>(
         *threads_, configuration_.participants,
         [this](std::vector<core::CallResult> results) { loop_->results(std::move(results)); },
-        [](const http::ParticipantTrouble& trouble) {
+        [](const calls::ParticipantTrouble& trouble) {
             daemon::log_event(daemon::Severity::warning, "participant_trouble",
                               {{"participant", trouble.participant},
                                {"address", trouble.address},
@@ -109,11 +109,11 @@ std::expected<void, StartError> Node::start() {
         return followed;
     }
 
-    api_ = std::make_shared<http::Api>(*this, make_api_options(), *threads_);
+    api_ = std::make_shared<api::Api>(*this, make_api_options(), *threads_);
     credentials_ = std::make_unique<CredentialWatch>(
         credentials_of(configuration_),
         CredentialWatch::Sinks{
-            [this](const http::AccessTable& access) { api_->replace_access(access); },
+            [this](const api::AccessTable& access) { api_->replace_access(access); },
             [this](const std::string& secret) { caller_->replace_secret(secret); }});
     credentials_->start();
     server_ = std::make_unique<transport::Server>(
@@ -125,7 +125,7 @@ std::expected<void, StartError> Node::start() {
             if (error.status == 503) {
                 connection_refused(error.detail);
             }
-            return http::problem_for(error);
+            return api::problem_for(error);
         },
         [this](transport::Request& head) { return api_->refusal_of(head); });
     if (auto listening = server_->start(); !listening) {
@@ -140,11 +140,11 @@ std::expected<void, StartError> Node::start() {
     return {};
 }
 
-http::ApiOptions Node::make_api_options() {
-    http::ApiOptions api_options = configuration_.api;
+api::ApiOptions Node::make_api_options() {
+    api::ApiOptions api_options = configuration_.api;
     api_options.connections = [this] { return server_->statistics().connections_open; };
     api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
-    api_options.check.ask = std::bind_front(&http::ParticipantCaller::ask, caller_);
+    api_options.check.ask = std::bind_front(&calls::ParticipantCaller::ask, caller_);
     api_options.check.has_refused_file = [this] { return credentials_->refused() > 0; };
     api_options.probe.changed = log_leader_probe;
     api_options.refused = [this](const auto& request) { return request_refused(request); };
@@ -182,7 +182,7 @@ void Node::connection_refused(std::string_view why) {
 }
 
 /// True for those that it logs.
-bool Node::request_refused(const http::RefusedRequest& request) {
+bool Node::request_refused(const api::RefusedRequest& request) {
     const bool is_known = !request.caller.empty();
     const auto now = std::chrono::steady_clock::now();
     const std::lock_guard lock(refusals_mutex_);
@@ -327,7 +327,7 @@ std::shared_ptr<const Node::Published> Node::published() const {
     return published_;
 }
 
-http::ClusterView Node::cluster() const {
+api::ClusterView Node::cluster() const {
     auto view = published()->cluster;
     view.draining = draining_.load();
     return view;
@@ -359,8 +359,8 @@ std::string Node::metrics() const {
     figures.queue_limit = configuration_.max_queued_requests;
     figures.rejected_requests = api_->metrics.refusals() + figures.server.over_budget;
     figures.forwarded_requests = api_->forwarded_requests();
-    const http::ClusterView view = cluster();
-    figures.is_ready = !http::why_not_ready(view);
+    const api::ClusterView view = cluster();
+    figures.is_ready = !api::why_not_ready(view);
     figures.is_healthy = !api_->leader_probe().why_not_healthy(view);
     figures.is_leader_unreachable = !api_->leader_probe().unreachable(view).empty();
     figures.event_streams = api_->events.count();
@@ -424,7 +424,7 @@ void Node::save_state(std::string who, Saved done) {
 void Node::save_cut(std::string cut, std::string who, Saved done) {
     daemon::log_event(daemon::Severity::info, "state_saved", {{"who", who}});
     const auto write = [this, done](const core::Reply& reply) {
-        const http::ClusterView view = cluster();
+        const api::ClusterView view = cluster();
         cut_saver_.save(reply, view.term, members_with_urls(view, unlisted_url_),
                         configuration_.data_directory, done);
     };

@@ -10,6 +10,7 @@
 // Threading: construct, start and stop on the main thread. Gateway members from any thread,
 // CoreObserver members on the core thread.
 
+#include "coordinator/api/gateway.hpp"
 #include "coordinator/app/configuration.hpp"
 #include "coordinator/app/core_loop.hpp"
 #include "coordinator/app/credential_watch.hpp"
@@ -19,7 +20,6 @@
 #include "coordinator/app/metrics.hpp"
 #include "coordinator/app/pod_watch.hpp"
 #include "coordinator/app/work_watch.hpp"
-#include "coordinator/http/gateway.hpp"
 
 #include <atomic>
 #include <condition_variable>
@@ -29,7 +29,7 @@
 #include <mutex>
 #include <string>
 
-namespace concordat::http {
+namespace concordat::api {
 class Api;
 }
 namespace concordat::transport {
@@ -42,7 +42,7 @@ namespace concordat::app {
 
 using StartError = log::OpenError;
 
-class Node final : public http::Gateway, private CoreObserver {
+class Node final : public api::Gateway, private CoreObserver {
 public:
     /// `begin_anew`: called on another thread, once or more, when this node should end() and start
     /// again with an empty directory: the group has let its member go, and the node is wanted.
@@ -65,11 +65,11 @@ public:
     void wait_until_serving(std::chrono::seconds limit);
     [[nodiscard]] std::uint16_t api_port() const;
 
-    // http::Gateway
+    // api::Gateway
     std::optional<core::RequestToken> submit(core::ClientRequest request,
                                              ReplyHandler handler) override;
     void forget(core::RequestToken token) override;
-    [[nodiscard]] http::ClusterView cluster() const override;
+    [[nodiscard]] api::ClusterView cluster() const override;
     [[nodiscard]] core::History history() const override;
     [[nodiscard]] std::shared_ptr<const core::GroupList> groups() const override;
     [[nodiscard]] std::optional<std::uint64_t> free_disk_bytes() const override;
@@ -98,7 +98,7 @@ private:
 
     /// What other threads see of the core; replaced as a whole.
     struct Published {
-        http::ClusterView cluster;
+        api::ClusterView cluster;
         log::Status log;
         core::CoordinatorFigures transactions;
         bool serving = false;
@@ -110,12 +110,12 @@ private:
     void watch_work();
     void announce_role(const log::Status& status, bool serving);
     void connection_refused(std::string_view why);
-    [[nodiscard]] bool request_refused(const http::RefusedRequest& request);
+    [[nodiscard]] bool request_refused(const api::RefusedRequest& request);
     void leave_if_unwanted();
     void leave_group(std::chrono::steady_clock::time_point deadline);
     void hand_over(std::string who, const std::string& why);
     void wait_for_successor(std::chrono::steady_clock::time_point deadline);
-    [[nodiscard]] http::ApiOptions make_api_options();
+    [[nodiscard]] api::ApiOptions make_api_options();
     [[nodiscard]] std::expected<void, StartError> follow_pods();
 
     const Configuration configuration_;
@@ -139,11 +139,11 @@ private:
     // In the order of construction; destroyed in reverse.
     std::unique_ptr<transport::IoThreads> threads_;
     std::unique_ptr<WorkWatch> work_watch_; ///< of those threads
-    std::shared_ptr<http::ParticipantCaller> caller_;
+    std::shared_ptr<calls::ParticipantCaller> caller_;
     std::unique_ptr<CoreLoop> loop_;
     std::unique_ptr<log::DecisionLog> log_;
     std::unique_ptr<PodWatch> pods_; ///< null: operators say which nodes there shall be
-    std::shared_ptr<http::Api> api_;
+    std::shared_ptr<api::Api> api_;
     std::unique_ptr<CredentialWatch> credentials_;
     std::unique_ptr<transport::Server> server_;
 };

@@ -1,8 +1,8 @@
 #include "coordinator/app/settings.hpp"
 
 #include "coordinator/app/tls_settings.hpp"
+#include "coordinator/calls/allowed_networks.hpp"
 #include "coordinator/core/levels.hpp"
-#include "coordinator/http/calls/allowed_networks.hpp"
 #include "participant-sdk/base/daemon/processors.hpp"
 #include "participant-sdk/base/transport/message.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
@@ -15,6 +15,8 @@ namespace concordat::app {
 
 namespace {
 
+using api::ApiOptions;
+using calls::CallerOptions;
 using core::CoordinatorOptions;
 using core::RetentionLimits;
 using daemon::Assigned;
@@ -25,8 +27,6 @@ using daemon::parse_bool;
 using daemon::parsed;
 using daemon::size;
 using daemon::store;
-using http::ApiOptions;
-using http::CallerOptions;
 using transport::ServerOptions;
 
 constexpr std::uint64_t million = 1'000'000;
@@ -135,7 +135,7 @@ constexpr Setting api_settings[] = {
          c.access_file = text;
          const std::string file(text);
          const auto taken =
-             file.empty() ? Assigned{} : store(http::AccessTable::load(file), c.api.access);
+             file.empty() ? Assigned{} : store(api::AccessTable::load(file), c.api.access);
          for (const std::string& warning : c.api.access.warnings()) {
              c.warnings.push_back(fmt::format("{}: {}", file, warning));
          }
@@ -149,7 +149,7 @@ constexpr Setting api_settings[] = {
                           "operators may add to it or end it. Remove the setting");
      }},
     {"api.console", "true", "Serve the web console at /console/.",
-     parsed<parse_bool, &Configuration::api, &http::ApiOptions::console>},
+     parsed<parse_bool, &Configuration::api, &api::ApiOptions::console>},
     {"api.io_threads", "auto",
      "Threads for HTTP, 1 to 64. auto = one for every two processors that the node may use, and at "
      "most 4.",
@@ -289,14 +289,14 @@ constexpr Setting transaction_settings[] = {
 constexpr Setting check_settings[] = {
     {"check.interval", "5m",
      "How often the leader runs concordat check to update its metric; 0s: only on request.",
-     duration<&Configuration::api, &ApiOptions::check, &http::check::Options::interval>},
+     duration<&Configuration::api, &ApiOptions::check, &api::check::Options::interval>},
     {"check.accept", "",
      "Guarantees and conditions of concordat check whose failure you accept, separated by ','.",
-     parsed<http::check::parse_accepted, &Configuration::api, &ApiOptions::check,
-            &http::check::Options::accepted>,
+     parsed<api::check::parse_accepted, &Configuration::api, &ApiOptions::check,
+            &api::check::Options::accepted>,
      OnReload::taken},
     {"check.restore_point_age", "36h", "The check fails if the last restore point is older.",
-     duration<&Configuration::api, &ApiOptions::check, &http::check::Options::restore_point_age>},
+     duration<&Configuration::api, &ApiOptions::check, &api::check::Options::restore_point_age>},
 };
 
 constexpr Setting other_settings[] = {
@@ -331,7 +331,7 @@ constexpr Setting other_settings[] = {
      "link-local ones.",
      [](Configuration& c, std::string_view text) {
          c.participants.allowed_networks = daemon::split_list(text);
-         const auto parsed = http::AllowedNetworks::parse(c.participants.allowed_networks);
+         const auto parsed = calls::AllowedNetworks::parse(c.participants.allowed_networks);
          return parsed ? Assigned{} : std::unexpected(parsed.error());
      }},
     {"participants.secret_file", "",
@@ -352,9 +352,9 @@ constexpr Setting other_settings[] = {
      "participant. The first line is an origin, and the others are the headers to send to it.",
      [](Configuration& c, std::string_view text) {
          auto& secrets = c.participants.secret_headers = {};
-         Assigned taken = text.empty()
-                              ? Assigned{}
-                              : store(http::plain::read_secret_headers(std::string(text)), secrets);
+         Assigned taken =
+             text.empty() ? Assigned{}
+                          : store(calls::plain::read_secret_headers(std::string(text)), secrets);
          c.warnings.insert(c.warnings.end(), secrets.problems.begin(), secrets.problems.end());
          return taken;
      },

@@ -1,4 +1,4 @@
-// `concordat check`: says which guarantees hold. The leader judges: coordinator/http/check.
+// `concordat check`: says which guarantees hold. The leader judges: coordinator/api/check.
 
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"

@@ -2,7 +2,7 @@
 
 // This group's part in the rules for several groups (docs/internals/protocols.md, G1 to G4). It
 // stores the list, admits nothing that was routed by another list, and tells other groups what it
-// remembers. The routing itself is in coordinator/http/groups.
+// remembers. The routing itself is in coordinator/api/groups.
 
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/turn.hpp"

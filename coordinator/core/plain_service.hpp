@@ -2,7 +2,7 @@
 
 // A participant that knows nothing of the participants' contract: one endpoint does a step of a
 // saga, another one undoes it. The core knows what each promises. How requests and answers look is
-// the matter of coordinator/http/plain.
+// the matter of coordinator/calls/plain.
 
 #include "coordinator/core/ids.hpp"
 

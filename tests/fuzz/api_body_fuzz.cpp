@@ -1,12 +1,12 @@
 // Bodies of the REST API: every refusal has a reason, and a payload is cut out exactly as it was
 // sent.
 
-#include "coordinator/http/cluster/cluster_requests.hpp"
-#include "coordinator/http/plain/answers.hpp"
-#include "coordinator/http/plain/templates.hpp"
-#include "coordinator/http/registry/registry_requests.hpp"
-#include "coordinator/http/transactions/saga_requests.hpp"
-#include "coordinator/http/transactions/transaction_requests.hpp"
+#include "coordinator/api/cluster/cluster_requests.hpp"
+#include "coordinator/api/registry/registry_requests.hpp"
+#include "coordinator/api/transactions/saga_requests.hpp"
+#include "coordinator/api/transactions/transaction_requests.hpp"
+#include "coordinator/calls/plain/answers.hpp"
+#include "coordinator/calls/plain/templates.hpp"
 #include "tests/fuzz/fuzz_target.hpp"
 
 #include <algorithm>
@@ -36,38 +36,38 @@ std::vector<std::string> seeds() {
 
 /// A registration that is taken serves any payload and any answer; here it is its own.
 bool use_participant(std::string_view input) {
-    const auto definition = http::decode_participant(input);
+    const auto definition = api::decode_participant(input);
     if (!definition || !definition->plain) {
         return definition.has_value();
     }
     const core::PlainFunction& registered = definition->plain->action;
-    const http::plain::Function function = http::plain::function_of(registered);
+    const calls::plain::Function function = calls::plain::function_of(registered);
     const std::string json(input);
-    const http::plain::Values values{{"payload", json}};
-    if (const auto body = http::plain::fill_json(function.body.value_or("0"), values)) {
+    const calls::plain::Values values{{"payload", json}};
+    if (const auto body = calls::plain::fill_json(function.body.value_or("0"), values)) {
         require(wire::JsonReader(*body).next() != '\0', "a body is a value");
-        static_cast<void>(http::plain::as_form(*body));
+        static_cast<void>(calls::plain::as_form(*body));
     }
-    if (const auto path = http::plain::fill_path(function.path, values)) {
+    if (const auto path = calls::plain::fill_path(function.path, values)) {
         const std::string segments = path->substr(0, path->find('?')) + '/';
         require(segments.starts_with('/') && !segments.starts_with("//") &&
                     !segments.contains("/../"),
                 "a path stays below its base");
     }
-    static_cast<void>(http::plain::reading.validation_error(registered, json, {}));
-    static_cast<void>(http::plain::reading.hook(registered, json));
+    static_cast<void>(calls::plain::reading.validation_error(registered, json, {}));
+    static_cast<void>(calls::plain::reading.hook(registered, json));
     return true;
 }
 
 bool run_one(std::string_view input) {
-    const auto begin = http::decode_begin(input);
+    const auto begin = api::decode_begin(input);
     if (begin) {
-        require(begin->branches.size() <= http::max_branches_read, "branches are bounded");
+        require(begin->branches.size() <= api::max_branches_read, "branches are bounded");
         for (const core::BranchSpec& branch : begin->branches) {
             require(!branch.payload || input.find(*branch.payload) != std::string_view::npos,
                     "a payload is a piece of the body");
         }
-        require(http::digest_of(*begin) == http::digest_of(*begin), "a digest is a function");
+        require(api::digest_of(*begin) == api::digest_of(*begin), "a digest is a function");
     } else {
         require(!begin.error().empty(), "a refusal names at least one thing");
         require(begin.error().size() <= wire::JsonReader::max_complaints + 1,
@@ -76,15 +76,15 @@ bool run_one(std::string_view input) {
     // No short circuit: every decoder sees every input.
     const std::array accepted{
         begin.has_value(),
-        http::decode_branch(input).has_value(),
-        http::decode_commit(input).has_value(),
-        http::decode_abort(input).has_value(),
+        api::decode_branch(input).has_value(),
+        api::decode_commit(input).has_value(),
+        api::decode_abort(input).has_value(),
         use_participant(input),
-        http::decode_answer(input).has_value(),
-        http::decode_transfer(input).has_value(),
-        http::decode_member(input).has_value(),
-        http::decode_promise(input).has_value(),
-        http::decode_accept(input).has_value(),
+        api::decode_answer(input).has_value(),
+        api::decode_transfer(input).has_value(),
+        api::decode_member(input).has_value(),
+        api::decode_promise(input).has_value(),
+        api::decode_accept(input).has_value(),
     };
     return std::ranges::find(accepted, true) != accepted.end();
 }

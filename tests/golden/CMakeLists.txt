@@ -5,5 +5,5 @@ concordat_add_test(
         scene.cpp
         scene_events.cpp
         transcript_test.cpp
-    PRIVATE concordat::core concordat_http
+    PRIVATE concordat::core concordat_api
     LABEL golden)

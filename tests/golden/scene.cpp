@@ -1,8 +1,8 @@
 #include "tests/golden/scene.hpp"
 
+#include "coordinator/calls/call_payloads.hpp"
 #include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/transactions/views.hpp"
-#include "coordinator/http/calls/call_payloads.hpp"
 
 #include <charconv>
 #include <sstream>
@@ -254,7 +254,7 @@ std::string text_of(const ParticipantCall& call) {
             text += call.coordinator_is_acceptor ? " with the coordinator" : "";
         }
         text += " timeout " + milliseconds(call.timeout);
-    } else if (const std::string payload = call.payload ? http::payload_of(call) : "{}";
+    } else if (const std::string payload = call.payload ? calls::payload_of(call) : "{}";
                payload != "{}") {
         text += " " + payload;
     }

@@ -9,7 +9,7 @@ from cpp_scanner import without_comments_and_literals
 from source_tree import SourceTree, Violation, line_of
 
 EVERYWHERE = ("",)
-LIBRARIES = ("coordinator/core/", "coordinator/log/", "coordinator/http/", "participant-sdk/src/",
+LIBRARIES = ("coordinator/core/", "coordinator/log/", "coordinator/api/", "coordinator/calls/", "participant-sdk/src/",
              "participant-sdk/base/", "participant-sdk/include/")
 PRODUCT = ("coordinator/", "participant-sdk/")
 

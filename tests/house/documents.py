@@ -13,7 +13,7 @@ from source_tree import SourceTree, Violation, line_of
 
 README_LINES = 150
 METRICS_DOCUMENT = "docs/reference/metrics.md"
-ROUTES = "coordinator/http/"  # each of its ..._routes.cpp has a table
+ROUTES = "coordinator/api/"  # each of its ..._routes.cpp has a table
 OPENAPI = "openapi.yaml"
 SETUP = "scripts/setup"
 RAFT = "cmake/ConcordatRaft.cmake"

@@ -25,8 +25,11 @@ ALLOWED = {
     "coordinator/log/": (
         "coordinator/log/", "coordinator/core/", "participant-sdk/base/wire/", "participant-sdk/base/transport/",
         "participant-sdk/base/failpoint/", *VOCABULARY),
-    "coordinator/http/": (
-        "coordinator/http/", "coordinator/core/", "participant-sdk/base/wire/", "participant-sdk/base/transport/",
+    "coordinator/calls/": (
+        "coordinator/calls/", "coordinator/core/", "participant-sdk/base/wire/", "participant-sdk/base/transport/",
+        "participant-sdk/base/failpoint/", "participant-sdk/base/tracing/", *VOCABULARY),
+    "coordinator/api/": (
+        "coordinator/api/", "coordinator/calls/", "coordinator/core/", "participant-sdk/base/wire/", "participant-sdk/base/transport/",
         "participant-sdk/base/failpoint/", "participant-sdk/base/tracing/", *VOCABULARY),
     "coordinator/kubernetes/": ("coordinator/kubernetes/", "participant-sdk/base/wire/", "participant-sdk/base/transport/"),
     "coordinator/cli/": (
@@ -73,8 +76,8 @@ ADAPTERS = {
     "<libpq-fe.h>": ("participant-sdk/", "coordinator/cli/", "tests/"),
     "<mysql.h>": ("participant-sdk/src/mysql/session.cpp",),
     "<librdkafka/": ("participant-sdk/", "tests/"),
-    "<prometheus/": ("coordinator/app/", "coordinator/http/", "participant-sdk/", "tests/"),
-    "<zlib.h>": ("coordinator/http/plain/answer_body.cpp",),
+    "<prometheus/": ("coordinator/app/", "coordinator/api/", "participant-sdk/", "tests/"),
+    "<zlib.h>": ("coordinator/calls/plain/answer_body.cpp",),
     "<yaml-cpp/": ("coordinator/app/", "coordinator/cli/", "participant-sdk/", "tests/"),
     # Only programs have a command line, and these headers take seconds to compile.
     "<CLI/": (
@@ -173,10 +176,11 @@ def public_headers_need_no_library(tree: SourceTree) -> list[Violation]:
 CHECKS = {
     includes_stay_inside_their_fence: [
         {"coordinator/core/a.cpp": '#include "coordinator/log/b.hpp"\n'},
-        {"coordinator/log/a.cpp": '#include "coordinator/http/b.hpp"\n'},
-        {"coordinator/http/a.cpp": '#include "coordinator/log/b.hpp"\n'},
+        {"coordinator/log/a.cpp": '#include "coordinator/api/b.hpp"\n'},
+        {"coordinator/api/a.cpp": '#include "coordinator/log/b.hpp"\n'},
+        {"coordinator/calls/a.cpp": '#include "coordinator/api/b.hpp"\n'},
         {"coordinator/cli/a.cpp": '#include "coordinator/core/b.hpp"\n'},
-        {"coordinator/http/a.cpp": "#include <concordat/participant.hpp>\n"},
+        {"coordinator/api/a.cpp": "#include <concordat/participant.hpp>\n"},
         {"coordinator/core/a.cpp": '#include "participant-sdk/include/concordat/identifiers.hpp"\n'},
         {"participant-sdk/src/a.cpp": '#include "coordinator/core/b.hpp"\n'},
         {"participant-sdk/src/postgres/protocol/a.cpp": '#include "participant-sdk/src/postgres/libpq/pipeline.hpp"\n'},
@@ -194,7 +198,7 @@ CHECKS = {
     ],
     libraries_stay_behind_their_adapter: [
         {"coordinator/app/a.cpp": "#include <raft.h>\n"},
-        {"coordinator/http/a.cpp": "#include <pqxx/pqxx>\n"},
+        {"coordinator/api/a.cpp": "#include <pqxx/pqxx>\n"},
         {"coordinator/app/a.cpp": "#include <CLI/CLI.hpp>\n"},
     ],
     raft_has_one_adapter: [

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import banned
+import circles
 import documents
 import fences
 import rooms
@@ -16,7 +17,8 @@ import shape
 from cpp_scanner import functions
 from source_tree import SourceTree
 
-CHECKS = {**fences.CHECKS, **rooms.CHECKS, **shape.CHECKS, **banned.CHECKS, **documents.CHECKS, **seeded_bugs.CHECKS}
+RULES = fences, rooms, circles, shape, banned, documents, seeded_bugs
+CHECKS = {check: examples for rules in RULES for check, examples in rules.CHECKS.items()}
 BAD_TREES = [
     pytest.param(check, files, id=f"{check.__name__}-{number}")
     for check, examples in CHECKS.items()

@@ -280,7 +280,7 @@ def test_the_seed_changes_with_the_tested_code_and_with_nothing_else(tmp_path, c
     write(tmp_path / "b", "participant-sdk/typescript/node_modules/pg/index.cjs", "text")
     for clone in ("a", "b"):
         write(tmp_path / clone, "coordinator/core/x.cpp", "int x;")
-    for name in ("coordinator/http/y.cpp", "coordinator/core/README.md", "coordinator/core/x.cpp~"):
+    for name in ("coordinator/api/y.cpp", "coordinator/core/README.md", "coordinator/core/x.cpp~"):
         write(tmp_path / "b", name, "text")
     assert seed_of(tmp_path / "a") == seed_of(tmp_path / "b")
     write(tmp_path / "b", changed, "int y;")

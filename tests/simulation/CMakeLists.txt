@@ -50,7 +50,7 @@ concordat_add_library(
            concordat::participant
            concordat::postgres
            concordat::wire
-           concordat_http
+           concordat_api
     PRIVATE concordat_dep::fmt concordat_dep::spdlog)
 
 # Raw traces for tests/models/check_traces.py.

@@ -1,6 +1,6 @@
 #include "tests/simulation/node.hpp"
 
-#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/calls/plain/answers.hpp"
 #include "coordinator/log/encoding/snapshot_codec.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 
@@ -59,7 +59,7 @@ std::expected<void, std::string> Node::start() {
     options.is_dev = host_.writes_old_log();
     options.prepares_in_order = host_.prepares_in_order();
     options.retention = retention;
-    options.plain_reading = &http::plain::reading;
+    options.plain_reading = &calls::plain::reading;
     options.silence_holds_up = std::chrono::milliseconds{silence_holds_up};
     options.recheck_after = host_.recheck_after();
     options.finished_age = host_.finished_age();

@@ -1,9 +1,9 @@
 #include "tests/simulation/participant.hpp"
 
-#include "coordinator/http/calls/call_answers.hpp"
-#include "coordinator/http/calls/call_requests.hpp"
-#include "coordinator/http/transactions/transaction_replies.hpp"
-#include "coordinator/http/transactions/transaction_requests.hpp"
+#include "coordinator/api/transactions/transaction_replies.hpp"
+#include "coordinator/api/transactions/transaction_requests.hpp"
+#include "coordinator/calls/call_answers.hpp"
+#include "coordinator/calls/call_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "tests/simulation/exemptions.hpp"
 
@@ -66,9 +66,9 @@ participant::OutboundReply rendered(const core::Reply& reply) {
     transport::Response response;
     response.status = 503;
     if (const auto* inquiry = std::get_if<core::InquiryReply>(&reply)) {
-        response = http::render_inquiry(*inquiry);
+        response = api::render_inquiry(*inquiry);
     } else if (const auto* ballot = std::get_if<core::BallotReply>(&reply)) {
-        response = http::render_ballot(*ballot);
+        response = api::render_ballot(*ballot);
     } else if (const auto* no = std::get_if<core::Rejected>(&reply);
                no != nullptr && no->code == core::RejectCode::transaction_not_found) {
         response.status = 404;
@@ -151,16 +151,16 @@ void Participant::serve(const core::ParticipantCall& call,
     const std::string database =
         call.database == core::DatabaseId{} ? "" : core::to_text(call.database);
     if (call.ballot) {
-        const transport::OutboundRequest request = http::ballot_request(call);
+        const transport::OutboundRequest request = calls::ballot_request(call);
         serve(
             PeerCall{"POST", request.target, {}, request.body, database},
             [key = call.key, answer = std::move(answer)](const participant::OutboundReply& reply) {
-                answer({key, http::answer_to_ballot(reply.status, reply.body)});
+                answer({key, calls::answer_to_ballot(reply.status, reply.body)});
             });
     } else if (!serves(call.key)) {
         transport::Response response;
         response.status = 404;
-        answer({call.key, http::answer_from(call.key.operation, response)});
+        answer({call.key, calls::answer_from(call.key.operation, response)});
     } else if (const ReplicaPtr replica = some_replica()) {
         if (call.wants_result && !has_library_) {
             host_.ledger().results().ignored(call.key.xid.value());
@@ -242,7 +242,7 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     const auto hear = [answer = std::move(answer)](const core::Reply& reply) {
         answer(rendered_to_proposer(reply));
     };
-    auto body = accepts ? http::decode_accept(call.body) : http::decode_promise(call.body);
+    auto body = accepts ? api::decode_accept(call.body) : api::decode_promise(call.body);
     if (!body) {
         throw Violation("a ballot that the API does not allow: " + call.body);
     }

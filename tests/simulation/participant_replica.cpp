@@ -1,7 +1,7 @@
 #include "tests/simulation/participant_replica.hpp"
 
-#include "coordinator/http/calls/call_answers.hpp"
-#include "coordinator/http/calls/call_requests.hpp"
+#include "coordinator/calls/call_answers.hpp"
+#include "coordinator/calls/call_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
 #include "participant-sdk/src/postgres/protocol/prepared_branches.hpp"
@@ -189,7 +189,7 @@ void Replica::run(std::function<std::function<void()>()> work, std::function<voi
 
 void Replica::serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer,
                     std::string database) {
-    const std::string body = wire::encode(http::branch_request(call, host_.coordinators()));
+    const std::string body = wire::encode(calls::branch_request(call, host_.coordinators()));
     if (call.key.operation == core::Operation::commit_one_phase) {
         host_.commits_in_one_phase(call.key.xid.value());
     }
@@ -217,7 +217,7 @@ void Replica::serve(const core::ParticipantCall& call, std::function<void(core::
                     throw Violation("an answer that the contract does not allow");
                 }
                 CallResult result{key, CallResult::NotKnown{}};
-                result.answer = http::answer_from(key.operation, response, &result.first_use);
+                result.answer = calls::answer_from(key.operation, response, &result.first_use);
                 answer(std::move(result));
             };
         },

@@ -1,8 +1,8 @@
 #include "tests/simulation/plain_services.hpp"
 
-#include "coordinator/http/plain/answers.hpp"
-#include "coordinator/http/plain/requests.hpp"
-#include "coordinator/http/registry/registry_requests.hpp"
+#include "coordinator/api/registry/registry_requests.hpp"
+#include "coordinator/calls/plain/answers.hpp"
+#include "coordinator/calls/plain/requests.hpp"
 
 #include <array>
 #include <memory>
@@ -58,7 +58,7 @@ core::ParticipantDefinition plain_definition(const std::string& name) {
     const std::string of_undo = name == "keys"            ? R"(,"404":"done"},)"
                                 : name == sealing_service ? R"(},"seals":true,)"
                                                           : "},";
-    return http::decode_participant(
+    return api::decode_participant(
                R"({"base_url":"http://)" + name +
                R"(","call_timeout":"1s","max_concurrent_calls":4,)" +
                R"("plain":{"hooks_url":"http://nodes","do":{)" + common + "}," +
@@ -71,8 +71,8 @@ core::ParticipantDefinition plain_definition(const std::string& name) {
 
 void PlainServices::call(const core::ParticipantCall& call, const Answer& answer) {
     Timeline& timeline = means_.timeline;
-    const auto request = http::plain::request_of(
-        call, http::plain::function_of(call.plain->function()), "simulation");
+    const auto request = calls::plain::request_of(
+        call, calls::plain::function_of(call.plain->function()), "simulation");
     if (!request) {
         throw Violation("E2: " + request.error() + ": " + words_for(call));
     }
@@ -136,9 +136,9 @@ void PlainServices::deliver(const core::ParticipantCall& call,
 
 void PlainServices::respond(const core::ParticipantCall& call, const transport::Response& response,
                             const Answer& answer) {
-    const auto heard = http::plain::answer_from(
-        http::plain::function_of(call.plain->function()), *call.plain, call.key.operation, response,
-        transport::parse_base_url(call.target->base_url).value());
+    const auto heard = calls::plain::answer_from(
+        calls::plain::function_of(call.plain->function()), *call.plain, call.key.operation,
+        response, transport::parse_base_url(call.target->base_url).value());
     means_.timeline.after(means_.timeline.between(1, 10),
                           [answer, key = call.key, heard] { answer({key, heard, true, true}); });
 }

@@ -1,7 +1,7 @@
 #include "tests/simulation/saga_ledger.hpp"
 
+#include "coordinator/calls/call_payloads.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
-#include "coordinator/http/calls/call_payloads.hpp"
 #include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
@@ -283,7 +283,7 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
         throw Violation("a paused participant is called: " + what);
     }
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
-    const std::string sent = http::payload_of(call);
+    const std::string sent = calls::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
     const bool may_get_late_result =
         exempt::forced_settlement.covers(std::ranges::any_of(saga.steps, &Step::is_forced));

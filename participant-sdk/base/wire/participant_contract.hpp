@@ -1,7 +1,7 @@
 #pragma once
 
 // Wire format of the participant contract: what the coordinator sends to participants, and peers
-// to each other. Used by coordinator/http (client side) and by the SDK (server side), so that both
+// to each other. Used by coordinator/api (client side) and by the SDK (server side), so that both
 // speak the same bytes. No JSON type in this header. The normative text is openapi.yaml, webhooks.
 //
 //   POST {base}/v1/branches/{xid}/{branch}/{operation}

@@ -1,4 +1,4 @@
 concordat_add_executable(
     hot_paths
     SOURCES hot_paths.cpp
-    PRIVATE concordat_http concordat::log concordat::core concordat_wire)
+    PRIVATE concordat_api concordat::log concordat::core concordat_wire)

@@ -8,11 +8,11 @@
 // that can hold a payload, for each payload (a copy needs one), and all allocations of a
 // transaction.
 
+#include "coordinator/api/transactions/transaction_replies.hpp"
+#include "coordinator/api/transactions/transaction_requests.hpp"
+#include "coordinator/calls/call_answers.hpp"
+#include "coordinator/calls/call_requests.hpp"
 #include "coordinator/core/coordinator.hpp"
-#include "coordinator/http/calls/call_answers.hpp"
-#include "coordinator/http/calls/call_requests.hpp"
-#include "coordinator/http/transactions/transaction_replies.hpp"
-#include "coordinator/http/transactions/transaction_requests.hpp"
 #include "coordinator/log/encoding/command_codec.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
 #include "tests/bench/core/client_xid.hpp"
@@ -57,9 +57,9 @@ struct Arrivals {
 };
 
 [[gnu::noinline]] core::BeginRequest read_request(core::Xid&& xid, const std::string& body) {
-    core::BeginRequest request = http::decode_begin(body).value();
+    core::BeginRequest request = api::decode_begin(body).value();
     request.xid = std::move(xid);
-    request.digest = http::digest_of(request);
+    request.digest = api::digest_of(request);
     return request;
 }
 
@@ -88,7 +88,7 @@ struct Arrivals {
 }
 
 [[gnu::noinline]] std::string write_call(const core::ParticipantCall& call) {
-    return wire::encode(http::branch_request(call, {"http://127.0.0.1:8700"}));
+    return wire::encode(calls::branch_request(call, {"http://127.0.0.1:8700"}));
 }
 
 [[gnu::noinline]] std::string serve_call(const core::CallKey& key, const std::string& body) {
@@ -108,12 +108,12 @@ struct Arrivals {
     response.body = std::move(body);
     const core::Operation operation = key.operation;
     std::optional<core::FirstUse> use;
-    http::CallAnswer answer = http::answer_from(operation, response, &use);
+    calls::CallAnswer answer = calls::answer_from(operation, response, &use);
     return {.key = std::move(key), .answer = std::move(answer), .first_use = use};
 }
 
 [[gnu::noinline]] transport::Response write_reply(const core::Reply& reply) {
-    return http::render_progress(std::get<core::TransactionReply>(reply), http::Awaited::decision);
+    return api::render_progress(std::get<core::TransactionReply>(reply), api::Awaited::decision);
 }
 
 } // namespace concordat::stages

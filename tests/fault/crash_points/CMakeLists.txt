@@ -19,7 +19,7 @@ endfunction()
 concordat_add_failpoint_objects(
     concordat_coordinator_failpoints
     SOURCES "${coordinator}/app/core_loop.cpp" "${coordinator}/app/replicated_coordinator.cpp"
-            "${coordinator}/http/calls/participant_caller.cpp"
+            "${coordinator}/calls/participant_caller.cpp"
             "${coordinator}/log/storage/disk_thread.cpp" "${coordinator}/log/node_log_disk.cpp"
             "${coordinator}/log/replica/replica_obligations.cpp" "${coordinator}/log/replica/replica_snapshots.cpp"
     PRIVATE concordat_app concordat_wire concordat_dep::fmt concordat_dep::spdlog)

@@ -1,4 +1,4 @@
-"""What a real node makes of the answers and hooks of plain services. tests/unit/http has the tables of all cases."""
+"""What a real node makes of the answers and hooks of plain services. tests/unit/api has the tables of all cases."""
 
 import http.client
 import json

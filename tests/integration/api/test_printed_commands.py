@@ -13,7 +13,7 @@ USUAL = (
     *("cluster status", "cluster save", "schema apply", "access token", "restore-point", "check"),
 )
 # The report of `concordat check` and the list of waits assemble their commands, and have their own tests.
-SKIPPED = re.compile(r"/(tests|examples|node_modules|target|http/check)/|_test\.go|wait_routes\.cpp")
+SKIPPED = re.compile(r"/(tests|examples|node_modules|target|api/check)/|_test\.go|wait_routes\.cpp")
 # These texts are no advice: they name a lock, or recognise a command.
 NO_ADVICE = re.compile(r"'concordat \w+ ?'|\"concordat inbox\"|starts_with\(.*")
 COMMENT = re.compile(r'^\s*(//|/?\*|# ).*?$|\s//.*?$|""".*?"""', re.MULTILINE | re.DOTALL)

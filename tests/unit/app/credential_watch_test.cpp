@@ -26,7 +26,7 @@ protected:
 
     CredentialWatch watch() {
         return {{callers, access, secret_file, secret},
-                {[this](const http::AccessTable& next) { access = next; },
+                {[this](const api::AccessTable& next) { access = next; },
                  [this](const std::string& next) { secret = next; }}};
     }
     static void poll(CredentialWatch& files, std::size_t times) {
@@ -43,7 +43,7 @@ protected:
     const std::string folder = ::testing::TempDir() + "credentials-" + std::to_string(::getpid());
     const std::string callers = folder + "/callers";
     const std::string secret_file = folder + "/secret";
-    http::AccessTable access = http::AccessTable::parse(line_of_caller("ann"));
+    api::AccessTable access = api::AccessTable::parse(line_of_caller("ann"));
     std::string secret = "the first secret of the group";
 };
 

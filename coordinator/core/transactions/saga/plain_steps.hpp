@@ -17,7 +17,7 @@
 //      stores it under the key.
 //   5. A saga is not aborted while its pivot may have happened.
 //   6. In a restored group any call may have been made.
-//   7. An answer counts only as far as it proves something (coordinator/http/plain/answers.hpp).
+//   7. An answer counts only as far as it proves something (coordinator/calls/plain/answers.hpp).
 
 #include "coordinator/core/random.hpp"
 #include "coordinator/core/registry.hpp"
