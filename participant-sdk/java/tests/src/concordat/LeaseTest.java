@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.internal.locks.Lease;
-import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.DefaultCodec;
 import concordat.internal.shared.Json;
 
 import org.junit.jupiter.api.Test;
@@ -69,7 +69,7 @@ class LeaseTest {
                             cancels);
             seen.forEach((name, value) -> {
                 if (event.has(name)) {
-                    assertThat(JacksonCodec.DEFAULT.write(value))
+                    assertThat(DefaultCodec.INSTANCE.write(value))
                             .as("%s of %s", name, event)
                             .isEqualTo(event.path(name).toString());
                 }

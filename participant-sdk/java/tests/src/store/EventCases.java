@@ -8,7 +8,6 @@ import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.Event;
 import concordat.Events;
-import concordat.InboxConsumer;
 import concordat.KafkaRecord;
 import concordat.OutcomeUnknown;
 import concordat.Participants;
@@ -57,7 +56,7 @@ import javax.sql.DataSource;
 /** Tests of the outbox and the inbox that run on each database. */
 interface EventCases {
     HexFormat HEX = HexFormat.of();
-    InboxConsumer.Handler FAILING = (connection, record) -> writeAndFail(connection);
+    Cursor.Handler FAILING = (connection, record) -> writeAndFail(connection);
 
     /** Returns a database with Concordat's schema and the table `note`. */
     DataSource database();
@@ -415,7 +414,7 @@ interface EventCases {
                 Optional.empty());
     }
 
-    private void retry(Cursor cursor, InboxConsumer.Handler handler) throws Exception {
+    private void retry(Cursor cursor, Cursor.Handler handler) throws Exception {
         sql().update("UPDATE concordat_inbox_retry SET is_requested = true WHERE consumer = 'row'");
         cursor.locate(cursor.position(), null);
         while (cursor.hasRetries()) {
@@ -541,8 +540,7 @@ interface EventCases {
         if (store.use(Database::isMysql)) {
             for (int number : List.of(3, 1020, 1206, 3100, 3101, 3572)) {
                 String signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = " + number;
-                InboxConsumer.Handler effect =
-                        (connection, one) -> Databases.execute(connection, signal);
+                Cursor.Handler effect = (connection, one) -> Databases.execute(connection, signal);
                 assertThatThrownBy(() -> cursor.process(List.of(record), effect))
                         .matches(Outages::isOutage);
             }

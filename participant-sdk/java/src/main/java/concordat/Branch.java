@@ -2,11 +2,10 @@ package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.internal.participant.Attempt;
 import concordat.internal.participant.BranchState;
-import concordat.internal.participant.Worker;
+import concordat.internal.participant.RunningWork;
 import concordat.internal.shared.Call;
-import concordat.internal.shared.Json;
+import concordat.internal.shared.Payloads;
 
 import java.sql.Connection;
 import java.util.LinkedHashMap;
@@ -16,7 +15,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.stream.Stream;
 
 /**
  * The branch whose work this thread is doing.
@@ -27,15 +25,35 @@ import java.util.stream.Stream;
  * </pre>
  */
 public final class Branch {
+    /** Writes events for one service. */
+    interface Outbox {
+        List<UUID> publishAll(Connection connection, List<Event> events);
+    }
+
+    /** Checks a fencing token in the transaction of the connection. */
+    interface Fence {
+        void check(Connection connection, String lock, long token);
+    }
+
     private final Call call;
-    private final Worker worker;
+    private final PayloadCodec codec;
+    private final Outbox outbox;
+    private final Fence fence;
     private final Connection connection;
     private final BranchState state;
     private final boolean isStep;
 
-    Branch(Call call, Worker worker, Connection connection, BranchState state) {
+    Branch(
+            Call call,
+            Connection connection,
+            BranchState state,
+            PayloadCodec codec,
+            Outbox outbox,
+            Fence fence) {
         this.call = call;
-        this.worker = worker;
+        this.codec = codec;
+        this.outbox = outbox;
+        this.fence = fence;
         this.connection = connection;
         this.state = state;
         this.isStep = call.branch() != Call.UNNUMBERED && call.header("Concordat-Results") != null;
@@ -53,19 +71,9 @@ public final class Branch {
 
     /** Returns the branch of this thread, for code that also runs in ordinary transactions. */
     public static Optional<Branch> find() {
-        return Optional.ofNullable(Attempt.current())
-                .map(Attempt::branch)
+        return Optional.ofNullable(RunningWork.current())
+                .map(work -> (Branch) work.branch())
                 .filter(branch -> !branch.state.hasEnded());
-    }
-
-    /** Prefers the service's own branch, because work may use a second database. */
-    static Optional<Branch> find(Events ofService) {
-        return Stream.iterate(Attempt.current(), Objects::nonNull, Attempt::enclosing)
-                .map(Attempt::branch)
-                .filter(one -> one != null && !one.state.hasEnded())
-                .filter(one -> one.worker.events() == ofService)
-                .findFirst()
-                .or(Branch::find);
     }
 
     /** Returns the id of the transaction. */
@@ -117,7 +125,7 @@ public final class Branch {
         if (result == null) {
             throw new Refused("the call has no result of the step " + step);
         }
-        return Json.readPayload(worker.codec(), result, type, !call.isUndo());
+        return Payloads.read(codec, result, type, !call.isUndo());
     }
 
     /**
@@ -149,7 +157,7 @@ public final class Branch {
      */
     public UUID publish(Event event) {
         checkOpen();
-        return worker.events().publish(connection, event);
+        return outbox.publishAll(connection, List.of(event)).getFirst();
     }
 
     /**
@@ -158,7 +166,7 @@ public final class Branch {
      */
     public List<UUID> publishAll(List<Event> events) {
         checkOpen();
-        return worker.events().publishAll(connection, events);
+        return outbox.publishAll(connection, events);
     }
 
     /**
@@ -171,7 +179,7 @@ public final class Branch {
      */
     public void fence(String lock, long token) {
         checkOpen();
-        worker.fence(connection, lock, token);
+        fence.check(connection, lock, token);
     }
 
     /**
@@ -204,5 +212,9 @@ public final class Branch {
 
     Connection connection() {
         return connection;
+    }
+
+    boolean isOpenFor(Outbox ofService) {
+        return outbox == ofService && !state.hasEnded();
     }
 }

@@ -12,9 +12,9 @@ import concordat.internal.client.Runs;
 import concordat.internal.client.States;
 import concordat.internal.client.Submitter;
 import concordat.internal.client.Submitter.Encoded;
-import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.DefaultCodec;
 import concordat.internal.shared.Doubts;
-import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.Ids;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Token;
@@ -26,7 +26,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.regex.Pattern;
 
 import javax.net.ssl.SSLContext;
 
@@ -43,11 +42,7 @@ public final class Client {
                     CutException::new,
                     LockException::new);
 
-    private static final String NESTED =
-            "this transaction would stay if the transaction around it aborts: "
-                    + "begin it in TransactionContext.callOutside()";
     private static final String SILENT_RETRY = "jdk.httpclient.enableAllMethodRetry";
-    private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final Exchange.Group group;
     private final PayloadCodec codec;
@@ -233,8 +228,7 @@ public final class Client {
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`
      */
     public Joining joining(String service) {
-        return new Joining(
-                service, RemoteCoordination.of(group), null, null, new Doubts(kind -> {}));
+        return new Joining(service, RemoteCoordination.of(group), null, new Doubts(kind -> {}));
     }
 
     /** Runs {@link #saga(String, TransactionOptions, Saga.Program)} with the default options. */
@@ -286,20 +280,9 @@ public final class Client {
         return group;
     }
 
-    static boolean isXid(String text) {
-        return XID.matcher(text).matches() && !text.equals(".") && !text.equals("..");
-    }
-
-    /** Throws in joined work, in a participant's function, and in their background tasks. */
-    static void checkNotNested(String xid) {
-        if (OtherConnection.currentDoubts() != null) {
-            throw new NotBegun(xid, NESTED);
-        }
-    }
-
     private void checkNew(String xid) {
         checkXid(xid);
-        checkNotNested(xid);
+        Joining.checkNotNested(xid);
         if (reservesRuns && Runs.isReserved(xid)) {
             throw new NotBegun(
                     xid,
@@ -311,15 +294,15 @@ public final class Client {
     private Encoded encode(String xid, Submission what) {
         Encoded submission = what.encode(xid, codec);
         checkNew(xid);
-        if (!XID.matcher(submission.xidOfRun(submission.conflictRetries() + 1)).matches()) {
+        if (!Ids.XID.matcher(submission.xidOfRun(submission.conflictRetries() + 1)).matches()) {
             throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
         }
         return submission;
     }
 
     static void checkXid(String xid) {
-        if (!XID.matcher(xid).matches()) {
-            throw new NotBegun(xid, "the xid \"" + xid + "\" does not match " + XID);
+        if (!Ids.XID.matcher(xid).matches()) {
+            throw new NotBegun(xid, "the xid \"" + xid + "\" does not match " + Ids.XID);
         }
     }
 
@@ -362,7 +345,7 @@ public final class Client {
         private boolean isStrict;
         private SSLContext tls;
         private Duration deadline = Duration.ofSeconds(30);
-        private PayloadCodec codec = JacksonCodec.DEFAULT;
+        private PayloadCodec codec = DefaultCodec.INSTANCE;
 
         private Builder(String... urls) {
             coordinators = Urls.bases(urls);

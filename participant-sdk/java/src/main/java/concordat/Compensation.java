@@ -23,7 +23,7 @@ public final class Compensation {
 
     /** The undo gets this payload. */
     public static Compensation of(Object payload) {
-        return new Compensation(codec -> Json.object().set("payload", Saga.encode(codec, payload)));
+        return new Compensation(codec -> Json.object().set("payload", Json.sorted(codec, payload)));
     }
 
     JsonNode encode(PayloadCodec codec) {

@@ -4,8 +4,10 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.joining.Declined;
 import concordat.internal.joining.EndpointPattern;
 import concordat.internal.joining.EndpointPattern.Option;
+import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.HttpAnswer;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Ids;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
@@ -48,10 +50,33 @@ public final class Endpoints {
     private static final String REQUIRED =
             "this endpoint runs only in a distributed transaction: call it inside one, through an HTTP client that has Concordat's hook";
 
-    private final Joining joining;
+    /** The service that has the endpoints. */
+    interface Service {
+        /**
+         * Returns the checked ticket whose owner must run a request, or throws {@link PartFailure}.
+         */
+        Optional<Ticket> ownTicket(String xid, List<Ticket> tickets);
+
+        Lending.Lender lenderForFilters(String xid, List<Ticket> tickets);
+
+        boolean keepsPartsOpen();
+
+        boolean owns(Ticket ticket);
+
+        Forwarder forwarder();
+
+        /** Throws the work's own exception, or {@link PartFailure}. */
+        void runCallee(Part part, Events.Effect work) throws Exception;
+
+        void setServerThreads(int number);
+
+        Part newPart(String xid, Part.Origin origin);
+    }
+
+    private final Service joining;
     private final List<EndpointPattern> patterns;
 
-    Endpoints(Joining joining, List<EndpointPattern> patterns) {
+    Endpoints(Service joining, List<EndpointPattern> patterns) {
         this.joining = joining;
         this.patterns = patterns;
     }
@@ -237,7 +262,7 @@ public final class Endpoints {
         }
         String method = exchange.method();
         List<EndpointPattern> matching = find(method, exchange.path());
-        if (!Client.isXid(xid)) {
+        if (!Ids.isXid(xid)) {
             exchange.reject(Code.INVALID_XID.reply(Part.TRANSACTION + " is no xid"));
         } else if (matching.isEmpty()) {
             exchange.reject(

@@ -6,6 +6,7 @@ import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
 import concordat.internal.inbox.ListenerState;
+import concordat.internal.participant.Attempt;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Doubts;
@@ -16,10 +17,12 @@ import java.sql.Connection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 
 /**
  * Publishes events through the outbox, and processes Kafka records once. {@link
@@ -35,7 +38,7 @@ public final class Events {
     }
 
     static {
-        Listeners.setInboxes(events -> events.listeners);
+        Listeners.setInboxes(events -> ((Events) events).listeners);
     }
 
     private final Dialects dialects;
@@ -44,6 +47,7 @@ public final class Events {
     private final Inbox inbox;
     private final ListenerState listeners;
     private final OutboxRules rules;
+    final Branch.Outbox outbox = this::publishAll;
 
     Events(
             Dialects dialects,
@@ -86,7 +90,7 @@ public final class Events {
         return publishAll(connection, List.of(event)).getFirst();
     }
 
-    List<UUID> publishAll(Connection connection, List<Event> events) {
+    private List<UUID> publishAll(Connection connection, List<Event> events) {
         List<OutboxRow> rows = events.stream().map(event -> rowOf(connection, event)).toList();
         return unchecked(() -> {
             for (int written = 0; written < rows.size(); ) {
@@ -103,7 +107,7 @@ public final class Events {
         if (!headers.containsKey(Tracing.PARENT)) {
             headers.putAll(Tracing.headers());
         }
-        OutboxRules.Content content = Payload.of(event.payload()).encode(codec);
+        OutboxRow.Content content = Payload.of(event.payload()).encode(codec);
         return unchecked(() -> rules.rowOf(event, content, headers, connection.getAutoCommit()));
     }
 
@@ -130,7 +134,7 @@ public final class Events {
                     inbox.trimIfDue(hasJoined);
                 };
         try {
-            List<Inbox.Task> tasks = List.of(new Inbox.Task(identity, effect));
+            List<Inbox.Task> tasks = List.of(new Inbox.Task(identity, effect::run));
             return unchecked(() -> inbox.once(scope, consumer, tasks))[0];
         } catch (RuntimeException e) {
             listeners.noteFailure(consumer, identity, e);
@@ -172,7 +176,7 @@ public final class Events {
         if (store.join(body)) {
             return true;
         }
-        Optional<Branch> branch = Branch.find(this);
+        Optional<Branch> branch = findBranch();
         if (branch.isPresent()) {
             body.run(branch.get().connection(), () -> {});
         }
@@ -191,5 +195,14 @@ public final class Events {
         } catch (Exception e) {
             throw new IllegalStateException(Failure.of(e).reason(), e);
         }
+    }
+
+    /** Prefers the service's own branch, because work may use a second database. */
+    private Optional<Branch> findBranch() {
+        return Stream.iterate(Attempt.current(), Objects::nonNull, Attempt::enclosing)
+                .map(Attempt::branch)
+                .filter(one -> one != null && one.isOpenFor(outbox))
+                .findFirst()
+                .or(Branch::find);
     }
 }

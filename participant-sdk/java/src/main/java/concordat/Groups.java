@@ -124,7 +124,7 @@ public final class Groups {
 
     /** Does what {@link Client#joining} does. Each transaction is opened at a random group. */
     public Joining joining(String service) {
-        return new Joining(service, list.coordination(nodes), null, null, new Doubts(kind -> {}));
+        return new Joining(service, list.coordination(nodes), null, new Doubts(kind -> {}));
     }
 
     private static String keyOf(String xid, String key) {

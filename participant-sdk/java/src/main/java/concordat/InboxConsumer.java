@@ -102,7 +102,7 @@ public final class InboxConsumer implements AutoCloseable {
     public synchronized InboxConsumer start() {
         if (loop == null) {
             Cursor.Owner owner = new Cursor.Owner(inbox, name, maxAttempts, idOf, new RecentIds());
-            loop = new PollLoop(settings, topics, owner, handler, batchRecords);
+            loop = new PollLoop(settings, topics, owner, handler::handle, batchRecords);
             thread = new Thread(loop, "concordat-consumer-" + name);
             thread.setDaemon(false);
             thread.start();

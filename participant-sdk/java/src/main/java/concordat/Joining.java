@@ -9,8 +9,11 @@ import concordat.internal.joining.EndpointPattern.Option;
 import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.JoinedStore;
 import concordat.internal.joining.Member;
+import concordat.internal.joining.OpenParts;
+import concordat.internal.joining.PartRunner;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.GuardedConnection;
+import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.CallerHooks;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
@@ -30,6 +33,8 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BiFunction;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 import javax.sql.DataSource;
@@ -43,6 +48,9 @@ import javax.sql.DataSource;
  */
 public final class Joining {
     private static final String NESTED = "a nested transaction";
+    private static final String WOULD_STAY =
+            "this transaction would stay if the transaction around it aborts: "
+                    + "begin it in TransactionContext.callOutside()";
     private static final String NO_DATABASE =
             "this service has no database: use Participants.joining()";
 
@@ -53,27 +61,30 @@ public final class Joining {
         T run(Connection connection) throws E;
     }
 
+    /** What a service with a database provides. `participants` is its {@link Participants}. */
+    record Host(
+            Object participants,
+            JoinedStore store,
+            OpenParts openParts,
+            Supplier<Forwarder> forwarder,
+            BiFunction<String, DataSource, Joining> addDatabase) {}
+
     private final String service; // or null
-    private final Participants participants; // null without a database
+    private final Host host; // null without a database
     private final JoinedStore store; // null without a database
     private final Doubts doubts;
     private final AtomicReference<Coordination> coordinators;
     private final List<Joining> seconds = new CopyOnWriteArrayList<>();
     private volatile String unavailability; // or null
 
-    Joining(
-            String service,
-            Coordination group,
-            Participants participants,
-            JoinedStore store,
-            Doubts doubts) {
-        if (service == null ? store != null : !Part.SERVICE_NAME.matcher(service).matches()) {
+    Joining(String service, Coordination group, Host host, Doubts doubts) {
+        if (service == null ? host != null : !Part.SERVICE_NAME.matcher(service).matches()) {
             throw new IllegalArgumentException(
                     "the name \"" + service + "\" does not match " + Part.SERVICE_NAME);
         }
         this.service = service;
-        this.participants = participants;
-        this.store = store;
+        this.host = host;
+        this.store = host == null ? null : host.store;
         this.doubts = doubts;
         this.coordinators = new AtomicReference<>(group);
     }
@@ -85,7 +96,7 @@ public final class Joining {
      * @throws IllegalArgumentException an entry has another form
      */
     public Endpoints endpoints(String... entries) {
-        return new Endpoints(this, List.of()).with(entries, Option.NONE, Isolation.DEFAULT);
+        return new Endpoints(new Callee(), List.of()).with(entries, Option.NONE, Isolation.DEFAULT);
     }
 
     /**
@@ -113,7 +124,7 @@ public final class Joining {
                                 + ": each database needs its own");
             }
         }
-        Joining second = participants.addDatabase(name, pool);
+        Joining second = host.addDatabase.apply(name, pool);
         seconds.add(second);
         return second;
     }
@@ -172,7 +183,7 @@ public final class Joining {
                             : connection -> inPart(connection, level, false, work));
         }
         String xid = coordinators.get().newXid();
-        Client.checkNotNested(xid);
+        checkNotNested(xid);
         if (!(scope instanceof Scopes.Outside)
                 && store != null
                 && store.worker().events().isInTransaction()) {
@@ -266,7 +277,7 @@ public final class Joining {
         try {
             GuardedConnection guard = GuardedConnection.of(connection).orElseThrow();
             boolean isSeparate = nestsApart || guard.inners().wouldBeOutermost();
-            return isSeparate ? guard.transact(level, false, work) : work.run(connection);
+            return isSeparate ? guard.transact(level, false, work::run) : work.run(connection);
         } catch (Exception thrown) {
             throw Failure.<E>rethrow(thrown);
         }
@@ -329,7 +340,8 @@ public final class Joining {
         }
         AtomicReference<T> value = new AtomicReference<>();
         try {
-            store.runBlock(memberOf(part), part, connection -> value.set(work.run(connection)));
+            PartRunner.runBlock(
+                    memberOf(part), part, connection -> value.set(work.run(connection)));
         } catch (Exception thrown) {
             throw Failure.<E>rethrow(thrown);
         }
@@ -351,29 +363,8 @@ public final class Joining {
     private Member memberOf(Part part) {
         Coordination group =
                 part.rehearsal() instanceof Coordination played ? played : coordinators.get();
-        group.expect(service, participants);
-        return new Member(service, store, group);
-    }
-
-    /** Returns the checked ticket whose owner must run a request, or throws {@link PartFailure}. */
-    Optional<Ticket> ownTicket(String xid, List<Ticket> tickets) {
-        return store == null ? Optional.empty() : store.openParts().check(xid, tickets);
-    }
-
-    Lending.Lender lenderForFilters(String xid, List<Ticket> tickets) {
-        return store.openParts().lenderForFilters(xid, tickets);
-    }
-
-    boolean keepsPartsOpen() {
-        return store != null && store.openParts().areAllowed();
-    }
-
-    boolean owns(Ticket ticket) {
-        return store.openParts().owns(ticket);
-    }
-
-    Forwarder forwarder() {
-        return participants.forwarder();
+        group.expect(service, host.participants);
+        return new Member(service, store, host.openParts, group);
     }
 
     private void runCaller(Part part, TransactionOptions options, Events.Effect work)
@@ -402,17 +393,9 @@ public final class Joining {
         }
     }
 
-    /** Throws the work's own exception, or {@link PartFailure}. */
-    void runCallee(Part part, Events.Effect work) throws Exception {
-        if (unavailability != null) {
-            throw new PartFailure(PartFailure.Code.UNAVAILABLE, unavailability);
-        }
-        run(part, work, null);
-    }
-
     private void run(Part part, Events.Effect work, Runnable commit) throws Exception {
         if (store != null) {
-            store.run(
+            PartRunner.run(
                     memberOf(part),
                     seconds.stream().map(one -> one.memberOf(part)).toList(),
                     part,
@@ -431,15 +414,11 @@ public final class Joining {
         }
     }
 
-    Part newPart(String xid, Part.Origin origin) {
+    private Part newPart(String xid, Part.Origin origin) {
         Part part = new Part(xid, service, origin, doubts.ofNewWork());
         Coordination group = coordinators.get();
         part.setRehearsal(group.hasNodes() ? null : group);
         return part;
-    }
-
-    Participants participants() {
-        return participants;
     }
 
     /** Returns the coordinators that it replaces. */
@@ -451,5 +430,58 @@ public final class Joining {
         Aborted aborted = new Aborted(xid, failure.getMessage(), Failure.of(failure).isConflict());
         aborted.initCause(failure.getCause());
         return failure.isOutage() ? Outages.mark(aborted) : aborted;
+    }
+
+    /** Throws in joined work, in a participant's function, and in their background tasks. */
+    static void checkNotNested(String xid) {
+        if (OtherConnection.currentDoubts() != null) {
+            throw new NotBegun(xid, WOULD_STAY);
+        }
+    }
+
+    /** This service as its endpoints use it. */
+    private final class Callee implements Endpoints.Service {
+        @Override
+        public Optional<Ticket> ownTicket(String xid, List<Ticket> tickets) {
+            return store == null ? Optional.empty() : host.openParts.check(xid, tickets);
+        }
+
+        @Override
+        public Lending.Lender lenderForFilters(String xid, List<Ticket> tickets) {
+            return host.openParts.lenderForFilters(xid, tickets);
+        }
+
+        @Override
+        public boolean keepsPartsOpen() {
+            return store != null && host.openParts.areAllowed();
+        }
+
+        @Override
+        public boolean owns(Ticket ticket) {
+            return host.openParts.owns(ticket);
+        }
+
+        @Override
+        public Forwarder forwarder() {
+            return host.forwarder.get();
+        }
+
+        @Override
+        public void runCallee(Part part, Events.Effect work) throws Exception {
+            if (unavailability != null) {
+                throw new PartFailure(PartFailure.Code.UNAVAILABLE, unavailability);
+            }
+            run(part, work, null);
+        }
+
+        @Override
+        public void setServerThreads(int number) {
+            Joining.this.setServerThreads(number);
+        }
+
+        @Override
+        public Part newPart(String xid, Part.Origin origin) {
+            return Joining.this.newPart(xid, origin);
+        }
     }
 }

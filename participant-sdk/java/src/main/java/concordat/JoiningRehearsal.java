@@ -147,8 +147,8 @@ public final class JoiningRehearsal implements AutoCloseable {
         }
 
         @Override
-        public void expect(String name, Participants service) {
-            services.put(name, service);
+        public void expect(String name, Object service) {
+            services.put(name, (Participants) service);
         }
 
         @Override

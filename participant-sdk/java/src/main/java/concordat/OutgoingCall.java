@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.shared.Beside;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
@@ -61,7 +62,7 @@ public final class OutgoingCall {
         if (scope instanceof Part part && part.begin(description)) {
             return Optional.of(new OutgoingCall(part, description, isRead));
         } else if ((isRead && scope instanceof Scopes.Handler)
-                || (isRead && scope instanceof Scopes.Beside task && task.part() == null)
+                || (isRead && scope instanceof Beside task && task.part() == null)
                 || scope instanceof Scopes.Outside
                 || (scope instanceof Scopes.Unjoined endpoint
                         && endpoint.transactions().get() == 0)) {

@@ -37,11 +37,12 @@ import concordat.internal.participant.Secrets;
 import concordat.internal.participant.Worker;
 import concordat.internal.postgres.Postgres;
 import concordat.internal.recovery.Recovery;
+import concordat.internal.recovery.RecoverySettings;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.DefaultCodec;
 import concordat.internal.shared.Doubts;
-import concordat.internal.shared.JacksonCodec;
-import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Payloads;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Token;
 import concordat.internal.shared.Urls;
@@ -105,7 +106,7 @@ public final class Participants implements AutoCloseable {
     private final Functions functions = new Functions();
     private final Metrics metrics = new Metrics();
     private final Hooks hooks = new Hooks();
-    private final Set<Rehearsal.Branch> rehearsed = ConcurrentHashMap.newKeySet();
+    private final Map<Object, Call> rehearsed = new ConcurrentHashMap<>();
     private final DataSource pool;
     private final PayloadCodec codec;
     private final DecisionConnections decisions;
@@ -122,6 +123,7 @@ public final class Participants implements AutoCloseable {
     private final Exchange.Group group;
     private final GroupList groups; // null unless they take the place of `group`
     private final JoinedStore joinedStore;
+    private final OpenParts openParts;
     private final Doubts doubts;
     private final Metadata metadata;
     private final Builder options;
@@ -175,7 +177,14 @@ public final class Participants implements AutoCloseable {
                         Routers.below(pool, ofDecisions == null, true),
                         ownParts,
                         metadata,
-                        Branch::new);
+                        (call, owner, connection, state) ->
+                                new Branch(
+                                        call,
+                                        connection,
+                                        state,
+                                        codec,
+                                        events.outbox,
+                                        owner::fence));
         protocol = new Protocol(worker, functions, metrics);
         Blockers blockers = new Blockers(this::blockers);
         places = new Places(maxPrepares, options.maxQueued, this::mayTakeSparePlace, blockers);
@@ -187,8 +196,8 @@ public final class Participants implements AutoCloseable {
                         places,
                         () -> isStopped,
                         metrics,
-                        new Voter(identity, dispatcher::answer),
-                        new OpenParts(options.instanceUrl, secrets));
+                        new Voter(identity, dispatcher::answer));
+        openParts = new OpenParts(options.instanceUrl, secrets);
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -197,8 +206,8 @@ public final class Participants implements AutoCloseable {
                         new PreferredNode(),
                         Client.EXCEPTIONS);
         groups = options.groups;
-        Recovery.Settings settings =
-                new Recovery.Settings(
+        RecoverySettings settings =
+                new RecoverySettings(
                         group.requests(),
                         secrets,
                         options.coordinators,
@@ -270,8 +279,8 @@ public final class Participants implements AutoCloseable {
                 (connection, json, done) -> {
                     undo.run(
                             connection,
-                            Json.readPayload(codec, json, payload, false),
-                            Json.readPayload(codec, done, result, false));
+                            Payloads.read(codec, json, payload, false),
+                            Payloads.read(codec, done, result, false));
                     return null;
                 });
         return this;
@@ -305,13 +314,13 @@ public final class Participants implements AutoCloseable {
 
     private <P> Functions.Action action(Class<P> payload, Work<? super P> work) {
         return (connection, json, none) ->
-                Results.await(work.run(connection, Json.readPayload(codec, json, payload, true)));
+                Results.await(work.run(connection, Payloads.read(codec, json, payload, true)));
     }
 
     private <P> Functions.Action action(
             Class<P> payload, boolean isNewWork, Procedure<P> procedure) {
         return (connection, json, none) -> {
-            procedure.run(connection, Json.readPayload(codec, json, payload, isNewWork));
+            procedure.run(connection, Payloads.read(codec, json, payload, isNewWork));
             return null;
         };
     }
@@ -327,14 +336,16 @@ public final class Participants implements AutoCloseable {
      * @throws IllegalStateException no coordinators are set, or it was called before
      */
     public Joining joining(String name) {
-        Joining joining = new Joining(name, coordination(), this, joinedStore, doubts);
+        var host =
+                new Joining.Host(this, joinedStore, openParts, this::forwarder, this::addDatabase);
+        Joining joining = new Joining(name, coordination(), host, doubts);
         functions.addJoined(name);
         openParts().setName(name);
         return joining;
     }
 
     /** Its routes lie below those of this service, so servers and proxies need no further rule. */
-    Joining addDatabase(String name, DataSource second) {
+    private Joining addDatabase(String name, DataSource second) {
         String path = "/v1/branches/of/" + name;
         Participants service = new Participants(options, second, path);
         Joining joining = service.joining(name);
@@ -343,10 +354,10 @@ public final class Participants implements AutoCloseable {
     }
 
     OpenParts openParts() {
-        return joinedStore.openParts();
+        return openParts;
     }
 
-    Forwarder forwarder() {
+    private Forwarder forwarder() {
         return new Forwarder(options.tls, options.url);
     }
 
@@ -500,7 +511,7 @@ public final class Participants implements AutoCloseable {
     }
 
     private void awaitWork(long deadline) throws InterruptedException {
-        rehearsed.forEach(branch -> dispatcher.answer(branch.call().as("abort")));
+        rehearsed.values().forEach(call -> dispatcher.answer(call.as("abort")));
         openParts().abortRehearsed();
         places.awaitIdle(deadline);
     }
@@ -565,7 +576,8 @@ public final class Participants implements AutoCloseable {
         return reply;
     }
 
-    Set<Rehearsal.Branch> rehearsed() {
+    /** Returns the prepare of each open branch of a rehearsal. */
+    Map<Object, Call> rehearsed() {
         return rehearsed;
     }
 
@@ -606,7 +618,7 @@ public final class Participants implements AutoCloseable {
         private Duration stopTimeout = Duration.ofSeconds(10);
         private Duration deadline = Duration.ofSeconds(30);
         private Transactions transactions;
-        private PayloadCodec codec = JacksonCodec.DEFAULT;
+        private PayloadCodec codec = DefaultCodec.INSTANCE;
 
         private Builder(DataSource database) {
             this.database = database;

@@ -1,6 +1,6 @@
 package concordat;
 
-import concordat.internal.events.OutboxRules;
+import concordat.internal.events.OutboxRow;
 import concordat.internal.shared.Json;
 
 import java.nio.ByteBuffer;
@@ -67,7 +67,7 @@ public final class Payload {
         return value == key ? this : new Payload(encoding, id, value);
     }
 
-    OutboxRules.Content encode(PayloadCodec codec) {
-        return new OutboxRules.Content(id, key, encoding.apply(codec));
+    OutboxRow.Content encode(PayloadCodec codec) {
+        return new OutboxRow.Content(id, key, encoding.apply(codec));
     }
 }

@@ -27,6 +27,11 @@ public interface PayloadCodec {
 
     /** Returns a codec that uses a mapper of Jackson 2. */
     static PayloadCodec of(ObjectMapper mapper) {
-        return new JacksonCodec(() -> mapper);
+        final class OfMapper extends JacksonCodec implements PayloadCodec {
+            OfMapper() {
+                super(() -> mapper);
+            }
+        }
+        return new OfMapper();
     }
 }

@@ -3,7 +3,7 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
 
-import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.DefaultCodec;
 import concordat.internal.shared.Json;
 
 /**
@@ -38,7 +38,7 @@ public final class Refused extends RuntimeException {
 
     /** Returns the details, or a missing node. */
     public JsonNode details() {
-        return details(JacksonCodec.DEFAULT);
+        return details(DefaultCodec.INSTANCE);
     }
 
     /** Does the same with this codec in place of a default mapper. */

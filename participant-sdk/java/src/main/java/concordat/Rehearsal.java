@@ -94,10 +94,6 @@ public final class Rehearsal implements AutoCloseable {
             send(call.as(operation));
             participants.rehearsed().remove(this);
         }
-
-        Call call() {
-            return call;
-        }
     }
 
     /** A step that was done. */
@@ -166,7 +162,7 @@ public final class Rehearsal implements AutoCloseable {
         Branch branch = new Branch(call);
         send(branch.call);
         branches.add(branch);
-        participants.rehearsed().add(branch);
+        participants.rehearsed().put(branch, branch.call);
         return branch;
     }
 
@@ -188,7 +184,7 @@ public final class Rehearsal implements AutoCloseable {
      */
     @Override
     public void close() {
-        branches.stream().filter(participants.rehearsed()::contains).forEach(Branch::abort);
+        branches.stream().filter(participants.rehearsed()::containsKey).forEach(Branch::abort);
     }
 
     private JsonNode tree(Object value) {
@@ -216,8 +212,8 @@ public final class Rehearsal implements AutoCloseable {
             for (JsonNode branch : participants.database().inDoubt(ABANDONED)) {
                 Call call = Call.inDoubt(branch);
                 if (call.body().has("rehearsal")
-                        && participants.rehearsed().stream()
-                                .noneMatch(own -> own.call.xid().equals(call.xid()))) {
+                        && participants.rehearsed().values().stream()
+                                .noneMatch(own -> own.xid().equals(call.xid()))) {
                     participants.rehearse(call.as("abort"));
                 }
             }

@@ -15,10 +15,8 @@ import concordat.internal.shared.Requests.Response;
 import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
@@ -160,25 +158,9 @@ public final class Saga {
     }
 
     private ObjectNode describe(String participant, Object payload) {
-        return Json.object().put("participant", participant).set("payload", encode(codec, payload));
-    }
-
-    /**
-     * Sorts the members. The coordinators compare bytes, and Map.of() has another order in each
-     * JVM.
-     */
-    static JsonNode encode(PayloadCodec codec, Object payload) {
-        return sort(Json.parse(Json.write(codec, payload)));
-    }
-
-    private static JsonNode sort(JsonNode value) {
-        value.forEach(Saga::sort);
-        if (value instanceof ObjectNode object) {
-            Map<String, JsonNode> members = new TreeMap<>();
-            object.properties().forEach(one -> members.put(one.getKey(), one.getValue()));
-            object.removeAll().setAll(members);
-        }
-        return value;
+        return Json.object()
+                .put("participant", participant)
+                .set("payload", Json.sorted(codec, payload));
     }
 
     private JsonNode take(ObjectNode step) {

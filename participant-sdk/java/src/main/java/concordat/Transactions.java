@@ -1,6 +1,6 @@
 package concordat;
 
-import concordat.internal.participant.Attempt;
+import concordat.internal.participant.RunningWork;
 
 import java.sql.Connection;
 import java.util.Optional;
@@ -96,7 +96,7 @@ public interface Transactions {
     interface Context {
         /** Returns the context of the branch that this thread works on, if any. */
         static Optional<Context> current() {
-            return Optional.ofNullable(Attempt.current());
+            return Optional.ofNullable((Context) RunningWork.current());
         }
 
         /**

@@ -3,6 +3,7 @@ package concordat.spring;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 
+import concordat.PayloadCodec;
 import concordat.internal.shared.ExactCodec;
 import concordat.internal.shared.JacksonCodec;
 
@@ -16,7 +17,7 @@ import java.lang.reflect.Type;
  * Uses the application's mapper: that of Jackson 3, which Spring Boot 4 has, or else that of
  * Jackson 2. It looks for the mapper at the first use.
  */
-final class ApplicationCodec implements ExactCodec {
+final class ApplicationCodec implements PayloadCodec, ExactCodec {
     private final SingletonSupplier<ExactCodec> codec;
 
     ApplicationCodec(BeanFactory beans) {

@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import concordat.PayloadCodec;
 import concordat.Results;
 import concordat.internal.shared.Json;
+import concordat.internal.shared.Payloads;
 
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -29,7 +30,7 @@ record BeanMethod(
         Type[] types = method.getGenericParameterTypes();
         Object[] arguments = new Object[types.length];
         for (int i = 0; i < types.length && i < values.length; i++) {
-            arguments[i] = Json.readPayload(codec, values[i], types[i], isNewWork);
+            arguments[i] = Payloads.read(codec, values[i], types[i], isNewWork);
         }
         try {
             return Results.await(callable.invoke(target, arguments));

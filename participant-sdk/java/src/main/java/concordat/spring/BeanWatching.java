@@ -15,6 +15,7 @@ import org.springframework.aop.RawTargetAccess;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.aop.scope.ScopedObject;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.core.PriorityOrdered;
@@ -35,6 +36,8 @@ import javax.sql.DataSource;
  * branch. Each bean keeps its class.
  */
 final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
+    private static final String DECISIONS = "concordatDecisions";
+
     /**
      * As an InfrastructureProxy it finds the transactions that were bound to the pool itself.
      * Without RawTargetAccess the method would return the proxy.
@@ -61,7 +64,7 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
             // The target of a scoped proxy comes here when it is created.
             if (!Pools.isWatched((DataSource) watched)
                     && !(pool instanceof ScopedObject)
-                    && !name.equals(ParticipantsAutoConfiguration.DECISIONS)) {
+                    && !name.equals(DECISIONS)) {
                 unwatched = name;
             }
             return watched;
@@ -149,5 +152,10 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
                                     : Proxies.forward(watched, usual, call.getArguments());
                         });
         return proxies.getProxy(type.getClassLoader());
+    }
+
+    /** Returns the application's second pool for decisions, or null. */
+    static DataSource decisionPool(BeanFactory beans) {
+        return beans.containsBean(DECISIONS) ? beans.getBean(DECISIONS, DataSource.class) : null;
     }
 }

@@ -5,6 +5,7 @@ import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.Beside;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Reflection;
@@ -69,7 +70,7 @@ final class BranchCaches implements SmartInitializingSingleton {
 
     /** A background task must miss these entries, or it would compute its write from old values. */
     private static Set<Object> evictedBeforeTask() {
-        return Scopes.current() instanceof Scopes.Beside task
+        return Scopes.current() instanceof Beside task
                         && task.outcome() != null
                         && task.outcome().isPending()
                 ? task.outcome().evicted()

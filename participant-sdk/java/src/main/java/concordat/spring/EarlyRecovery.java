@@ -85,7 +85,7 @@ final class EarlyRecovery implements BeanPostProcessor, DisposableBean {
     }
 
     private void startRecoveries() {
-        DataSource decisions = ParticipantsAutoConfiguration.decisionPool(beans);
+        DataSource decisions = BeanWatching.decisionPool(beans);
         ConcordatProperties settings = beans.getBean(ConcordatProperties.class);
         for (String name = dataSources.poll(); name != null; name = dataSources.poll()) {
             DataSource pool = beans.getBean(name, DataSource.class);

@@ -97,10 +97,6 @@ final class GuardWatching implements BeanPostProcessor {
         return !settings.clients().isEmpty() || settings.isUsed(beans);
     }
 
-    static String named(String kind, Object name) {
-        return "the " + kind + " \"" + name + "\"";
-    }
-
     /** Resilience4j publishes the events of a synchronous call on the calling thread. */
     private static final class Registries {
         static <G> void watch(Registry<G, ?> registry, Set<G> present, Consumer<G> listen) {
@@ -119,7 +115,7 @@ final class GuardWatching implements BeanPostProcessor {
         }
 
         private static void listen(io.github.resilience4j.circuitbreaker.CircuitBreaker breaker) {
-            String guard = named("circuit breaker", breaker.getName());
+            String guard = Guards.named("circuit breaker", breaker.getName());
             breaker.getEventPublisher()
                     .onCallNotPermitted(event -> Guards.hasSkipped(guard))
                     .onError(event -> Guards.hasSeenFailure(guard));
@@ -134,7 +130,7 @@ final class GuardWatching implements BeanPostProcessor {
         }
 
         private static void listen(RateLimiter limiter) {
-            String guard = named("rate limiter", limiter.getName());
+            String guard = Guards.named("rate limiter", limiter.getName());
             limiter.getEventPublisher().onFailure(event -> Guards.hasSkipped(guard));
         }
     }
@@ -155,7 +151,7 @@ final class GuardWatching implements BeanPostProcessor {
         }
 
         private static void rejected(BulkheadEvent event) {
-            Guards.hasSkipped(named("bulkhead", event.getBulkheadName()));
+            Guards.hasSkipped(Guards.named("bulkhead", event.getBulkheadName()));
         }
     }
 
@@ -177,7 +173,8 @@ final class GuardWatching implements BeanPostProcessor {
                                                 && result instanceof CircuitBreaker breaker
                                         ? new WatchedBreaker(
                                                 breaker,
-                                                named("circuit breaker", call.getArguments()[0]))
+                                                Guards.named(
+                                                        "circuit breaker", call.getArguments()[0]))
                                         : result;
                             });
             return proxies.getProxy(factory.getClass().getClassLoader());

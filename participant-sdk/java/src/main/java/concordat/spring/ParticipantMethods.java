@@ -76,7 +76,7 @@ final class ParticipantMethods
 
     private final ConfigurableApplicationContext application;
     private final ObjectProvider<Participants> participants;
-    private final EarlyRecovery earlyRecovery;
+    private final Runnable endEarlyRecovery;
     private final Map<Class<?>, Map<String, BeanMethod>> found = new HashMap<>();
     private Participants started;
     private volatile boolean isClosing;
@@ -84,10 +84,10 @@ final class ParticipantMethods
     ParticipantMethods(
             ConfigurableApplicationContext application,
             ObjectProvider<Participants> participants,
-            EarlyRecovery earlyRecovery) {
+            Runnable endEarlyRecovery) {
         this.application = application;
         this.participants = participants;
-        this.earlyRecovery = earlyRecovery;
+        this.endEarlyRecovery = endEarlyRecovery;
     }
 
     /** Returns the methods of the class that have one of the annotations. */
@@ -140,7 +140,7 @@ final class ParticipantMethods
             started.start();
             warnOfOpenInView();
         }
-        earlyRecovery.destroy();
+        endEarlyRecovery.run();
     }
 
     @Override

@@ -2,7 +2,7 @@ package concordat.spring;
 
 import concordat.Events;
 import concordat.Participants;
-import concordat.internal.adapters.WatchedManager;
+import concordat.internal.adapters.SpringTransaction;
 
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -35,13 +35,6 @@ import javax.sql.DataSource;
 @EnableConfigurationProperties(ConcordatProperties.class)
 @ConditionalOnClass({DataSourceUtils.class, PlatformTransactionManager.class})
 public class ParticipantsAutoConfiguration {
-    static final String DECISIONS = "concordatDecisions";
-
-    /** Returns the application's second pool for decisions, or null. */
-    static DataSource decisionPool(BeanFactory beans) {
-        return beans.containsBean(DECISIONS) ? beans.getBean(DECISIONS, DataSource.class) : null;
-    }
-
     @Bean(destroyMethod = "close")
     @ConditionalOnMissingBean
     @ConditionalOnBean({DataSource.class, PlatformTransactionManager.class})
@@ -50,7 +43,7 @@ public class ParticipantsAutoConfiguration {
             PlatformTransactionManager manager,
             ConcordatProperties settings,
             BeanFactory beans) {
-        if (!(manager instanceof WatchedManager.Watched)
+        if (!(manager instanceof SpringTransaction.Watched)
                 && JoiningProperties.of(beans.getBean(Environment.class)).needsWatchedManager()) {
             throw new IllegalStateException(
                     "the library cannot see where the transactions of "
@@ -58,7 +51,7 @@ public class ParticipantsAutoConfiguration {
                             + " begin and end: use Spring's manager for JDBC or JPA, with a class that is not final");
         }
         return settings.builder(database)
-                .decisions(decisionPool(beans))
+                .decisions(BeanWatching.decisionPool(beans))
                 .transactions(new SpringTransactions(manager, database))
                 .codec(new ApplicationCodec(beans))
                 .build();
@@ -91,7 +84,7 @@ public class ParticipantsAutoConfiguration {
             ConfigurableApplicationContext application,
             ObjectProvider<Participants> participants,
             EarlyRecovery earlyRecovery) {
-        return new ParticipantMethods(application, participants, earlyRecovery);
+        return new ParticipantMethods(application, participants, earlyRecovery::destroy);
     }
 
     /**

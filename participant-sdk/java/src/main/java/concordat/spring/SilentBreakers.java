@@ -79,7 +79,7 @@ final class SilentBreakers {
         if (target.getState().allowPublish) {
             return Proxies.forward(target, method, arguments);
         }
-        String guard = GuardWatching.named("circuit breaker", target.getName());
+        String guard = Guards.named("circuit breaker", target.getName());
         try {
             Object result = Proxies.forward(target, method, arguments);
             if (method.getName().equals("tryAcquirePermission") && result.equals(false)) {

@@ -1,6 +1,7 @@
 package concordat.spring;
 
 import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.Beside;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Scopes;
 
@@ -59,7 +60,7 @@ final class TaskScopes implements BeanPostProcessor, PriorityOrdered {
     private static Scopes.Scope scopeOfNewTask() {
         Scopes.Scope scope = Scopes.current();
         Doubts doubts = OtherConnection.currentDoubts();
-        if (scope instanceof Scopes.Beside) {
+        if (scope instanceof Beside) {
             return scope;
         } else if (doubts != null) {
             return OtherConnection.newTask(doubts);

@@ -28,7 +28,7 @@ class RegistrationTest {
         return new Registration(
                 "orders",
                 List.of("http://node"),
-                new Recovery.Settings(
+                new RecoverySettings(
                         null,
                         secrets,
                         List.of(),

@@ -23,7 +23,7 @@ final class DruidCopy {
             type.getMethod("setName", String.class).invoke(copy, "concordat-" + Ids.randomId());
             type.getMethod("setInitialSize", int.class).invoke(copy, 0);
             type.getMethod("setMinIdle", int.class).invoke(copy, 0);
-            type.getMethod("setMaxActive", int.class).invoke(copy, Pools.SIZE_OF_COPY);
+            type.getMethod("setMaxActive", int.class).invoke(copy, HikariCopy.SIZE);
             return Optional.of((DataSource) copy);
         } catch (ReflectiveOperationException e) {
             return Optional.empty();

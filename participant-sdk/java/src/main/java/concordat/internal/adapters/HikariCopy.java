@@ -17,6 +17,9 @@ import javax.sql.DataSource;
  * loaded only with HikariCP.
  */
 public class HikariCopy extends HikariDataSource {
+    /** The size of a pool that the library makes for decisions. */
+    static final int SIZE = 8;
+
     private static final String SEVERAL_STATEMENTS = "allowMultiQueries=true";
 
     final HikariDataSource original;
@@ -59,7 +62,7 @@ public class HikariCopy extends HikariDataSource {
                 copy.addUnlessSet("loadBalanceHosts", "true");
             }
         }
-        copy.setMaximumPoolSize(Pools.SIZE_OF_COPY);
+        copy.setMaximumPoolSize(SIZE);
         copy.setMinimumIdle(0);
         copy.setIdleTimeout(10_000); // the application's pool may need the server's connections
         copy.setAutoCommit(true);

@@ -22,6 +22,9 @@ final class LentHolder extends ConnectionHolder {
     private static final String UNWATCHED =
             "the library cannot see the level and the end of this manager's transaction: use the bean or SpringTransactions.watch(), with a class that is not final";
 
+    /** The holder that this thread's latest getTransaction() of a watched manager has found. */
+    static final ThreadLocal<LentHolder> FOUND = new ThreadLocal<>();
+
     private final InnerTransactions inners; // null outside a branch
     private Inner inner; // the outermost, or null
     private TransactionStatus status; // of that one
@@ -47,7 +50,7 @@ final class LentHolder extends ConnectionHolder {
     protected boolean isTransactionActive() {
         if (inners != null
                 && Scopes.current() instanceof Part part
-                && !WatchedManager.hasFound(this)
+                && FOUND.get() != this
                 && inners.wouldBeOutermost()) {
             part.doubts().raise(Kind.STRONGER_LEVEL, UNWATCHED);
         }

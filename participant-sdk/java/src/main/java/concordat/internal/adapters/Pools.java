@@ -1,6 +1,5 @@
 package concordat.internal.adapters;
 
-import concordat.JoiningDataSource;
 import concordat.TryLater;
 import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
@@ -18,8 +17,8 @@ import javax.sql.DataSource;
 
 /** Finds out what kind of DataSource an application has. */
 public final class Pools {
-    /** The size of a pool that the library makes for decisions. */
-    static final int SIZE_OF_COPY = 8;
+    /** That class depends on this one, so it is known by its name. */
+    private static final String JOINING = "concordat.JoiningDataSource";
 
     private static final Set<String> WITHOUT_POOL =
             Set.of(
@@ -32,7 +31,7 @@ public final class Pools {
     /** Other wrappers may change a connection, for example its role. */
     private static final Set<String> TRANSPARENT_WRAPPERS =
             Set.of(
-                    "concordat.JoiningDataSource",
+                    JOINING,
                     "com.baomidou.dynamic.datasource.ds.ItemDataSource",
                     "org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy",
                     "org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy");
@@ -76,7 +75,7 @@ public final class Pools {
 
     public static boolean isWatched(DataSource source) {
         return source instanceof WatchedPool
-                || source instanceof JoiningDataSource
+                || source.getClass().getName().equals(JOINING)
                 || wrapsWatched(source);
     }
 
@@ -111,18 +110,6 @@ public final class Pools {
         return Stream.of("isAutoCommit", "isDefaultAutoCommit", "getDefaultAutoCommit")
                 .flatMap(getter -> Reflection.get(innermost(source), getter).stream())
                 .noneMatch(Boolean.FALSE::equals);
-    }
-
-    /**
-     * Returns a small pool with the same settings, for HikariCP and Druid, also as a router's
-     * default.
-     */
-    public static Optional<DataSource> copy(DataSource source) {
-        DataSource pool = unwrap(source);
-        if (Routers.isRouter(pool)) {
-            return Routers.findUsualTarget(pool).flatMap(Pools::copy);
-        }
-        return isHikari(pool) ? HikariCopy.of(pool) : DruidCopy.of(pool);
     }
 
     public static boolean isWithoutPool(DataSource source) {

@@ -46,6 +46,9 @@ import javax.sql.DataSource;
  * known.
  */
 public final class SpringTransaction implements Transactions.Completion {
+    /** Marks the subclass of a manager that `WatchedManager` makes. */
+    public interface Watched {}
+
     private static final System.Logger LOG = System.getLogger("concordat");
 
     /** The synchronizations of these packages only flush and close database resources. */
@@ -225,7 +228,7 @@ public final class SpringTransaction implements Transactions.Completion {
                 guarded.inners()
                         .attach(
                                 new Sessions(status, guarded.inners()),
-                                seesStatements && manager instanceof WatchedManager.Watched);
+                                seesStatements && manager instanceof Watched);
             }
             ConnectionHolder original = bind(guarded);
             try {

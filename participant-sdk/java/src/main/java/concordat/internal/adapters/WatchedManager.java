@@ -42,9 +42,6 @@ import java.util.concurrent.ConcurrentHashMap;
  * state of the original, which overrides protected methods. Thread-safe.
  */
 public final class WatchedManager implements MethodInterceptor {
-    /** Marks the subclass. */
-    public interface Watched {}
-
     private static final Set<String> HOOKS =
             Set.of(
                     "isExistingTransaction",
@@ -57,9 +54,6 @@ public final class WatchedManager implements MethodInterceptor {
                     "doSetRollbackOnly",
                     "doCleanupAfterCompletion");
     private static final CallbackFilter FILTER = method -> isHook(method) ? 1 : 0;
-
-    /** The holder that the latest getTransaction() of this thread has found. */
-    private static final ThreadLocal<LentHolder> FOUND = new ThreadLocal<>();
 
     private record Nested(Object savepoint, List<TransactionSynchronization> earlierCallbacks) {}
 
@@ -81,11 +75,6 @@ public final class WatchedManager implements MethodInterceptor {
                         != null;
     }
 
-    /** Returns true if a watched manager has found this holder last. */
-    static boolean hasFound(LentHolder holder) {
-        return FOUND.get() == holder;
-    }
-
     /** Returns a manager of the same class, or the same one if it allows no subclass. */
     @SuppressWarnings("unchecked")
     public static <M> M of(M manager) {
@@ -101,7 +90,7 @@ public final class WatchedManager implements MethodInterceptor {
         try {
             Enhancer enhancer = new Enhancer();
             enhancer.setSuperclass(type);
-            enhancer.setInterfaces(new Class<?>[] {Watched.class});
+            enhancer.setInterfaces(new Class<?>[] {SpringTransaction.Watched.class});
             enhancer.setClassLoader(type.getClassLoader());
             enhancer.setNamingPolicy(SpringNamingPolicy.INSTANCE);
             enhancer.setCallbackFilter(FILTER);
@@ -128,7 +117,7 @@ public final class WatchedManager implements MethodInterceptor {
         String hook = method.getName();
         if (hook.equals("useSavepointForNestedTransaction")) {
             // Only doBegin() gets the level, so it sets the savepoint.
-            LentHolder found = Threads.swap(FOUND, null);
+            LentHolder found = Threads.swap(LentHolder.FOUND, null);
             return (Boolean) original.invokeSuper(manager, arguments)
                     && (found == null || !found.inners().wouldBeOutermost());
         }
@@ -142,7 +131,7 @@ public final class WatchedManager implements MethodInterceptor {
             keysAtBegin.remove(transaction);
         }
         LentHolder holder = LentHolder.of(transaction);
-        Threads.swap(FOUND, hook.equals("isExistingTransaction") ? holder : null);
+        Threads.swap(LentHolder.FOUND, hook.equals("isExistingTransaction") ? holder : null);
         if (holder != null
                 && replaces(
                         hook,

@@ -6,7 +6,6 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import concordat.Aborted;
 import concordat.NotBegun;
 import concordat.OutcomeUnknown;
-import concordat.Participants;
 import concordat.Transactions.Outcome;
 import concordat.internal.shared.Ids;
 import concordat.internal.shared.Part;
@@ -49,8 +48,8 @@ public interface Coordination {
     /** Aborts the transaction of an open part. It throws nothing. */
     void reportFailure(Part part, ObjectNode step, String why);
 
-    /** Names a service whose work is about to join. */
-    default void expect(String name, Participants service) {}
+    /** Names a service whose work is about to join. `service` is its `Participants`. */
+    default void expect(String name, Object service) {}
 
     /**
      * Returns when the step is prepared, or throws {@link PartFailure}. `vote` is the preference of

@@ -2,7 +2,6 @@ package concordat.internal.client;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.Client;
 import concordat.Cut;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange.Message;
@@ -13,7 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Sends the requests of {@link Client#cut}. */
+/** Sends the requests of `Client.cut`. */
 public final class Cuts {
     /** A request waits up to 10 s for its turn, and up to 2 s for the participants. */
     private static final Duration OPENING = Duration.ofSeconds(15);

@@ -112,7 +112,7 @@ public final class Exchange {
 
     public Exchange(Group group, Duration extraTime) {
         this.group = group;
-        this.node = group.preferred.get(group);
+        this.node = group.preferred.get(group.requests, group.nodes);
         this.end = System.nanoTime() + group.deadline.plus(extraTime).toNanos();
         this.lastStart = end - Math.min(SHORTEST_ATTEMPT.toNanos(), group.deadline.toNanos() / 4);
     }

@@ -3,6 +3,7 @@ package concordat.internal.client;
 import concordat.internal.shared.Requests;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** The node at which a client's calls begin. The first is usually the nearest. Thread-safe. */
@@ -22,15 +23,14 @@ public final class PreferredNode {
     }
 
     /** Also probes the first node if that is due. No call waits for the answer. */
-    int get(Exchange.Group group) {
+    int get(Requests requests, List<String> nodes) {
         int current = node;
         long since = awaySince.get();
         long now = System.nanoTime();
         if (current != 0
                 && now - since >= returnInterval.toNanos()
                 && awaySince.compareAndSet(since, now)) {
-            group.requests()
-                    .probe(group.nodes().get(0) + "/healthz", LONGEST_PROBE)
+            requests.probe(nodes.get(0) + "/healthz", LONGEST_PROBE)
                     .thenAccept(this::returnIfHealthy);
         }
         return current;

@@ -1,6 +1,5 @@
 package concordat.internal.events;
 
-import concordat.Events;
 import concordat.internal.shared.Failure;
 
 import java.util.Objects;
@@ -27,16 +26,16 @@ public final class Listeners {
 
     private static final ThreadLocal<String> NAME = new ThreadLocal<>();
     private static final ThreadLocal<LastFailure> FAILURE = new ThreadLocal<>();
-    private static volatile Function<Events, Reports> inboxes;
+    private static volatile Function<Object, Reports> inboxes;
 
     private Listeners() {}
 
-    /** Lets the starter call {@link #of} without a public method of {@link Events}. */
-    public static void setInboxes(Function<Events, Reports> ofEvents) {
+    /** Lets the starter call {@link #of} without a public method of `Events`. */
+    public static void setInboxes(Function<Object, Reports> ofEvents) {
         inboxes = ofEvents;
     }
 
-    public static Reports of(Events events) {
+    public static Reports of(Object events) {
         return inboxes.apply(events);
     }
 

@@ -7,6 +7,9 @@ import java.util.UUID;
 /** A row of concordat_outbox. `key`, `headers` (JSON) and `payload` may be null. */
 public record OutboxRow(
         UUID id, String topic, byte[] key, String type, String headers, byte[] payload) {
+    /** What a Payload holds. Each part may be null. */
+    public record Content(UUID id, byte[] key, byte[] payload) {}
+
     private static final int MAX_INSERT_ROWS = 128;
     private static final int MAX_INSERT_BYTES = 1_000_000; // MySQL limits the size of a statement
 

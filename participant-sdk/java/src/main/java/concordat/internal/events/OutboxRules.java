@@ -15,9 +15,6 @@ import java.util.regex.Pattern;
 
 /** Rejects events that the relay cannot send as they are. Thread-safe. */
 public final class OutboxRules {
-    /** What a Payload holds. Each part may be null. */
-    public record Content(UUID id, byte[] key, byte[] payload) {}
-
     public static final int DEFAULT_PAYLOAD_BYTES = 900_000;
     static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
     private static final Set<String> RESERVED = Set.of("id", "ce_id", "outbox-created-at");
@@ -32,7 +29,10 @@ public final class OutboxRules {
 
     /** Returns the row, or throws IllegalStateException. */
     public OutboxRow rowOf(
-            Event event, Content content, Map<String, String> headers, boolean isAutoCommit)
+            Event event,
+            OutboxRow.Content content,
+            Map<String, String> headers,
+            boolean isAutoCommit)
             throws IOException {
         byte[] payload = content.payload();
         byte[] key = event.key() == null ? content.key() : utf8(event.key());

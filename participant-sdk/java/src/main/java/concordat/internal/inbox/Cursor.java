@@ -2,7 +2,6 @@ package concordat.internal.inbox;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.InboxConsumer;
 import concordat.Transactions;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
@@ -13,6 +12,7 @@ import concordat.internal.shared.Log;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 
 import java.lang.System.Logger.Level;
+import java.sql.Connection;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
@@ -21,6 +21,11 @@ import java.util.function.Function;
 public final class Cursor {
     /** The next offset, and the text by which the database notices that it has lost commits. */
     public record Position(long offset, String checkpoint) {}
+
+    /** The effect of a record. */
+    public interface Handler {
+        void handle(Connection connection, ConsumerRecord<byte[], byte[]> record) throws Exception;
+    }
 
     /**
      * What the cursors of a consumer share. `maxAttempts` 0 never parks, and `idOf` may be null.
@@ -120,7 +125,7 @@ public final class Cursor {
      * Handles the next records in one transaction, or parks a single one after its last attempt.
      * After an exception, locate and read from the position.
      */
-    public void process(List<ConsumerRecord<byte[], byte[]>> records, InboxConsumer.Handler handler)
+    public void process(List<ConsumerRecord<byte[], byte[]>> records, Handler handler)
             throws Exception {
         List<Task> tasks = records.stream().map(one -> taskOf(one, handler)).toList();
         long offset = records.getFirst().offset();
@@ -163,7 +168,7 @@ public final class Cursor {
     }
 
     /** If `idOf` throws, the record has no id, and fails as if its handler had thrown. */
-    private Task taskOf(ConsumerRecord<byte[], byte[]> record, InboxConsumer.Handler handler) {
+    private Task taskOf(ConsumerRecord<byte[], byte[]> record, Handler handler) {
         InboxRecord identity = InboxRecord.of(record);
         try {
             return new Task(
@@ -179,7 +184,7 @@ public final class Cursor {
     }
 
     /** Applies one parked record from its row. It stays parked if the handler fails. */
-    public void retryNext(InboxConsumer.Handler handler) throws Exception {
+    public void retryNext(Handler handler) throws Exception {
         AtomicReference<ConsumerRecord<byte[], byte[]>> found = new AtomicReference<>();
         hasRetries = false;
         try {

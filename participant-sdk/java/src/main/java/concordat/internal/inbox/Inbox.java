@@ -1,6 +1,5 @@
 package concordat.internal.inbox;
 
-import concordat.Events;
 import concordat.Transactions;
 import concordat.UnknownRecord;
 import concordat.internal.adapters.SilenceLimit;
@@ -31,19 +30,20 @@ public final class Inbox {
     }
 
     /** A record and its effect. */
-    public record Task(InboxRecord record, Events.Effect effect) {}
+    public record Task(InboxRecord record, Database.Action effect) {}
 
     private final Dialects dialects;
     private final Transactions store;
     final Metrics metrics;
     private final Doubts doubts;
-    private final Upkeep upkeep = new Upkeep(this);
+    private final Upkeep upkeep;
 
     public Inbox(Dialects dialects, Transactions store, Metrics metrics, Doubts doubts) {
         this.dialects = dialects;
         this.store = store;
         this.metrics = metrics;
         this.doubts = doubts;
+        this.upkeep = new Upkeep(this::ask, metrics);
     }
 
     public Upkeep upkeep() {

@@ -1,5 +1,6 @@
 package concordat.internal.inbox;
 
+import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
@@ -13,11 +14,18 @@ import java.util.concurrent.atomic.AtomicLong;
 public final class Upkeep {
     private static final long MINUTE_NANOS = Duration.ofMinutes(1).toNanos();
 
-    private final Inbox inbox;
+    /** Calls an SQL function of the inbox. */
+    interface Asker {
+        String ask(String function, Object... values) throws Exception;
+    }
+
+    private final Asker inbox;
+    private final Metrics metrics;
     private final AtomicLong trimAt = new AtomicLong(System.nanoTime());
 
-    Upkeep(Inbox inbox) {
+    Upkeep(Asker inbox, Metrics metrics) {
         this.inbox = inbox;
+        this.metrics = metrics;
     }
 
     /** Makes a call that may get lost. The partitions already report an outage. */
@@ -52,6 +60,6 @@ public final class Upkeep {
     /** Updates the gauges of a consumer. They keep their values in an outage. */
     public void measure(String consumer) {
         askIfPossible("inbox_health", consumer)
-                .ifPresent(health -> inbox.metrics.setInboxHealth(consumer, Json.parse(health)));
+                .ifPresent(health -> metrics.setInboxHealth(consumer, Json.parse(health)));
     }
 }

@@ -3,13 +3,11 @@ package concordat.internal.joining;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
-import concordat.Events;
-import concordat.Transactions;
 import concordat.TryLater;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
+import concordat.internal.client.Coordination;
 import concordat.internal.inner.Routing;
-import concordat.internal.joining.JoinedWork.Role;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialect;
@@ -23,7 +21,6 @@ import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 
 import java.lang.System.Logger.Level;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -41,7 +38,6 @@ public final class JoinedStore {
     private final BooleanSupplier isStopped;
     private final Metrics metrics;
     private final Voter voter;
-    private final OpenParts openParts;
     private final boolean isPlainPool;
     private final boolean hasAutoCommit;
     private final AtomicInteger threads = new AtomicInteger();
@@ -56,15 +52,13 @@ public final class JoinedStore {
             Places places,
             BooleanSupplier isStopped,
             Metrics metrics,
-            Voter voter,
-            OpenParts openParts) {
+            Voter voter) {
         this.worker = worker;
         this.pool = pool;
         this.places = places;
         this.isStopped = isStopped;
         this.metrics = metrics;
         this.voter = voter;
-        this.openParts = openParts;
         this.isLending = worker.store() instanceof Database || Pools.isWatched(pool);
         this.isPlainPool = Routers.below(pool, false, true) == null && Pools.isPool(pool);
         this.hasAutoCommit = Pools.hasAutoCommit(pool);
@@ -72,10 +66,6 @@ public final class JoinedStore {
 
     public Worker worker() {
         return worker;
-    }
-
-    public OpenParts openParts() {
-        return openParts;
     }
 
     Places places() {
@@ -146,56 +136,23 @@ public final class JoinedStore {
     }
 
     /**
-     * Runs a part until its vote or its ticket. A caller passes its `commit`, which runs after
-     * that, and a callee null. With `seconds` all databases join at their pools.
+     * Parts wait for votes and decisions, which need threads of the same server. Call {@link
+     * #leaveThread} afterwards, also after an exception.
      */
-    public void run(
-            Member own, List<Member> seconds, Part part, Events.Effect effect, Runnable commit)
-            throws Exception {
-        try {
-            int busyThreads = threads.incrementAndGet();
-            if (!part.isFurther()) { // the places bound further requests
-                admit(busyThreads);
-            }
-            Role role = commit == null ? Role.CALLEE : Role.CALLER;
-            if (!seconds.isEmpty()) {
-                PooledWork.run(own, seconds, part, role, effect);
-            } else {
-                Optional<Transactions> session =
-                        commit == null ? Optional.empty() : worker.store().inOpenSession();
-                JoinedWork work = new JoinedWork(own, part, role, false);
-                if (session.isPresent()) {
-                    work.commitIn(session.get(), effect, commit);
-                    return;
-                }
-                work.run(worker.store(), effect);
-            }
-            if (commit != null) {
-                commit.run();
-            }
-        } finally {
-            threads.decrementAndGet();
-        }
-    }
-
-    /** Runs a block in this database, for work that has begun in another one. */
-    public void runBlock(Member own, Part part, Events.Effect block) throws Exception {
-        try {
-            new JoinedWork(own, part, Role.BLOCK, false).run(worker.store(), block);
-        } catch (PartFailure failure) { // a framework would hide its code
-            throw part.doubts().fail(failure);
-        }
-    }
-
-    /** Parts wait for votes and decisions, which need threads of the same server. */
-    private void admit(int busyThreads) {
-        if (busyThreads > serverThreads / 2) {
+    void enterThread(Part part) {
+        int busyThreads = threads.incrementAndGet();
+        // The places bound further requests.
+        if (!part.isFurther() && busyThreads > serverThreads / 2) {
             metrics.countOverload();
             throw unavailable(
                     "joined work may take only half of the server's "
                             + serverThreads
                             + " threads, because votes need the others: give the server more threads");
         }
+    }
+
+    void leaveThread() {
+        threads.decrementAndGet();
     }
 
     WorkTransaction newTransaction() {
@@ -245,16 +202,21 @@ public final class JoinedStore {
         }
     }
 
-    void notePrepared(Member own, Attempt attempt) {
-        if (own.coordinators().hasNodes()) {
+    void notePrepared(Coordination coordinators, Attempt attempt) {
+        if (coordinators.hasNodes()) {
             worker.ownParts().add(attempt.call());
         }
     }
 
     /** Returns when the coordinators have the vote, or throws {@link PartFailure}. */
-    void vote(Member own, Part part, ObjectNode step, Attempt prepared, JsonNode prepare) {
-        own.coordinators()
-                .awaitVote(part, step, voter.vote(part.xid(), prepared.call().branch(), prepare));
+    void vote(
+            Coordination coordinators,
+            Part part,
+            ObjectNode step,
+            Attempt prepared,
+            JsonNode prepare) {
+        coordinators.awaitVote(
+                part, step, voter.vote(part.xid(), prepared.call().branch(), prepare));
     }
 
     private static PartFailure unavailable(String detail) {

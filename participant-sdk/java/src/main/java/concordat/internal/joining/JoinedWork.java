@@ -15,8 +15,8 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.InnerTransactions.Owner;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.Attempt;
+import concordat.internal.participant.DatabaseNames;
 import concordat.internal.participant.Hooks;
-import concordat.internal.participant.OtherConnection;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.participant.WorkTransaction.Need;
 import concordat.internal.shared.Doubts.Kind;
@@ -99,17 +99,17 @@ final class JoinedWork implements Attempt.Steps {
         this.role = role;
         // The independent endpoint is another service's, because this one can have none.
         this.access =
-                part.access() == Part.Access.INDEPENDENT && store.openParts().areAllowed()
+                part.access() == Part.Access.INDEPENDENT && member.openParts().areAllowed()
                         ? Part.Access.WRITE
                         : part.access();
         this.pool = isPooled ? store.physicalPool() : store.pool();
-        open = role == Role.CALLER ? null : store.openParts().takeTurn(part);
+        open = role == Role.CALLER ? null : member.openParts().takeTurn(part);
         isContinued = open != null;
         mayStayOpen =
                 isContinued
                         || (!role.isOfCaller()
                                 && part.acceptsTickets()
-                                && store.openParts().areAllowed()
+                                && member.openParts().areAllowed()
                                 && (isPooled || store.canLend()));
         isLazy =
                 !isContinued
@@ -291,7 +291,7 @@ final class JoinedWork implements Attempt.Steps {
         if (isContinued && !isLent) {
             throw Routing.refusal();
         } else if (isContinued) {
-            part.databases().add(OtherConnection.databaseOf(connection));
+            part.databases().add(DatabaseNames.of(connection));
             return true;
         } else if (loan != null && !isLent && commitInSession == null) {
             store.noteMissedLoan();
@@ -305,7 +305,7 @@ final class JoinedWork implements Attempt.Steps {
     }
 
     private boolean join(Connection connection) throws SQLException {
-        part.databases().add(OtherConnection.databaseOf(connection));
+        part.databases().add(DatabaseNames.of(connection));
         JsonNode opened = transaction.join(connection, attempt.call(), access);
         if (opened != null && opened.path("misses_write").asBoolean()) {
             part.doubts()
@@ -421,13 +421,13 @@ final class JoinedWork implements Attempt.Steps {
         added = member.coordinators().addStep(part, step, staysOpen);
         attempt.setNumber(added.path("branch").asInt());
         if (staysOpen && added.path("part").isObject()) {
-            open = new OpenPart(member, part, step, added, seat, attempt);
+            open = new OpenPart(member.asOwner(), part, step, added, seat, attempt);
             return;
         } else if (!transaction.prepareJoined(connection, attempt.call())) {
             throw new PartFailure(Code.TRANSACTION_CLOSED, "the transaction is aborted");
         }
         isPrepared = true;
-        store.notePrepared(member, attempt);
+        store.notePrepared(member.coordinators(), attempt);
     }
 
     /** Waits until the coordinators have the vote of a prepared part. */
@@ -438,7 +438,7 @@ final class JoinedWork implements Attempt.Steps {
             part.noteStep();
         } else if (step != null) {
             part.noteStep();
-            store.vote(member, part, step, attempt, added.path("prepare"));
+            store.vote(member.coordinators(), part, step, attempt, added.path("prepare"));
             part.addReceipts(List.of(step.path("name").asText()));
         }
     }

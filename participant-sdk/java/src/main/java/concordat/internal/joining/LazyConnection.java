@@ -16,6 +16,9 @@ import java.sql.SQLException;
  * before that. Thread-safe.
  */
 final class LazyConnection implements InvocationHandler {
+    /** Marks the connections of a loan, for `isWrapperFor`. */
+    interface Lent {}
+
     private final Lending.Source source;
     private final Database.Use<?> first;
     private final Connection proxy;
@@ -67,7 +70,7 @@ final class LazyConnection implements InvocationHandler {
             first.of(taken);
             return taken;
         } catch (Throwable thrown) {
-            Loan.giveBack(
+            Database.giveBack(
                     taken,
                     wasAutoCommit,
                     connection -> {
@@ -90,7 +93,7 @@ final class LazyConnection implements InvocationHandler {
             case "toString":
                 return target == null ? "an unused connection" : target.toString();
             case "isWrapperFor":
-                if (arguments[0] == Loan.class) {
+                if (arguments[0] == Lent.class) {
                     return true;
                 }
                 break;

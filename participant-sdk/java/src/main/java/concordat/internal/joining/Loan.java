@@ -1,15 +1,12 @@
 package concordat.internal.joining;
 
-import concordat.Joining;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Lending;
-import concordat.internal.shared.Log;
 import concordat.internal.shared.Proxies;
 
-import java.lang.System.Logger.Level;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Method;
 import java.sql.Connection;
@@ -26,6 +23,10 @@ import javax.sql.DataSource;
  * it at a time.
  */
 final class Loan implements Lending.Lender {
+    private interface Reset {
+        Object run(Connection connection) throws SQLException;
+    }
+
     private final DataSource pool;
     private final boolean isKept;
     private final Function<Lending.Source, LazyConnection> newLazy; // null if the loan is eager
@@ -37,7 +38,7 @@ final class Loan implements Lending.Lender {
     private DataSource lender;
 
     /** What undoes `setSchema` and `setCatalog`, as a pool does between requests. */
-    private final Map<String, Joining.Work<?, SQLException>> resets = new HashMap<>();
+    private final Map<String, Reset> resets = new HashMap<>();
 
     private Object changer; // the request that has called them
     private boolean isAdapted;
@@ -61,7 +62,8 @@ final class Loan implements Lending.Lender {
 
     /** Lends no further connection. Returns false if the store has got its own past the loan. */
     boolean isBehind(Connection ofStore) throws SQLException {
-        boolean isLent = ofStore.isWrapperFor(Loan.class) && (kept != null || lazy != null);
+        boolean isLent =
+                ofStore.isWrapperFor(LazyConnection.Lent.class) && (kept != null || lazy != null);
         isOffered = false;
         return isLent;
     }
@@ -120,7 +122,7 @@ final class Loan implements Lending.Lender {
     /** Rolls back what is not prepared, and returns a kept connection to its pool. */
     void end(WorkTransaction transaction) {
         if (kept != null && !isUnused()) {
-            giveBack(
+            Database.giveBack(
                     kept,
                     wasAutoCommit,
                     connection -> {
@@ -134,28 +136,14 @@ final class Loan implements Lending.Lender {
         kept = null;
     }
 
-    /** A connection that cannot be cleaned up must not serve another request. */
-    static void giveBack(Connection connection, boolean autoCommit, Database.Use<?> cleanup) {
-        try (connection) {
-            try {
-                cleanup.of(connection);
-                connection.setAutoCommit(autoCommit);
-            } catch (Exception lost) {
-                Database.destroy(connection);
-            }
-        } catch (SQLException | RuntimeException e) {
-            Log.LOG.log(Level.DEBUG, "the connection of a part did not close", e);
-        }
-    }
-
     void restoreNames() throws SQLException {
-        for (Joining.Work<?, SQLException> reset : resets.values()) {
+        for (Reset reset : resets.values()) {
             reset.run(kept);
         }
         resets.clear();
     }
 
-    private Joining.Work<?, SQLException> resetOf(String setter) throws SQLException {
+    private Reset resetOf(String setter) throws SQLException {
         boolean isCatalog = setter.equals("setCatalog");
         if (!isCatalog && kept.getMetaData().getDatabaseProductName().equals("PostgreSQL")) {
             // getSchema returns only one entry of the path.
@@ -204,7 +192,7 @@ final class Loan implements Lending.Lender {
                 return null;
             } else if (name.equals("getAutoCommit")) {
                 return autoCommit;
-            } else if (name.equals("isWrapperFor") && arguments[0] == Loan.class) {
+            } else if (name.equals("isWrapperFor") && arguments[0] == LazyConnection.Lent.class) {
                 return true;
             } else if ((name.equals("setSchema") || name.equals("setCatalog"))
                     && !resets.containsKey(name)) {

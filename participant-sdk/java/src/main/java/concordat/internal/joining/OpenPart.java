@@ -6,16 +6,15 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import concordat.Transactions.Outcome;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
+import concordat.internal.client.Coordination;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Routing;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.Hooks;
-import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
-import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -24,7 +23,6 @@ import concordat.internal.shared.Requests;
 import concordat.internal.shared.Ticket;
 
 import java.lang.System.Logger.Level;
-import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Optional;
@@ -52,7 +50,19 @@ final class OpenPart {
         ENDED
     }
 
-    private final Member member;
+    /** Keeps the open parts of a service. */
+    interface Registry {
+        void add(OpenPart part);
+
+        void remove(OpenPart part);
+
+        Ticket sign(String xid, String id, int count);
+    }
+
+    /** The service that has the part. */
+    record Owner(String name, JoinedStore store, Registry openParts, Coordination coordinators) {}
+
+    private final Owner member;
     private final Part origin;
     private final ObjectNode step;
     private final Seat seat;
@@ -63,8 +73,7 @@ final class OpenPart {
     private int count = 1;
 
     /** The first request has the turn. `added` is the answer to its step. */
-    OpenPart(
-            Member member, Part origin, ObjectNode step, JsonNode added, Seat seat, Attempt first) {
+    OpenPart(Owner member, Part origin, ObjectNode step, JsonNode added, Seat seat, Attempt first) {
         this.member = member;
         this.origin = origin;
         this.step = step;
@@ -72,7 +81,7 @@ final class OpenPart {
         this.first = first;
         noteDeadline(added.path("part"));
         seat.keep();
-        member.store().openParts().add(this);
+        member.openParts().add(this);
     }
 
     static PartFailure lost(String service) {
@@ -146,13 +155,8 @@ final class OpenPart {
                 && Pools.areSame(chosen, own);
     }
 
-    Connection connectionForFilter(int shown, Lending.Source pool) {
-        return new FilterConnection(
-                        this,
-                        shown,
-                        () -> OtherConnection.watch(pool, false),
-                        member.store().hasAutoCommit())
-                .proxy();
+    boolean hasAutoCommit() {
+        return member.store().hasAutoCommit();
     }
 
     /**
@@ -188,7 +192,7 @@ final class OpenPart {
     }
 
     Ticket nextTicket() {
-        return member.store().openParts().sign(xid(), id(), count());
+        return member.openParts().sign(xid(), id(), count());
     }
 
     /** A further request may wait for the background tasks of earlier ones. */
@@ -301,7 +305,7 @@ final class OpenPart {
             try {
                 member.store()
                         .vote(
-                                member,
+                                member.coordinators(),
                                 origin,
                                 step,
                                 first,
@@ -316,7 +320,7 @@ final class OpenPart {
         String why = "its branch was aborted";
         try {
             if (seat.transaction().prepareJoined(seat.loan().kept(), first.call())) {
-                member.store().notePrepared(member, first);
+                member.store().notePrepared(member.coordinators(), first);
                 release(hooks -> hooks.keep(first, true));
                 return true;
             }
@@ -348,7 +352,7 @@ final class OpenPart {
     }
 
     private void release(Consumer<Hooks> settle) {
-        member.store().openParts().remove(this);
+        member.openParts().remove(this);
         seat.leave(() -> settle.accept(member.store().worker().hooks()));
     }
 

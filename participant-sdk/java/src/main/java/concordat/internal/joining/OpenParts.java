@@ -1,6 +1,7 @@
 package concordat.internal.joining;
 
 import concordat.internal.adapters.Pools;
+import concordat.internal.participant.OtherConnection;
 import concordat.internal.participant.Secrets;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Lending;
@@ -26,7 +27,7 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /** Keeps the open parts of a service, and signs and checks their tickets. Thread-safe. */
-public final class OpenParts {
+public final class OpenParts implements OpenPart.Registry {
     private static final String HMAC = "HmacSHA256";
     private static final int MAC_BYTES = 16;
 
@@ -95,7 +96,8 @@ public final class OpenParts {
         return isSigned;
     }
 
-    Ticket sign(String xid, String id, int count) {
+    @Override
+    public Ticket sign(String xid, String id, int count) {
         List<String> all = secrets();
         if (all.isEmpty()) {
             throw new PartFailure(Code.UNAVAILABLE, "the secret file is empty");
@@ -163,18 +165,25 @@ public final class OpenParts {
                                 : null;
                 OpenPart part = service == null ? null : service.parts.get(ticket.id());
                 if (part != null && part.xid().equals(xid) && part.isBehind(pool)) {
-                    return part.connectionForFilter(ticket.count(), source);
+                    return new FilterConnection(
+                                    part,
+                                    ticket.count(),
+                                    () -> OtherConnection.watch(source, false),
+                                    part.hasAutoCommit())
+                            .proxy();
                 }
             }
             return null;
         };
     }
 
-    void add(OpenPart part) {
+    @Override
+    public void add(OpenPart part) {
         parts.put(part.id(), part);
     }
 
-    void remove(OpenPart part) {
+    @Override
+    public void remove(OpenPart part) {
         parts.remove(part.id());
     }
 

@@ -1,6 +1,5 @@
 package concordat.internal.kafka;
 
-import concordat.InboxConsumer;
 import concordat.internal.inbox.Cursor;
 import concordat.internal.inbox.Cursor.Position;
 import concordat.internal.shared.Failure;
@@ -66,7 +65,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private final Consumer<byte[], byte[]> kafka;
     private final boolean startsAtEnd;
     private final Cursor.Owner owner;
-    private final InboxConsumer.Handler handler;
+    private final Cursor.Handler handler;
     private final int batchRecords;
     private final Map<TopicPartition, Partition> partitions = new HashMap<>();
     // Partitions in which the group has had an offset. The set outlasts assignments.
@@ -80,7 +79,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
             Map<String, Object> settings,
             List<String> topics,
             Cursor.Owner owner,
-            InboxConsumer.Handler handler,
+            Cursor.Handler handler,
             int batchRecords) {
         Map<String, Object> all = new HashMap<>(settings);
         String policy = Objects.toString(all.put("auto.offset.reset", "none"), "earliest");

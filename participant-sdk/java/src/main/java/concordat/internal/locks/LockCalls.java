@@ -3,7 +3,6 @@ package concordat.internal.locks;
 import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.LockException;
-import concordat.Locks;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.Exchange.Message;
@@ -16,7 +15,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 
-/** Sends the requests of one {@link Locks} object, until that is closed. Thread-safe. */
+/** Sends the requests of one `Locks` object, until that is closed. Thread-safe. */
 public final class LockCalls {
     /** A node holds an answer back for at most this long, so that a dead node is noticed. */
     public static final int LONGEST_HOLD_SECONDS = 5;

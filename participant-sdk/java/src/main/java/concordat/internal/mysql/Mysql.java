@@ -3,7 +3,6 @@ package concordat.internal.mysql;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Events;
 import concordat.TryLater;
 import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
@@ -51,8 +50,6 @@ public final class Mysql implements Dialect {
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
                     + "VALUES (?, ?, ?, ?, ?, ?)";
-    static final String FAILS_IF_READ_ONLY =
-            "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
     private static final String NEEDS_SECOND_POOL =
             "on MySQL, commits need connections that the application never uses: pass a second pool to "
                     + "decisions(), or in Spring Boot define it as the bean concordatDecisions";
@@ -65,13 +62,6 @@ public final class Mysql implements Dialect {
                     "the user cannot call Concordat's procedures: GRANT EXECUTE on the database",
                     1046,
                     "the JDBC URL names no database: add its name after the host");
-
-    /** The result of the procedure `ready`. `refusal` and `problem` may be null. */
-    record Installation(String tag, boolean hasXa, String refusal, String problem) {
-        String xaId(Call call) {
-            return "'" + call.xid() + "','" + tag + ":" + call.branch() + "',1";
-        }
-    }
 
     private final Database application;
     private final DecisionConnections decisions;
@@ -117,15 +107,15 @@ public final class Mysql implements Dialect {
                         ready.path("xa").asBoolean(),
                         ready.path("refusal").asText(null),
                         ready.path("problem").asText(null));
-        if (found.problem != null) {
+        if (found.problem() != null) {
             decisions.closeIdle();
         }
-        if (found.hasXa && !decisions.keepApart()) {
-            found = new Installation(found.tag, false, NEEDS_SECOND_POOL, NEEDS_SECOND_POOL);
+        if (found.hasXa() && !decisions.keepApart()) {
+            found = new Installation(found.tag(), false, NEEDS_SECOND_POOL, NEEDS_SECOND_POOL);
         }
         installation = found;
         isOutdated = false;
-        return Optional.ofNullable(found.problem);
+        return Optional.ofNullable(found.problem());
     }
 
     @Override
@@ -181,7 +171,7 @@ public final class Mysql implements Dialect {
     @Override
     public boolean awaitsRepair() {
         Installation known = installation;
-        return known.problem != null && known.problem.equals(known.refusal);
+        return known.problem() != null && known.problem().equals(known.refusal());
     }
 
     @Override
@@ -301,11 +291,12 @@ public final class Mysql implements Dialect {
      * meanwhile.
      */
     private boolean commitAtOnce(Call call) throws Exception {
-        if (!installation.hasXa || !decisions.takesSeveralStatements()) {
+        if (!installation.hasXa() || !decisions.takesSeveralStatements()) {
             return false;
         }
         String commit = "XA COMMIT " + installation.xaId(call);
-        String sql = String.join("; ", FAILS_IF_READ_ONLY, commit, FAILS_IF_READ_ONLY);
+        String check = MysqlTransaction.FAILS_IF_READ_ONLY;
+        String sql = String.join("; ", check, commit, check);
         try {
             return decisions.use(connection -> Database.queryAll(connection, sql)).size() == 2;
         } catch (SQLException e) {
@@ -328,7 +319,7 @@ public final class Mysql implements Dialect {
     /** The server does not tell which prepared transaction holds a lock. */
     @Override
     public Blockers.Answer blockers() throws Exception {
-        Set<String> xids = installation.hasXa ? decisions.use(this::preparedXids) : Set.of();
+        Set<String> xids = installation.hasXa() ? decisions.use(this::preparedXids) : Set.of();
         return new Blockers.Answer(xids, xids.isEmpty());
     }
 
@@ -341,7 +332,7 @@ public final class Mysql implements Dialect {
                 String id = new String(rows.getBytes("data"), StandardCharsets.ISO_8859_1);
                 int length = rows.getInt("gtrid_length");
                 String half = id.substring(length);
-                if (half.startsWith(installation.tag + ":") || half.matches("j[0-9a-f]{15}")) {
+                if (half.startsWith(installation.tag() + ":") || half.matches("j[0-9a-f]{15}")) {
                     xids.add(id.substring(0, length));
                 }
             }
@@ -351,7 +342,9 @@ public final class Mysql implements Dialect {
 
     @Override
     public JsonNode inDoubt(Duration age) throws Exception {
-        return installation.hasXa ? Json.parse(converse("in_doubt", age.toMillis())) : Json.array();
+        return installation.hasXa()
+                ? Json.parse(converse("in_doubt", age.toMillis()))
+                : Json.array();
     }
 
     @Override
@@ -450,7 +443,7 @@ public final class Mysql implements Dialect {
      * nothing.
      */
     @Override
-    public void runIntact(Connection connection, Events.Effect effect) throws Exception {
+    public void runIntact(Connection connection, Database.Action effect) throws Exception {
         String savepoint = "SAVEPOINT `" + UUID.randomUUID() + "`";
         Database.execute(connection, savepoint);
         effect.run(connection);

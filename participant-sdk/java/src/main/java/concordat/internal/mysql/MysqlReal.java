@@ -12,18 +12,27 @@ import java.sql.Statement;
 
 /** The real transaction on MySQL or MariaDB. The session's counters show its writes. */
 final class MysqlReal implements RealTransaction {
+    /** The transaction of the work. */
+    interface Owner {
+        boolean isPart();
+
+        Isolation levelOfPart();
+
+        void restart(Connection connection, Isolation level) throws SQLException;
+    }
+
     private static final String COUNTERS =
             """
             SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com_insert_select', 'Com_update',
               'Com_update_multi', 'Com_delete', 'Com_delete_multi', 'Com_replace', 'Com_replace_select', 'Com_load')
             """;
 
-    private final MysqlTransaction transaction;
+    private final Owner transaction;
     private final Connection connection;
     private Isolation defaultLevel;
     private Long watchedSince; // null until a statement may have written
 
-    MysqlReal(MysqlTransaction transaction, Connection connection) {
+    MysqlReal(Owner transaction, Connection connection) {
         this.transaction = transaction;
         this.connection = connection;
     }

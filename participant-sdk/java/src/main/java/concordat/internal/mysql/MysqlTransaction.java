@@ -31,7 +31,10 @@ import java.util.stream.Stream;
  * A transaction on MySQL or MariaDB. With XA all work runs in an XA transaction, where the server
  * rejects commits and DDL. Otherwise it runs in the store's local transaction.
  */
-final class MysqlTransaction implements WorkTransaction {
+final class MysqlTransaction implements WorkTransaction, MysqlReal.Owner {
+    static final String FAILS_IF_READ_ONLY =
+            "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
+
     private static final int DUPLICATE_KEY = 1062;
     private static final int DUPLICATE_XID = 1440;
     private static final int READ_ONLY = 1290;
@@ -63,7 +66,7 @@ final class MysqlTransaction implements WorkTransaction {
         COMMITTED
     }
 
-    private final Mysql.Installation installation;
+    private final Installation installation;
     private final MysqlProcedures procedures;
     private final AtomicBoolean needsRollback; // for all transactions of the service
     private State state = State.OUTSIDE_XA;
@@ -73,9 +76,7 @@ final class MysqlTransaction implements WorkTransaction {
     private JsonNode opened; // null unless this is a part
 
     MysqlTransaction(
-            Mysql.Installation installation,
-            MysqlProcedures procedures,
-            AtomicBoolean needsRollback) {
+            Installation installation, MysqlProcedures procedures, AtomicBoolean needsRollback) {
         this.needsRollback = needsRollback;
         this.procedures = procedures;
         this.installation = installation;
@@ -192,7 +193,7 @@ final class MysqlTransaction implements WorkTransaction {
      */
     @Override
     public void prepare(Connection connection) throws SQLException {
-        String check = Mysql.FAILS_IF_READ_ONLY;
+        String check = FAILS_IF_READ_ONLY;
         try {
             end(connection, State.PREPARED, check, "XA PREPARE " + id, check);
         } catch (SQLException e) {
@@ -281,15 +282,18 @@ final class MysqlTransaction implements WorkTransaction {
         return true;
     }
 
-    boolean isPart() {
+    @Override
+    public boolean isPart() {
         return opened != null;
     }
 
-    Isolation levelOfPart() {
+    @Override
+    public Isolation levelOfPart() {
         return Levels.ofName(opened.path("level").asText());
     }
 
-    void restart(Connection connection, Isolation level) throws SQLException {
+    @Override
+    public void restart(Connection connection, Isolation level) throws SQLException {
         rollBackXa(connection);
         if (level != levelOfPart()) {
             Database.execute(connection, "SET TRANSACTION " + Levels.sql(level));

@@ -18,7 +18,6 @@ import concordat.internal.shared.Lending;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PendingOutcome;
 import concordat.internal.shared.Scopes;
-import concordat.internal.shared.Threads;
 
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -32,11 +31,10 @@ import java.util.stream.Stream;
  * One run of a function in a transaction of the store. It records how far the run came, so nothing
  * depends on what the store reports.
  */
-public final class Attempt implements Transactions.Context {
+public final class Attempt extends RunningWork implements Transactions.Context {
     public static final String AUTOCOMMIT =
             "the connection of the work is in autocommit mode: the store must begin a transaction, and a "
                     + "transaction manager must be that of the DataSource";
-    private static final ThreadLocal<Attempt> CURRENT = new ThreadLocal<>();
 
     enum Stage {
         CONNECTING,
@@ -78,18 +76,6 @@ public final class Attempt implements Transactions.Context {
         void end(Connection connection) throws Exception;
     }
 
-    /** Makes the store roll back. After a prepare the transaction that it rolls back is empty. */
-    static final class Rollback extends RuntimeException {
-        private static final long serialVersionUID = 1;
-
-        final boolean isNeedless;
-
-        Rollback(boolean isNeedless) {
-            super(null, null, false, false);
-            this.isNeedless = isNeedless;
-        }
-    }
-
     private final WorkTransaction transaction;
     private final Doubts doubts;
     private final Routing routing;
@@ -125,7 +111,7 @@ public final class Attempt implements Transactions.Context {
     }
 
     public static Attempt current() {
-        return CURRENT.get();
+        return (Attempt) RunningWork.current();
     }
 
     /** Runs the steps. It throws nothing: see {@link #stage} and {@link #failure}. */
@@ -147,7 +133,7 @@ public final class Attempt implements Transactions.Context {
                         }
                         runBody(connection, flush, steps);
                         if (isPrepared || stage != Stage.ENDED) {
-                            throw new Rollback(transaction.hasEnded());
+                            throw new Database.Rollback(transaction.hasEnded());
                         }
                     });
         } catch (Throwable error) {
@@ -184,7 +170,7 @@ public final class Attempt implements Transactions.Context {
     }
 
     private static Attempt enter(Attempt attempt) {
-        return Threads.swap(CURRENT, attempt);
+        return (Attempt) RunningWork.enter(attempt);
     }
 
     private void runBody(Connection connection, Runnable flush, Steps steps) throws Exception {
@@ -403,7 +389,7 @@ public final class Attempt implements Transactions.Context {
         return stage == Stage.WORKING ? failure().flatMap(Failure::later) : Optional.empty();
     }
 
-    /** Returns null if the function has not run. */
+    @Override
     public Branch branch() {
         return branch;
     }

@@ -44,6 +44,26 @@ public final class Database implements Transactions {
         Pools.closeIdle(Pools.unwrap(source));
     }
 
+    /** Statements on one connection, without a result. */
+    public interface Action {
+        void run(Connection connection) throws Exception;
+    }
+
+    /** Marks a connection whose statements the library watches, for `isWrapperFor`. */
+    interface Watched {}
+
+    /** Makes the store roll back. After a prepare the transaction that it rolls back is empty. */
+    static final class Rollback extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        final boolean isNeedless;
+
+        Rollback(boolean isNeedless) {
+            super(null, null, false, false);
+            this.isNeedless = isNeedless;
+        }
+    }
+
     /** Statements on one connection. */
     public interface Use<T> {
         T of(Connection connection) throws Exception;
@@ -57,7 +77,7 @@ public final class Database implements Transactions {
     public static Connection own(Connection connection) throws SQLException {
         return !DruidFilters.mayExist()
                         || connection.isWrapperFor(GuardedConnection.class)
-                        || connection.isWrapperFor(OtherConnection.class)
+                        || connection.isWrapperFor(Watched.class)
                 ? connection
                 : DruidFilters.bypass(connection);
     }
@@ -198,7 +218,7 @@ public final class Database implements Transactions {
             return null;
         } catch (Throwable thrown) {
             try {
-                if (!(thrown instanceof Attempt.Rollback rollback && rollback.isNeedless)) {
+                if (!(thrown instanceof Rollback rollback && rollback.isNeedless)) {
                     connection.rollback();
                 }
             } catch (SQLException broken) {
@@ -232,5 +252,19 @@ public final class Database implements Transactions {
     public static boolean isMysql(Connection connection) throws SQLException {
         String product = connection.getMetaData().getDatabaseProductName();
         return "MySQL".equals(product) || "MariaDB".equals(product);
+    }
+
+    /** A connection that cannot be cleaned up must not serve another request. */
+    public static void giveBack(Connection connection, boolean autoCommit, Use<?> cleanup) {
+        try (connection) {
+            try {
+                cleanup.of(connection);
+                connection.setAutoCommit(autoCommit);
+            } catch (Exception lost) {
+                destroy(connection);
+            }
+        } catch (SQLException | RuntimeException e) {
+            Log.LOG.log(Level.DEBUG, "the connection of a part did not close", e);
+        }
     }
 }

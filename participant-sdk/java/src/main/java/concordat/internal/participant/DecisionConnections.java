@@ -2,6 +2,7 @@ package concordat.internal.participant;
 
 import concordat.TryLater;
 import concordat.internal.adapters.HikariCopy;
+import concordat.internal.adapters.PoolCopies;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.SilenceLimit;
@@ -94,7 +95,7 @@ public final class DecisionConnections {
         if (!isApart || !isShared(pool)) {
             return useOneOf(pool, use);
         }
-        DataSource afterClose = Pools.copy(application).orElseThrow();
+        DataSource afterClose = PoolCopies.of(application).orElseThrow();
         try {
             return useOneOf(afterClose, use);
         } finally {
@@ -118,7 +119,7 @@ public final class DecisionConnections {
         try {
             if (!isApart && (source == null || isShared(source))) {
                 boolean mayCopy = !isClosed && !isGiven;
-                copy = mayCopy ? Pools.copy(application).orElse(null) : null;
+                copy = mayCopy ? PoolCopies.of(application).orElse(null) : null;
                 if (copy == null) {
                     return false;
                 }

@@ -3,7 +3,6 @@ package concordat.internal.participant;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Events;
 import concordat.Refused;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.OutboxRow;
@@ -180,5 +179,5 @@ public interface Dialect {
     }
 
     /** Runs the effect, and throws if it has caught an error that cost it its transaction. */
-    void runIntact(Connection connection, Events.Effect effect) throws Exception;
+    void runIntact(Connection connection, Database.Action effect) throws Exception;
 }

@@ -1,7 +1,6 @@
 package concordat.internal.participant;
 
 import concordat.Isolation;
-import concordat.Joining;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.inner.Inner;
 import concordat.internal.inner.InnerTransactions;
@@ -39,6 +38,11 @@ public final class GuardedConnection {
     private static final String INVALID_TERMINATION = "2D000";
     private static final String INVALID_STATE = "25000";
     private static final int MYSQL_DEADLOCK = 1213;
+
+    /** The work of an inner transaction. */
+    public interface Block<T> {
+        T run(Connection connection) throws Exception;
+    }
 
     /** Work that takes its connection only at the first use. */
     public interface Opening {
@@ -96,8 +100,7 @@ public final class GuardedConnection {
      * Runs the work as an inner transaction, with a handle of its own. Without `hasSavepoint` the
      * caller must fail the branch after an exception.
      */
-    public <T, E extends Exception> T transact(
-            Isolation level, boolean hasSavepoint, Joining.Work<T, E> work) throws E, SQLException {
+    public <T> T transact(Isolation level, boolean hasSavepoint, Block<T> work) throws Exception {
         Inner inner = inners.begin(level, false);
         Connection own = new Handle(inner).proxy;
         Savepoint savepoint = null;
@@ -132,7 +135,7 @@ public final class GuardedConnection {
         return name -> {
             calls.readLock().lock();
             try {
-                return OtherConnection.mayBeSame(name, own)
+                return DatabaseNames.mayBeSame(name, own)
                         && (!isOpen || inners.hasWrittenOrCannotTell());
             } finally {
                 calls.readLock().unlock();
@@ -142,7 +145,7 @@ public final class GuardedConnection {
 
     private String databaseName() {
         try {
-            return OtherConnection.databaseOf(target);
+            return DatabaseNames.of(target);
         } catch (SQLException lost) {
             return "";
         }

@@ -7,6 +7,7 @@ import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Routing;
 import concordat.internal.inner.SqlText;
 import concordat.internal.inner.StatementTexts;
+import concordat.internal.shared.Beside;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
@@ -69,12 +70,12 @@ public final class OtherConnection {
     private final boolean isMisrouted;
     private final boolean isMysql;
     private final boolean isPostgres;
-    private final Scopes.Beside task; // null except in a background task
+    private final Beside task; // null except in a background task
     private boolean isSessionRestricted;
     private boolean isCommitted;
 
     private OtherConnection(
-            Connection target, Doubts doubts, Part part, boolean isMisrouted, Scopes.Beside task)
+            Connection target, Doubts doubts, Part part, boolean isMisrouted, Beside task)
             throws SQLException {
         this.task = task;
         this.isMisrouted = isMisrouted;
@@ -95,7 +96,7 @@ public final class OtherConnection {
             return null;
         } else if (scope instanceof Part part) {
             return part.doubts();
-        } else if (scope instanceof Scopes.Beside task) {
+        } else if (scope instanceof Beside task) {
             return task.doubts();
         } else if (scope instanceof Scopes.Handler handler) {
             return handler.doubts();
@@ -105,17 +106,17 @@ public final class OtherConnection {
 
     /** Returns the part for which this thread runs, or null. */
     public static Part currentPart() {
-        if (Scopes.current() instanceof Scopes.Beside task) {
+        if (Scopes.current() instanceof Beside task) {
             return task.part();
         }
         return Scopes.current() instanceof Part part ? part : null;
     }
 
     /** Returns the scope of a task that this thread's work starts. */
-    public static Scopes.Beside newTask(Doubts doubts) {
+    public static Beside newTask(Doubts doubts) {
         Attempt work = Attempt.current();
         Part part = currentPart();
-        return new Scopes.Beside(
+        return new Beside(
                 doubts,
                 part,
                 work == null ? null : work.outcome(),
@@ -140,10 +141,10 @@ public final class OtherConnection {
             return source.get();
         }
         Part part = doubts == null ? null : currentPart();
-        Scopes.Beside task =
+        Beside task =
                 doubts != null
                                 && !isMisrouted
-                                && Scopes.current() instanceof Scopes.Beside beside
+                                && Scopes.current() instanceof Beside beside
                                 && beside.outcome() != null
                         ? beside
                         : null;
@@ -209,7 +210,7 @@ public final class OtherConnection {
                     : sendForTask(text, () -> Proxies.forward(object, method, arguments));
         } else if (name.equals("getConnection")) {
             return proxy;
-        } else if (name.equals("isWrapperFor") && arguments[0] == OtherConnection.class) {
+        } else if (name.equals("isWrapperFor") && arguments[0] == Database.Watched.class) {
             return true;
         } else if (object == target && name.equals("close")) {
             liftRestriction();
@@ -324,15 +325,15 @@ public final class OtherConnection {
         doubts.raise(Kind.BYPASS, WRITES);
     }
 
-    private static boolean mayReadOldRows(Scopes.Beside task, Connection target)
-            throws SQLException {
-        String name = databaseOf(target);
+    private static boolean mayReadOldRows(Beside task, Connection target) throws SQLException {
+        String name = DatabaseNames.of(target);
         Part part = task.part();
         return task.hidesWriteIn().test(name)
                 || missesWrite(part, target)
                 || (part != null
                         && !part.isRunning()
-                        && part.databases().stream().anyMatch(own -> mayBeSame(name, own)));
+                        && part.databases().stream()
+                                .anyMatch(own -> DatabaseNames.mayBeSame(name, own)));
     }
 
     private static boolean missesWrite(Part part, Connection target) {
@@ -347,23 +348,11 @@ public final class OtherConnection {
             return inners != null
                     && part.isRunning()
                     && inners.mayHaveWritten()
-                    && mayBeSame(databaseOf(target), databaseOf(own))
+                    && DatabaseNames.mayBeSame(DatabaseNames.of(target), DatabaseNames.of(own))
                     && inners.hidesWrite();
         } catch (SQLException cannotTell) {
             return part.isRunning();
         }
-    }
-
-    /** Databases with equal names may be one, or a primary and its replica. */
-    static boolean mayBeSame(String name, String otherName) {
-        return name.equals(otherName) || name.isEmpty() || otherName.isEmpty();
-    }
-
-    /** Reads the URL, because getCatalog() may send a query. The result may be empty. */
-    public static String databaseOf(Connection connection) throws SQLException {
-        String address = String.valueOf(connection.getMetaData().getURL()).split("\\?", 2)[0];
-        int slash = address.lastIndexOf('/');
-        return address.substring((slash < 0 ? address.lastIndexOf(':') : slash) + 1);
     }
 
     /** Returns true if it has begun a transaction. A pooler would pass a session's setting on. */

@@ -36,7 +36,7 @@ final class InboxBatch {
     private InboxBatch() {}
 
     static void receive(
-            Postgres postgres,
+            PostgresCalls postgres,
             Connection connection,
             String consumer,
             List<InboxRecord> records,

@@ -3,7 +3,6 @@ package concordat.internal.postgres;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Events;
 import concordat.Refused;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
@@ -38,7 +37,7 @@ import java.util.stream.Stream;
  * The SQL for PostgreSQL. The functions in the service's database decide what a call means;
  * docs/reference/contract.md describes them. Thread-safe.
  */
-public final class Postgres implements Dialect {
+public final class Postgres implements Dialect, PostgresCalls {
     private static final String NOT_INSTALLED =
             "the database lacks Concordat's functions, or search_path does not lead to them: "
                     + "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
@@ -92,7 +91,7 @@ public final class Postgres implements Dialect {
 
     /** The commit of a failed transaction would roll back without an error. */
     @Override
-    public void runIntact(Connection connection, Events.Effect effect) throws Exception {
+    public void runIntact(Connection connection, Database.Action effect) throws Exception {
         Pgjdbc.requireHooks(connection);
         effect.run(connection);
         if (Pgjdbc.isInState(connection, "FAILED")) {
@@ -149,13 +148,13 @@ public final class Postgres implements Dialect {
         return new PostgresTransaction(this, maxPrepares > 0);
     }
 
-    /** Returns true if no store has sent a statement before a claim, as far as is known. */
-    boolean expectsChain() {
+    @Override
+    public boolean expectsChain() {
         return Boolean.TRUE.equals(mayChain);
     }
 
-    /** Call it before a claim. A commit must not end what the store has set or written. */
-    boolean checkChain(Connection connection) throws SQLException {
+    @Override
+    public boolean checkChain(Connection connection) throws SQLException {
         boolean isPossible =
                 !Boolean.FALSE.equals(mayChain) && Pgjdbc.mayCommitAndChain(connection);
         if (!isPossible || mayChain == null) {
@@ -189,17 +188,20 @@ public final class Postgres implements Dialect {
         return info.confirm;
     }
 
-    /** Calls a function in its own schema, because the work may have changed search_path. */
-    Object call(Connection connection, String function, Object... values) throws SQLException {
+    @Override
+    public Object call(Connection connection, String function, Object... values)
+            throws SQLException {
         return Database.query(connection, select(function, values.length), values);
     }
 
-    String select(String function, int arguments) {
+    @Override
+    public String select(String function, int arguments) {
         String parameters = String.join(", ", Collections.nCopies(arguments, "?"));
         return "SELECT " + qualified(function) + "(" + parameters + ")";
     }
 
-    String qualified(String name) {
+    @Override
+    public String qualified(String name) {
         return (info == null ? "" : info.schema + ".") + "concordat_" + name;
     }
 
@@ -212,8 +214,8 @@ public final class Postgres implements Dialect {
         try {
             Select record = recordOf(call);
             return (String)
-                    application.useBeforeWork(
-                            connection -> Database.query(connection, record.sql, record.values));
+                    application.useBeforeWork(connection ->
+                            Database.query(connection, record.sql(), record.values()));
         } catch (TryLater unavailable) {
             return earlierVote(call).orElseThrow(() -> unavailable);
         }
@@ -267,18 +269,15 @@ public final class Postgres implements Dialect {
         return hasDigest && call.body().path("attempt").intValue() == 1;
     }
 
-    /** Returns the use of a prepare that concordat_record() and concordat_take() serve, or null. */
-    String thinUse(Call call) {
+    @Override
+    public String thinUse(Call call) {
         boolean isThin =
                 info != null && info.hasMetadata && call.isPrepare() && needsNoPayload(call);
         return isThin ? call.body().path("use").textValue() : null;
     }
 
-    /** A statement and its values. */
-    record Select(String sql, Object... values) {}
-
-    /** Passes no null, because pgjdbc would ask for its type, and wait for each result. */
-    Select recordOf(Call call) {
+    @Override
+    public Select recordOf(Call call) {
         String use = thinUse(call);
         String body = call.body().toString();
         JsonNode epoch = call.body().path("epoch");
@@ -298,8 +297,8 @@ public final class Postgres implements Dialect {
         return new Select(sql, call.xid(), call.branch(), body, payload, work);
     }
 
-    /** The work's own connection may have a role that cannot call the function. */
-    Catalog catalog() throws SQLException {
+    @Override
+    public Catalog catalog() throws SQLException {
         Catalog known = catalog;
         if (known == null || known.isOld()) {
             try {
@@ -312,15 +311,13 @@ public final class Postgres implements Dialect {
         return known;
     }
 
-    void dropCatalog() {
+    @Override
+    public void dropCatalog() {
         catalog = null;
     }
 
-    /**
-     * Returns false if the work's transaction has failed or ended. The application's pool may be
-     * full of work that waits for this one.
-     */
-    boolean keepResult(Call call, String result, String attempt) throws Exception {
+    @Override
+    public boolean keepResult(Call call, String result, String attempt) throws Exception {
         if (attempt == null || decisions.sharesThePool()) {
             throw new Refused(attempt == null ? NEEDS_MIGRATION : SHARED_POOL);
         }

@@ -26,7 +26,7 @@ final class PostgresLocals implements RealTransaction.Locals {
     /** A change of the user resets the role, and the role decides what else may be set. */
     private static final List<String> FIRST = List.of("session_authorization", "role");
 
-    private final Postgres database;
+    private final PostgresCalls database;
     private final Connection connection;
     private final Doubts doubts;
     private final boolean mayWait;
@@ -35,7 +35,7 @@ final class PostgresLocals implements RealTransaction.Locals {
     private Map<String, String> suspended = Map.of();
     private boolean hasCatalogNames;
 
-    PostgresLocals(Postgres database, Connection connection, Doubts doubts, boolean mayWait) {
+    PostgresLocals(PostgresCalls database, Connection connection, Doubts doubts, boolean mayWait) {
         this.database = database;
         this.connection = connection;
         this.doubts = doubts;

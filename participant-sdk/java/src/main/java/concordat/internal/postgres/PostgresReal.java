@@ -34,12 +34,12 @@ final class PostgresReal implements RealTransaction {
     private static final String DIVISION_BY_ZERO = "22012";
     static final String LOCK_NOT_AVAILABLE = "55P03";
 
-    private final Postgres database;
+    private final PostgresCalls database;
     private final Connection connection;
     private final Supplier<JsonNode> part; // gives the result of concordat_open_part(), or null
     private Isolation defaultLevel;
 
-    PostgresReal(Postgres database, Connection connection, Supplier<JsonNode> part) {
+    PostgresReal(PostgresCalls database, Connection connection, Supplier<JsonNode> part) {
         this.database = database;
         this.connection = connection;
         this.part = part;

@@ -9,7 +9,7 @@ import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.WorkTransaction;
-import concordat.internal.postgres.Postgres.Select;
+import concordat.internal.postgres.PostgresCalls.Select;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 final class PostgresTransaction implements WorkTransaction {
     private static final String BEGIN = "; BEGIN";
 
-    private final Postgres database;
+    private final PostgresCalls database;
     private final boolean mayPrepare;
     private String ending;
     private String attempt; // or null
@@ -35,7 +35,7 @@ final class PostgresTransaction implements WorkTransaction {
     private boolean hasStandby;
     private JsonNode opened; // null unless this is a part
 
-    PostgresTransaction(Postgres database, boolean mayPrepare) {
+    PostgresTransaction(PostgresCalls database, boolean mayPrepare) {
         this.database = database;
         this.mayPrepare = mayPrepare;
     }

@@ -41,7 +41,7 @@ final class Inquiries {
     /** `operation` is commit or abort. `source` is a label of concordat_branch_recovered_total. */
     record Decision(String operation, String source) {}
 
-    private final Recovery.Settings settings;
+    private final RecoverySettings settings;
     private final Requests requests;
     private final Dialects dialects;
     private final Functions functions;
@@ -49,7 +49,7 @@ final class Inquiries {
     private final Set<String> silentHosts = new HashSet<>();
     private final List<String> silentPeers = new ArrayList<>();
 
-    Inquiries(Recovery.Settings settings, Dialects dialects, Functions functions, Metrics metrics) {
+    Inquiries(RecoverySettings settings, Dialects dialects, Functions functions, Metrics metrics) {
         this.settings = settings;
         this.requests = settings.requests();
         this.dialects = dialects;

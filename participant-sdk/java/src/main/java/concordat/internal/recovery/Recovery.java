@@ -14,11 +14,9 @@ import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.OwnParts;
 import concordat.internal.participant.Protocol;
-import concordat.internal.participant.Secrets;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
-import concordat.internal.shared.Requests;
 import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
@@ -57,24 +55,11 @@ public final class Recovery {
     /** Such a list may leave out branches that are still in doubt. */
     private static final int FULL_LIST = 100;
 
-    /**
-     * `url` is the service's own, or null. With `groups` there are no `coordinators`, so inquiries
-     * go only to the nodes that a branch names.
-     */
-    public record Settings(
-            Requests requests,
-            Secrets secrets,
-            List<String> coordinators,
-            List<Group> groups,
-            String url,
-            Duration grace,
-            List<String> metadataKeys) {}
-
     private interface Task {
         void run() throws Exception;
     }
 
-    private final Settings settings;
+    private final RecoverySettings settings;
     private final Protocol protocol;
     private final Dialects dialects;
     private final Identity identity;
@@ -98,7 +83,7 @@ public final class Recovery {
     private volatile boolean isRegistering;
 
     public Recovery(
-            Settings settings,
+            RecoverySettings settings,
             Protocol protocol,
             Dialects dialects,
             Identity identity,
@@ -107,8 +92,9 @@ public final class Recovery {
             OwnParts ownParts,
             Metrics metrics,
             CleanUp cleanUp) {
-        Registration.checkUrl(settings.url, settings.coordinators);
-        settings.groups.forEach(group -> Registration.checkUrl(settings.url, group.coordinators()));
+        Registration.checkUrl(settings.url(), settings.coordinators());
+        settings.groups()
+                .forEach(group -> Registration.checkUrl(settings.url(), group.coordinators()));
         this.settings = settings;
         this.protocol = protocol;
         this.dialects = dialects;
@@ -143,27 +129,27 @@ public final class Recovery {
     public void register() {
         isRegistering = true;
         for (String name : functions.names()) {
-            register(name, name, settings.coordinators);
-            for (Group group : settings.groups) {
+            register(name, name, settings.coordinators());
+            for (Group group : settings.groups()) {
                 register(name + " in the group " + group.name(), name, group.coordinators());
             }
         }
     }
 
     public boolean registers() {
-        return settings.url != null;
+        return settings.url() != null;
     }
 
     private void register(String subject, String name, List<String> nodes) {
-        if (settings.url != null && !nodes.isEmpty()) {
+        if (settings.url() != null && !nodes.isEmpty()) {
             registrations.computeIfAbsent(subject, key -> new Registration(name, nodes, settings));
         }
     }
 
     /** Says so if the service has participants, and no way to authenticate their coordinators. */
     public Optional<String> missingSecretFile() {
-        boolean hasNodes = !settings.coordinators.isEmpty() || !settings.groups.isEmpty();
-        return settings.secrets.hasFile()
+        boolean hasNodes = !settings.coordinators().isEmpty() || !settings.groups().isEmpty();
+        return settings.secrets().hasFile()
                         || (registers() && hasNodes)
                         || functions.names().isEmpty()
                 ? Optional.empty()
@@ -281,10 +267,10 @@ public final class Recovery {
     private void endAll(Inquiries inquiries) throws Exception {
         Dialect database = dialects.connect();
         List<JsonNode> branches = new ArrayList<>();
-        database.inDoubt(settings.grace).forEach(branches::add);
+        database.inDoubt(settings.grace()).forEach(branches::add);
         int prepared = branches.size();
         if (isRegistering && !functions.reservationNames().isEmpty()) {
-            database.reservationsInDoubt(functions.reservationNames(), settings.grace)
+            database.reservationsInDoubt(functions.reservationNames(), settings.grace())
                     .forEach(branches::add);
         }
         metrics.setInDoubt(branches);

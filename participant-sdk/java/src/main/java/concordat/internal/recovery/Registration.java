@@ -42,7 +42,7 @@ final class Registration {
     private int pause = 1;
     private int pollsLeft;
 
-    Registration(String name, List<String> coordinators, Recovery.Settings settings) {
+    Registration(String name, List<String> coordinators, RecoverySettings settings) {
         this.name = name;
         this.wantsSecret = !settings.secrets().hasFile();
         this.secrets = settings.secrets().addRegistration();

@@ -58,4 +58,8 @@ public final class Guards {
                 ? Optional.of(part)
                 : Optional.empty();
     }
+
+    public static String named(String kind, Object name) {
+        return "the " + kind + " \"" + name + "\"";
+    }
 }

@@ -6,6 +6,8 @@ import java.util.regex.Pattern;
 
 /** The forms of ids and names. */
 public final class Ids {
+    public static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
+
     public static final Pattern GROUP_NAME = Pattern.compile("[a-z0-9-]{1,16}");
 
     private Ids() {}
@@ -19,5 +21,9 @@ public final class Ids {
     /** Returns 32 random hex digits. */
     public static String randomId() {
         return UUID.randomUUID().toString().replace("-", "");
+    }
+
+    public static boolean isXid(String text) {
+        return XID.matcher(text).matches() && !text.equals(".") && !text.equals("..");
     }
 }

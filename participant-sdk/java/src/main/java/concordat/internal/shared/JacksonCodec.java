@@ -5,24 +5,17 @@ import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonMappingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 
-import concordat.PayloadCodec;
-
 import java.lang.reflect.Type;
 import java.util.Objects;
 import java.util.StringJoiner;
 import java.util.function.Supplier;
 
-/** The codec for Jackson 2. */
-public record JacksonCodec(Supplier<ObjectMapper> mapper) implements ExactCodec {
-    public static final PayloadCodec DEFAULT = new JacksonCodec(() -> DefaultMapper.INSTANCE);
+/** The codec for Jackson 2. Subclasses add the interface `PayloadCodec`, which needs this class. */
+public class JacksonCodec implements ExactCodec {
+    private final Supplier<ObjectMapper> mapper;
 
-    /** Searches the class path for modules when the first payload needs them. */
-    private static final class DefaultMapper {
-        static final ObjectMapper INSTANCE =
-                Json.builder()
-                        .findAndAddModules()
-                        .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
-                        .build();
+    public JacksonCodec(Supplier<ObjectMapper> mapper) {
+        this.mapper = mapper;
     }
 
     @Override

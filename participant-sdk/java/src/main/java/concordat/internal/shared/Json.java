@@ -13,10 +13,10 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.fasterxml.jackson.databind.util.RawValue;
 
 import concordat.PayloadCodec;
-import concordat.Refused;
 
-import java.lang.reflect.Type;
+import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 
 /** The JSON of the protocol. The settings of the application's mapper do not affect it. */
 public final class Json {
@@ -76,24 +76,20 @@ public final class Json {
     }
 
     /**
-     * Reads a payload. One that does not fit now will not fit in a later call, so the branch is
-     * refused. {@link ExactCodec} explains `isNewWork`.
+     * Writes a payload with sorted members. The coordinators compare bytes, and Map.of() has
+     * another order in each JVM.
      */
-    @SuppressWarnings("unchecked")
-    public static <T> T readPayload(
-            PayloadCodec codec, JsonNode payload, Type type, boolean isNewWork) {
-        if (type == JsonNode.class) {
-            return (T) payload;
+    public static JsonNode sorted(PayloadCodec codec, Object payload) {
+        return sort(parse(write(codec, payload)));
+    }
+
+    private static JsonNode sort(JsonNode value) {
+        value.forEach(Json::sort);
+        if (value instanceof ObjectNode object) {
+            Map<String, JsonNode> members = new TreeMap<>();
+            object.properties().forEach(one -> members.put(one.getKey(), one.getValue()));
+            object.removeAll().setAll(members);
         }
-        try {
-            return (T)
-                    (isNewWork
-                            ? ExactCodec.readNewWork(codec, payload, type)
-                            : codec.read(payload.toString(), type));
-        } catch (IllegalArgumentException e) {
-            String name =
-                    type instanceof Class<?> plain ? plain.getSimpleName() : type.getTypeName();
-            throw new Refused("the payload does not fit " + name + ": " + e.getMessage());
-        }
+        return value;
     }
 }

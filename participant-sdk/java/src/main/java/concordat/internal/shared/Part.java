@@ -28,7 +28,7 @@ import java.util.stream.Stream;
  * The share of one request or caller in a joined transaction: its outgoing calls, and their
  * receipts and tickets. Thread-safe.
  */
-public final class Part implements Scopes.Scope {
+public final class Part implements Tracing.Carrier {
     public static final String TRANSACTION = "Concordat-Transaction";
     static final String CALLERS = "Concordat-Callers";
     public static final Pattern SERVICE_NAME = Pattern.compile("[a-z0-9-]{1,63}");
@@ -114,6 +114,7 @@ public final class Part implements Scopes.Scope {
         return origin.access;
     }
 
+    @Override
     public Map<String, String> trace() {
         return trace;
     }

@@ -2,12 +2,11 @@ package concordat.internal.shared;
 
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Predicate;
 
 /** Holds the scope of each thread. */
 public final class Scopes {
-    /** Where a thread is. A thread without a context has null. */
-    public sealed interface Scope permits Part, Outside, Unjoined, Request, Beside, Handler {}
+    /** Where a thread is: a `Part`, a `Beside`, or one of the records below. Otherwise null. */
+    public interface Scope {}
 
     /** An explicit block whose calls commit by themselves. */
     public record Outside() implements Scope {}
@@ -20,15 +19,6 @@ public final class Scopes {
      * true if the request continues an open part of this process.
      */
     public record Request(AtomicBoolean hasPrepared, boolean isFurther) implements Scope {}
-
-    /**
-     * A task that the work of a branch has given to an executor. For calls it has no context. A
-     * function has no `part`. `outcome` is null if the thread that gave the task had no branch.
-     * `hidesWriteIn` tells whether a function may have written to the database with a name.
-     */
-    public record Beside(
-            Doubts doubts, Part part, PendingOutcome outcome, Predicate<String> hidesWriteIn)
-            implements Scope {}
 
     /** A participant's function. No joined transaction exists that its reads could miss. */
     public record Handler(Doubts doubts) implements Scope {}

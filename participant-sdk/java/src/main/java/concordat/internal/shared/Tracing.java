@@ -14,6 +14,11 @@ import java.util.function.UnaryOperator;
 
 /** Finds the W3C trace context of this thread. */
 public final class Tracing {
+    /** A scope that has the trace context of its request. */
+    interface Carrier extends Scopes.Scope {
+        Map<String, String> trace();
+    }
+
     public static final String PARENT = "traceparent";
     private static final String STATE = "tracestate";
     private static final boolean HAS_OPENTELEMETRY =
@@ -25,8 +30,8 @@ public final class Tracing {
      * Returns the headers of OpenTelemetry's active span, or else those of the coordinator's call.
      */
     public static Map<String, String> headers() {
-        if (Scopes.current() instanceof Part part) {
-            return headers(part.trace()::get);
+        if (Scopes.current() instanceof Carrier scope) {
+            return headers(scope.trace()::get);
         }
         return headers(name -> Branch.find().flatMap(branch -> branch.header(name)).orElse(null));
     }
