@@ -131,6 +131,8 @@ function(concordat_add_library target)
         # The SDK's archives get their own copy of fmt under another name, so that a service may use any version.
         target_compile_definitions(${target} PRIVATE FMT_HEADER_ONLY fmt=concordat_fmt)
     endif()
+    # A program uses only a part of a library, and with this the linker can drop the rest.
+    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-ffunction-sections>)
     if(ARG_ALIAS)
         add_library(${ARG_ALIAS} ALIAS ${target})
         string(REGEX REPLACE "^.*::" "" export_name "${ARG_ALIAS}")
@@ -146,8 +148,6 @@ function(concordat_add_library target)
     if(ARG_INSTALL)
         set_property(GLOBAL APPEND PROPERTY CONCORDAT_INSTALLED_LIBRARIES ${target})
         set_target_properties(${target} PROPERTIES CONCORDAT_COMPONENT "${ARG_INSTALL}")
-        # A program uses only a part of the SDK, and with this the linker can drop the rest.
-        target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-ffunction-sections>)
         # For <concordat/component.hpp>. The project's own targets link what they need.
         string(TOUPPER "CONCORDAT_LINKED_${ARG_INSTALL}" linked)
         if(PROJECT_IS_TOP_LEVEL)

@@ -83,6 +83,8 @@ concordat_add_library(
     PUBLIC concordat_command_line
     PRIVATE concordat::client concordat_certificates concordat_transport concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::openssl
             concordat_backup_file concordat_mysql concordat_mysql_schema concordat_postgres concordat_dep::pq concordat_dep::pqxx)
+# A command waits for the network, so its size matters more than its speed.
+target_compile_options(concordat_cli PRIVATE $<$<CONFIG:RelWithDebInfo>:-Os>)
 
 concordat_add_executable(
     concordat
