@@ -4,6 +4,7 @@ concordat_add_library(
     ALIAS concordat::transport
     SOURCES
         addresses.cpp
+        channel.cpp
         client.cpp
         client_connection.cpp
         client_shard.cpp
@@ -22,12 +23,9 @@ concordat_add_library(
         serialiser.cpp
         server.cpp
         server_connection.cpp
-        server_connection_end.cpp
-        server_connection_stream.cpp
         session_tickets.cpp
         sha256.cpp
         socket_probe.cpp
-        stream.cpp
         timer.cpp
         tls.cpp
         tls_files.cpp

@@ -1,16 +1,13 @@
 #include "participant-sdk/base/transport/client_connection.hpp"
 
+#include "participant-sdk/base/transport/dialler.hpp"
 #include "participant-sdk/base/transport/keep_alive.hpp"
-#include "participant-sdk/base/transport/tls_session.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace concordat::transport::detail {
 
 namespace {
-
-using boost::system::error_code;
 
 constexpr std::size_t most_interim_answers = 8; // 1xx before the real one
 
@@ -39,251 +36,194 @@ ClientConnection::ClientConnection(std::shared_ptr<ClientShared> shared, IoLoop&
     : shared_(std::move(shared)),
       loop_(loop),
       pool_(std::move(pool)),
-      in_capacity_(std::max(smallest_buffer_bytes, shared_->options.response_header_limit_bytes)),
-      in_(std::make_unique_for_overwrite<char[]>(in_capacity_)) {}
+      channel_(std::make_shared<Channel>(loop, shared_->options.response_header_limit_bytes)) {}
 
-ClientConnection::~ClientConnection() = default;
+void ClientConnection::start() {
+    ++shared_->connections_open;
+    spawn(loop_, run(shared_from_this()));
+}
+
+Task<> ClientConnection::run(std::shared_ptr<ClientConnection> self) {
+    Channel& channel = *self->channel_;
+    Opened opened = co_await self->open();
+    if (self->state_ != State::closed && !opened) {
+        self->discard();
+        self->pool_->on_connect_failed(
+            *self, {Kind::connect_failed, Effect::none, std::move(opened.error())});
+    } else if (self->state_ != State::closed) {
+        self->state_ = State::idle;
+        channel.set_deadline(Clock::now() + self->shared_->options.idle_timeout);
+        self->pool_->on_connected(*self);
+    }
+    while (self->state_ != State::closed) {
+        if (self->state_ == State::busy) {
+            co_await self->read_answer();
+        } else if (channel.is_late() || channel.end() || !channel.unread().empty()) {
+            self->leave_pool(); // bytes that nobody has asked for could pass for the next answer
+        } else {
+            co_await channel.change();
+        }
+    }
+    // After the current call stack, which may be in a callback.
+    self->loop_.mailbox()->post([self] {
+        self->channel_ = nullptr;
+        self->shared_->connection_gone();
+    });
+}
 
 // ---- connecting ----
 
-void ClientConnection::start() {
-    shared_->connections_open.fetch_add(1);
-    loop_.deadlines().add(*this);
-    // A look-up is late after half of the time. The rest is left to dial the last known addresses.
-    loop_.deadlines().set(*this, opened_at_ + shared_->options.connect_timeout / 2);
-}
-
 void ClientConnection::connect(std::vector<Endpoint> endpoints) {
     state_ = State::connecting;
-    loop_.deadlines().set(*this, opened_at_ + shared_->options.connect_timeout);
     endpoints_ = std::move(endpoints);
-    dial();
+    channel_->wake();
 }
 
-void ClientConnection::dial() {
-    dialler_ = std::make_shared<Dialler>(
-        loop_, endpoints_,
-        [self = shared_from_this()](Dialler::Result result) { self->dialled(std::move(result)); });
-    dialler_->start();
-}
-
-void ClientConnection::dialled(Dialler::Result result) {
-    dialler_ = nullptr;
-    if (!result) {
-        connect_failed(std::move(result.error()));
-        return;
+Task<ClientConnection::Opened> ClientConnection::open() {
+    const Time limit = opened_at_ + shared_->options.connect_timeout;
+    // A look-up is late after half of the time. The rest is left to dial the last known addresses.
+    channel_->set_deadline(opened_at_ + shared_->options.connect_timeout / 2);
+    while (state_ == State::waiting) {
+        co_await channel_->change();
+        if (state_ == State::waiting && channel_->is_late()) {
+            if (Clock::now() >= limit) {
+                co_return std::unexpected("the name " + pool_->origin().host +
+                                          " was not resolved in time");
+            }
+            channel_->set_deadline(limit);
+            pool_->on_look_up_late();
+        }
     }
-    std::erase(endpoints_, result->endpoint);
-    stream_.emplace(std::move(result->socket));
-    stream_->prepare();
-    if (pool_->origin().tls) {
-        open_tls();
-    } else {
-        ready();
+    channel_->set_deadline(limit);
+    Opened opened;
+    while (state_ == State::connecting) {
+        opened = co_await dial();
+        if (!opened || !pool_->origin().tls) {
+            break;
+        }
+        opened = co_await open_tls();
+        if (opened || endpoints_.empty() || channel_->is_late()) {
+            break; // otherwise the other addresses may be better
+        }
     }
+    co_return opened;
 }
 
-void ClientConnection::open_tls() {
+Task<ClientConnection::Opened> ClientConnection::dial() {
+    std::optional<Dialler::Result> dialled;
+    const auto dialler = std::make_shared<Dialler>(loop_, endpoints_, [&](Dialler::Result result) {
+        dialled.emplace(std::move(result));
+        channel_->wake();
+    });
+    dialler->start();
+    while (!dialled && state_ == State::connecting && !channel_->is_late()) {
+        co_await channel_->change();
+    }
+    dialler->cancel();
+    if (!dialled || !*dialled) {
+        co_return std::unexpected(dialler->trouble());
+    }
+    std::erase(endpoints_, (*dialled)->endpoint);
+    channel_->open(std::move((*dialled)->socket));
+    co_return Opened{};
+}
+
+Task<ClientConnection::Opened> ClientConnection::open_tls() {
     const Origin& origin = pool_->origin();
-    const auto& context = shared_->options.tls ? shared_->options.tls : TlsContext::of_system();
-    stream_->connect_tls(*context, origin, pool_->tls_memory(),
-                         [self = shared_from_this()](Stream::Opened opened, std::string reason) {
-                             if (self->state_ != State::connecting) {
-                                 return;
-                             }
-                             if (opened == Stream::Opened::tls) {
-                                 self->certificate_ = self->stream_->peer_term().life;
-                                 self->ready();
-                             } else if (self->endpoints_.empty()) {
-                                 self->connect_failed(std::move(reason));
-                             } else {
-                                 self->dial(); // the other addresses may be better
-                             }
-                         });
+    const auto context = shared_->options.tls ? shared_->options.tls : TlsContext::of_system();
+    auto session =
+        TlsSession::connect(context->current(), channel_->descriptor(),
+                            origin.certificate_name.empty() ? origin.host : origin.certificate_name,
+                            pool_->tls_memory());
+    if (origin.may_be_public) {
+        session->trust_public_authorities();
+    }
+    if (const Channel::Error error = co_await channel_->shake_hands(std::move(session))) {
+        std::string reason = channel_->is_late() ? "the TLS handshake with " +
+                                                       origin.host_header() + " took too long"
+                                                 : channel_->explain(error);
+        channel_->open(Socket(loop_.context())); // so that nothing is read while it dials again
+        co_return std::unexpected(std::move(reason));
+    }
+    certificate_ = channel_->tls()->peer_term().life;
+    co_return Opened{};
 }
 
-void ClientConnection::ready() {
-    state_ = State::idle;
-    loop_.deadlines().set(*this, Clock::now() + shared_->options.idle_timeout);
-    read();
-    pool_->on_connected(*this);
-}
-
-void ClientConnection::connect_failed(std::string detail) {
-    const auto self = shared_from_this();
-    const auto pool = pool_;
-    close();
-    pool->on_connect_failed(*this, {Kind::connect_failed, Effect::none, std::move(detail)});
-}
-
-// ---- sending ----
+// ---- one exchange ----
 
 void ClientConnection::begin(Pending pending) {
     pending_ = std::move(pending);
     state_ = State::busy;
-    sent_ = 0;
-    send_failure_.clear();
-    reused_ = exchanges_++ > 0;
-    answer_begun_ = false;
+    ++exchanges_;
     interim_answers_ = 0;
-    loop_.deadlines().set(*this, pending_.deadline);
-    flush();
+    channel_->set_deadline(pending_.deadline);
+    // If the peer takes no more, it may have said why. So a failed write ends nothing.
+    channel_->send(pending_.head, pending_.body);
 }
 
-std::array<boost::asio::const_buffer, 2> ClientConnection::unsent() const noexcept {
-    const std::size_t of_head = std::min(sent_, pending_.head.size());
-    const std::size_t of_body = sent_ - of_head;
-    return {boost::asio::buffer(pending_.head.data() + of_head, pending_.head.size() - of_head),
-            boost::asio::buffer(pending_.body.data() + of_body, pending_.body.size() - of_body)};
-}
-
-// True when there is nothing to wait for: all sent, or broken.
-bool ClientConnection::flush_at_once() {
-    while (sent_ < request_size()) {
-        error_code error;
-        sent_ += stream_->write_now(unsent(), error);
-        if (error == boost::asio::error::would_block) {
-            return false;
+Task<> ClientConnection::read_answer() {
+    std::optional<ResponseParser> parser; // once the head has come
+    bool has_begun = false;
+    while (state_ == State::busy) {
+        has_begun = has_begun || !channel_->unread().empty();
+        Reading reading = parser ? Reading::complete : read_head(parser);
+        if (reading == Reading::complete && parser) {
+            reading = read_body(*parser);
         }
-        if (error) {
-            stop_sending(error);
-            return true;
+        if (reading == Reading::complete && parser) {
+            finish(parser->keep_alive());
+        } else if (reading == Reading::complete) {
+            continue; // an interim answer
+        } else if (reading == Reading::incomplete && channel_->end()) {
+            on_broken(has_begun);
+        } else if (reading == Reading::incomplete && channel_->is_late()) {
+            fail(Kind::timed_out,
+                 "no answer came from " + pool_->origin().host_header() + " in time");
+        } else if (reading == Reading::incomplete) {
+            co_await channel_->change();
+            continue;
         }
-    }
-    return true;
-}
-
-// The peer takes no more, and may have said why: that comes by the pending read, or the end.
-void ClientConnection::stop_sending(const boost::system::error_code& error) {
-    send_failure_ = stream_->explain(error);
-}
-
-void ClientConnection::flush() {
-    if (flush_at_once()) {
-        return;
-    }
-    write_pending_ = true;
-    stream_->async_write_some(
-        unsent(), [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-            self->write_pending_ = false;
-            if (self->state_ != State::busy) {
-                return;
-            }
-            self->sent_ += bytes;
-            if (error) {
-                self->stop_sending(error);
-            } else if (self->sent_ < self->request_size()) {
-                self->flush();
-            }
-        });
-}
-
-// ---- receiving ----
-
-void ClientConnection::read() {
-    if (read_pending_ || state_ == State::closed) {
-        return;
-    }
-    if (in_begin_ == in_end_) {
-        in_begin_ = in_end_ = 0;
-    } else if (in_end_ == in_capacity_) {
-        std::copy(in_.get() + in_begin_, in_.get() + in_end_, in_.get());
-        in_end_ -= in_begin_;
-        in_begin_ = 0;
-    }
-    read_pending_ = true;
-    stream_->async_read_some(
-        boost::asio::buffer(in_.get() + in_end_, in_capacity_ - in_end_),
-        [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-            self->read_pending_ = false;
-            self->on_read(bytes, error);
-        });
-}
-
-void ClientConnection::on_read(std::size_t bytes, const error_code& error) {
-    if (state_ == State::closed) {
-        return;
-    }
-    if (state_ == State::idle) {
-        // The peer has ended the connection, or says something that was not asked: both end it.
-        const auto pool = pool_;
-        close();
-        pool->on_closed(*this);
-        return;
-    }
-    if (error) {
-        on_broken(error);
-        return;
-    }
-    in_end_ += bytes;
-    answer_begun_ = true;
-    parse();
-    read();
-}
-
-void ClientConnection::parse() {
-    bool progress = true;
-    while (progress && state_ == State::busy) {
-        progress = parser_ ? parse_body() : parse_head();
+        break; // it may be busy with the next request already
     }
 }
 
-bool ClientConnection::parse_head() {
-    const std::string_view bytes = unread();
-    if (bytes.empty()) {
-        return false;
+Reading ClientConnection::read_head(std::optional<ResponseParser>& parser) {
+    const auto refuse = [this](const char* detail) {
+        fail(Kind::bad_response, detail);
+        return Reading::malformed;
+    };
+    std::string_view head = channel_->unread();
+    if (!head.empty() && !pool_->origin().tls && begins_tls(head.front())) {
+        return refuse("the server speaks TLS: use https://");
     }
-    if (!pool_->origin().tls && begins_tls(bytes.front())) {
-        fail(Kind::bad_response, "the server speaks TLS: use https://");
-        return false;
-    }
-    const auto scanned = scanner_.scan(bytes);
-    const std::size_t limit = shared_->options.response_header_limit_bytes;
-    if (scanned == HeadScanner::Result::bad_line_ending) {
-        fail(Kind::bad_response, "a line of the answer does not end in CR LF");
-        return false;
-    }
-    if (scanned == HeadScanner::Result::incomplete ? bytes.size() >= limit
-                                                   : scanner_.head_size() > limit) {
+    switch (channel_->read_head(head)) {
+    case Reading::incomplete:
+        return Reading::incomplete;
+    case Reading::malformed:
+        return refuse("a line of the answer does not end in CR LF");
+    case Reading::too_large:
         fail(Kind::response_too_large, "the head of the answer is too large");
-        return false;
+        return Reading::too_large;
+    case Reading::complete:
+        break;
     }
-    if (scanned == HeadScanner::Result::incomplete) {
-        return false;
-    }
-    const std::string_view head = bytes.substr(0, scanner_.head_size());
     response_ = {};
-    response_.headers.reserve(head.size(), 8);
-    parser_.emplace(response_);
-    parser_->header_limit(static_cast<std::uint32_t>(head.size() + 1));
-    parser_->body_limit(shared_->options.response_body_limit_bytes);
-    parser_->skip(pending_.is_head_request);
-    ParseError error;
-    const std::size_t used = parser_->feed(head, error);
+    parser.emplace(response_).skip(pending_.is_head_request);
+    const ParseError error = parser->parse_head(head, shared_->options.response_body_limit_bytes);
     if (error == boost::beast::http::error::body_limit && has_sound_framing()) {
         fail_for_large_body();
-        return false;
+        return Reading::too_large;
     }
-    if ((error && error != boost::beast::http::error::need_more) || used != head.size() ||
-        !parser_->is_header_done() || !has_sound_framing()) {
-        fail(Kind::bad_response, "the head of the answer is malformed");
-        return false;
+    if (error || !has_sound_framing()) {
+        return refuse("the head of the answer is malformed");
     }
-    in_begin_ += used;
-    scanner_.reset();
     if (response_.status < 200) {
+        parser.reset();
         if (response_.status == 101 || ++interim_answers_ > most_interim_answers) {
-            fail(Kind::bad_response, "an answer that was not asked for");
-            return false;
+            return refuse("an answer that was not asked for");
         }
-        parser_.reset();
-        return true;
     }
-    if (parser_->is_done()) {
-        finish();
-        return false;
-    }
-    return true;
+    return Reading::complete;
 }
 
 // What Beast would take in more than one way. It refuses lengths that differ.
@@ -294,58 +234,16 @@ bool ClientConnection::has_sound_framing() const {
                          response_.headers.count("content-length") == 0);
 }
 
-bool ClientConnection::parse_body() {
-    const std::string_view bytes = unread();
-    if (bytes.empty()) {
-        return false;
-    }
-    ParseError error;
-    const std::size_t used = parser_->feed(bytes, error);
-    in_begin_ += used;
-    const bool needs_more = error == boost::beast::http::error::need_more;
-    if (error == boost::beast::http::error::body_limit) {
+Reading ClientConnection::read_body(ResponseParser& parser) {
+    const Reading reading = channel_->read_body(parser);
+    if (reading == Reading::too_large) {
         fail_for_large_body();
-    } else if ((error && !needs_more) ||
-               (needs_more && used == 0 && bytes.size() == in_capacity_)) {
+    } else if (reading == Reading::malformed) {
         fail(Kind::bad_response, "the chunked body of the answer is malformed");
-    } else if (parser_->is_done()) {
-        finish();
+    } else if (channel_->end() == boost::asio::error::eof && parser.need_eof()) {
+        return Reading::complete;
     }
-    return false;
-}
-
-void ClientConnection::on_broken(const error_code& cause) {
-    const std::string detail = stream_->explain(cause);
-    if (cause == certificate_refused && !reused_ && !answer_begun_) {
-        sent_ = 0; // the server has not finished its handshake, so it has read no request
-        fail(Kind::connect_failed,
-             pool_->origin().host_header() + " requires another client certificate: " + detail);
-        return;
-    }
-    if (cause == boost::asio::error::eof && parser_ && parser_->need_eof()) {
-        ParseError error;
-        parser_->put_eof(error);
-        if (!error) {
-            finish();
-            return;
-        }
-    }
-    const bool surely_unsent = sent_ == 0;
-    const bool may_repeat = shared_->options.retry_on_stale_connection && pending_.idempotent;
-    if (reused_ && !answer_begun_ && !pending_.retried && (surely_unsent || may_repeat)) {
-        const auto self = shared_from_this();
-        const auto pool = pool_;
-        Pending again = std::move(pending_);
-        if (!surely_unsent) {
-            again.callback = for_repetition(std::move(again.callback));
-        }
-        close();
-        pool->on_closed(*this);
-        pool->resubmit(std::move(again));
-        return;
-    }
-    fail(Kind::reset, "the connection to " + pool_->origin().host_header() +
-                          " ended: " + (send_failure_.empty() ? detail : send_failure_));
+    return reading;
 }
 
 // ---- the end of an exchange ----
@@ -358,13 +256,12 @@ bool ClientConnection::is_too_old() const {
             !(is_same_elsewhere && is_same_elsewhere(response_)));
 }
 
-void ClientConnection::finish() {
-    const auto self = shared_from_this();
+void ClientConnection::finish(bool is_kept_alive) {
     const auto idle =
         idle_time(response_.headers.find("keep-alive").value_or(""), shared_->options.idle_timeout);
     const bool reusable = shared_->options.keeps_connections && idle.count() > 0 && !is_too_old() &&
-                          parser_->keep_alive() && unread().empty() && sent_ == request_size();
-    parser_.reset();
+                          is_kept_alive && channel_->unread().empty() && channel_->is_sent() &&
+                          !channel_->end();
     Response response = std::exchange(response_, {});
     response.close = !reusable;
     response.certificate = certificate_;
@@ -373,15 +270,34 @@ void ClientConnection::finish() {
     pending_.is_abandoned = nullptr;
     if (reusable) {
         state_ = State::idle;
-        loop_.deadlines().set(*this, Clock::now() + idle);
-        read();
+        channel_->set_deadline(Clock::now() + idle);
         pool_->on_idle(*this);
     } else {
-        const auto pool = pool_;
-        close();
-        pool->on_closed(*this);
+        leave_pool();
     }
     shared_->complete(std::move(callback), std::move(response));
+}
+
+void ClientConnection::on_broken(bool has_answer_begun) {
+    const std::string host = pool_->origin().host_header();
+    const bool is_reused = exchanges_ > 1;
+    if (channel_->end() == certificate_refused && !is_reused && !has_answer_begun) {
+        fail(Kind::connect_failed,
+             host + " requires another client certificate: " + channel_->explain(channel_->end()));
+        return;
+    }
+    const bool surely_unsent = channel_->sent() == 0;
+    const bool may_repeat = shared_->options.retry_on_stale_connection && pending_.idempotent;
+    if (is_reused && !has_answer_begun && !pending_.retried && (surely_unsent || may_repeat)) {
+        leave_pool();
+        if (!surely_unsent) {
+            pending_.callback = for_repetition(std::move(pending_.callback));
+        }
+        pool_->resubmit(std::move(pending_));
+        return;
+    }
+    const Channel::Error& cause = channel_->send_error() ? channel_->send_error() : channel_->end();
+    fail(Kind::reset, "the connection to " + host + " ended: " + channel_->explain(cause));
 }
 
 void ClientConnection::fail_for_large_body() {
@@ -398,93 +314,41 @@ void ClientConnection::fail_for_large_body() {
 }
 
 void ClientConnection::fail(Kind kind, std::string detail, std::shared_ptr<const Response> head) {
-    const auto self = shared_from_this();
-    const auto pool = pool_;
-    const Effect effect = sent_ == 0 ? Effect::none : Effect::unknown;
-    Client::Callback callback = std::move(pending_.callback);
-    close();
-    pool->on_closed(*this);
-    shared_->complete(std::move(callback), std::unexpected(TransportError{
-                                               kind, effect, std::move(detail), std::move(head)}));
-}
-
-void ClientConnection::on_deadline(Time now) {
-    switch (state_) {
-    case State::waiting:
-        if (const Time limit = opened_at_ + shared_->options.connect_timeout; now < limit) {
-            loop_.deadlines().set(*this, limit);
-            pool_->on_look_up_late();
-        } else {
-            connect_failed("the name " + pool_->origin().host + " was not resolved in time");
-        }
-        break;
-    case State::connecting:
-        connect_failed(dialler_ ? dialler_->trouble()
-                                : "the TLS handshake with " + pool_->origin().host_header() +
-                                      " took too long");
-        break;
-    case State::idle: {
-        const auto self = shared_from_this();
-        const auto pool = pool_;
-        close();
-        pool->on_closed(*this);
-        break;
-    }
-    case State::busy:
-        fail(Kind::timed_out, "no answer came from " + pool_->origin().host_header() + " in time");
-        break;
-    case State::closed:
-        break;
-    }
+    // With this kind the server has not finished its handshake, so it has read no request.
+    const bool is_unread = channel_->sent() == 0 || kind == Kind::connect_failed;
+    leave_pool();
+    shared_->complete(
+        std::move(pending_.callback),
+        std::unexpected(TransportError{kind, is_unread ? Effect::none : Effect::unknown,
+                                       std::move(detail), std::move(head)}));
 }
 
 void ClientConnection::cancel() {
-    const auto self = shared_from_this();
-    const bool busy = state_ == State::busy;
-    const Effect effect = sent_ == 0 ? Effect::none : Effect::unknown;
-    Client::Callback callback = std::move(pending_.callback);
-    close();
-    if (busy) {
-        shared_->complete(
-            std::move(callback),
-            std::unexpected(TransportError{Kind::stopped, effect, "the client was stopped"}));
+    if (state_ == State::busy) {
+        fail(Kind::stopped, "the client was stopped");
+    } else {
+        discard();
     }
 }
 
 void ClientConnection::cancel_if_abandoned(bool is_pool_full) {
-    if (state_ != State::busy || !stream_ || !pending_.is_abandoned ||
-        !pending_.is_abandoned(is_pool_full)) {
-        return;
+    if (state_ == State::busy && pending_.is_abandoned && pending_.is_abandoned(is_pool_full)) {
+        // After an orderly close, the server would keep its end open until it has the answer.
+        channel_->reset();
+        fail(Kind::stopped, "the request was abandoned");
     }
-    // After an orderly close, the server would keep its end open until it has the answer.
-    error_code ignored;
-    stream_->socket().set_option(boost::asio::socket_base::linger(true, 0), ignored);
-    stream_->socket().close(ignored);
-    fail(Kind::stopped, "the request was abandoned");
+}
+
+void ClientConnection::leave_pool() {
+    discard();
+    pool_->on_closed(*this);
 }
 
 void ClientConnection::discard() {
-    close();
-}
-
-void ClientConnection::close() {
-    if (state_ == State::closed) {
-        return;
+    if (std::exchange(state_, State::closed) != State::closed) {
+        channel_->close();
+        channel_->wake();
     }
-    state_ = State::closed;
-    loop_.deadlines().remove(*this);
-    if (const auto dialler = std::exchange(dialler_, nullptr)) {
-        dialler->cancel();
-    }
-    if (stream_) {
-        stream_->close();
-    }
-    pool_ = nullptr;
-    // After the current call stack; see ServerConnection::close_now().
-    loop_.mailbox()->post([self = shared_from_this()] {
-        self->stream_.reset();
-        self->shared_->connection_gone();
-    });
 }
 
 } // namespace concordat::transport::detail

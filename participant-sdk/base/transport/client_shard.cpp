@@ -1,6 +1,5 @@
 #include "participant-sdk/base/transport/client_shard.hpp"
 
-#include "participant-sdk/base/transport/character_class.hpp"
 #include "participant-sdk/base/transport/client_connection.hpp"
 #include "participant-sdk/base/transport/forwarded_host.hpp"
 #include "participant-sdk/base/transport/serialiser.hpp"
@@ -32,14 +31,15 @@ constexpr std::size_t share(std::size_t limit, std::size_t index, std::size_t sh
     return limit / shards + (index < limit % shards ? 1 : 0);
 }
 
-bool render_with_host(std::string& out, OutboundRequest& request, std::string_view origin) {
+bool render_with_host(std::string& out, OutboundRequest& request, std::string_view origin,
+                      bool closes) {
     const auto forwarded = request.headers.find(forwarded_host_field);
     if (!forwarded) {
-        return render_head(out, request, origin);
+        return render_head(out, request, origin, closes);
     }
     const std::string host(*forwarded);
     request.headers.remove(forwarded_host_field);
-    return all(value_class, host) && render_head(out, request, host);
+    return render_head(out, request, host, closes);
 }
 
 } // namespace
@@ -87,10 +87,6 @@ ClientPool::ClientPool(std::shared_ptr<ClientShared> shared, IoLoop& loop, Origi
       max_connections_(max_connections),
       max_queued_(max_queued) {}
 
-void ClientPool::open() {
-    loop_.deadlines().add(*this);
-}
-
 bool ClientPool::unused() const noexcept {
     return connections_.empty() && queue_.empty() && !resolving_;
 }
@@ -101,14 +97,11 @@ void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
         last_endpoints_.clear();
     }
     Pending pending;
-    pending.head.reserve(256 + std::min(request.body.size(), largest_copied_body_bytes));
-    if (!render_with_host(pending.head, request, host_header_)) {
+    if (!render_with_host(pending.head, request, host_header_,
+                          !shared_->options.keeps_connections)) {
         fail_later(std::move(callback), {Kind::invalid_request, Effect::none,
                                          "the method, target or a header field is malformed"});
         return;
-    }
-    if (!shared_->options.keeps_connections) { // before the empty line that ends the head
-        pending.head.insert(pending.head.size() - 2, "Connection: close\r\n");
     }
     if (request.body.size() <= largest_copied_body_bytes) {
         pending.head.append(request.body);
@@ -124,7 +117,7 @@ void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
     pending.is_abandoned = std::move(request.is_abandoned);
 
     if (!idle_.empty()) {
-        PooledConnection& connection = *idle_.back();
+        ClientConnection& connection = *idle_.back();
         idle_.pop_back();
         connection.begin(std::move(pending));
         return;
@@ -149,7 +142,7 @@ void ClientPool::resubmit(Pending pending) {
 void ClientPool::wake_by(Time deadline) {
     if (deadline < queue_deadline_) {
         queue_deadline_ = deadline;
-        loop_.deadlines().set(*this, queue_deadline_);
+        deadline_.set(deadline);
     }
 }
 
@@ -293,14 +286,14 @@ void ClientPool::fail_waiting(const TransportError& error) {
     }
 }
 
-void ClientPool::on_connected(PooledConnection& connection) {
+void ClientPool::on_connected(ClientConnection& connection) {
     --connecting_;
     shared_->connections_opened.fetch_add(1, std::memory_order_relaxed);
     on_idle(connection);
     open_wanted_connections();
 }
 
-void ClientPool::on_idle(PooledConnection& connection) {
+void ClientPool::on_idle(ClientConnection& connection) {
     if (!queue_.empty()) {
         connection.begin(dequeue());
     } else if (shared_->options.keeps_connections) {
@@ -314,7 +307,7 @@ void ClientPool::on_idle(PooledConnection& connection) {
 // Requests that wait are failed only when no other connection, open or being opened, may serve
 // them. Otherwise the pool dials again, because the busy connections may wait for a queued request,
 // as a prepare waits for a commit.
-void ClientPool::on_connect_failed(PooledConnection& connection, const TransportError& error) {
+void ClientPool::on_connect_failed(ClientConnection& connection, const TransportError& error) {
     const std::shared_ptr<ClientPool> self = shared_from_this();
     --connecting_;
     remove(connection);
@@ -325,12 +318,12 @@ void ClientPool::on_connect_failed(PooledConnection& connection, const Transport
     }
 }
 
-void ClientPool::on_closed(PooledConnection& connection) {
+void ClientPool::on_closed(ClientConnection& connection) {
     remove(connection);
     open_wanted_connections();
 }
 
-void ClientPool::remove(PooledConnection& connection) {
+void ClientPool::remove(ClientConnection& connection) {
     std::erase(idle_, &connection);
     std::erase_if(connections_, [&](const auto& entry) { return entry.get() == &connection; });
 }
@@ -354,7 +347,7 @@ void ClientPool::fail_later(Client::Callback callback, TransportError error) {
 
 void ClientPool::cancel() {
     const std::shared_ptr<ClientPool> self = shared_from_this();
-    loop_.deadlines().remove(*this);
+    deadline_.cancel();
     fail_queued({Kind::stopped, Effect::none, "the client was stopped"});
     const auto connections = std::exchange(connections_, {});
     idle_.clear();
@@ -407,7 +400,6 @@ void ClientShard::submit(const Origin& origin, OutboundRequest request, Client::
         drop_unused_pools();
         auto pool =
             std::make_shared<ClientPool>(shared_, loop_, origin, max_connections_, max_queued_);
-        pool->open();
         found = pools_.emplace(origin, std::move(pool)).first;
     }
     found->second->submit(std::move(request), std::move(callback));

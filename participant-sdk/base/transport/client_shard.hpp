@@ -5,7 +5,7 @@
 #pragma once
 
 #include "participant-sdk/base/transport/client.hpp"
-#include "participant-sdk/base/transport/io_loop.hpp"
+#include "participant-sdk/base/transport/deadline.hpp"
 #include "participant-sdk/base/transport/resolver.hpp"
 
 #include <atomic>
@@ -18,6 +18,7 @@
 
 namespace concordat::transport::detail {
 
+class ClientConnection;
 struct TlsMemory;
 
 // One request on its way, already rendered.
@@ -60,31 +61,11 @@ struct ClientShared {
     std::size_t running_shards = 0; // under the mutex
 };
 
-// A connection, seen from its pool.
-class PooledConnection {
-public:
-    PooledConnection() = default;
-    PooledConnection(const PooledConnection&) = delete;
-    PooledConnection& operator=(const PooledConnection&) = delete;
-    virtual ~PooledConnection() = default;
-
-    virtual void connect(std::vector<Endpoint> endpoints) = 0;
-    // Sends on an idle connection. Completes nothing before it returns.
-    virtual void begin(Pending pending) = 0;
-    // Completes the request under way with `stopped`.
-    virtual void cancel() = 0;
-    virtual void cancel_if_abandoned(bool is_pool_full) = 0;
-    // Closes without a word to the pool.
-    virtual void discard() = 0;
-    [[nodiscard]] virtual bool is_waiting_for_address() const noexcept = 0;
-};
-
-class ClientPool final : public Timed, public std::enable_shared_from_this<ClientPool> {
+class ClientPool : public std::enable_shared_from_this<ClientPool> {
 public:
     ClientPool(std::shared_ptr<ClientShared> shared, IoLoop& loop, Origin origin,
                std::size_t max_connections, std::size_t max_queued);
 
-    void open();
     void submit(OutboundRequest request, Client::Callback callback);
     void cancel();
     void cancel_abandoned(bool closes_idle);
@@ -93,14 +74,13 @@ public:
         return tls_memory_;
     }
     [[nodiscard]] bool unused() const noexcept;
-    void on_deadline(Time now) override;
 
     // From its connections.
     void on_look_up_late();
-    void on_connected(PooledConnection& connection);
-    void on_connect_failed(PooledConnection& connection, const TransportError& error);
-    void on_idle(PooledConnection& connection);
-    void on_closed(PooledConnection& connection);
+    void on_connected(ClientConnection& connection);
+    void on_connect_failed(ClientConnection& connection, const TransportError& error);
+    void on_idle(ClientConnection& connection);
+    void on_closed(ClientConnection& connection);
     // Once more, on a fresh connection.
     void resubmit(Pending pending);
 
@@ -114,10 +94,11 @@ private:
     void fail_waiting(const TransportError& error);
     void enqueue(Pending pending, bool first);
     void wake_by(Time deadline);
+    void on_deadline(Time now);
     Pending dequeue();
     void fail_queued(const TransportError& error);
     void fail_later(Client::Callback callback, TransportError error);
-    void remove(PooledConnection& connection);
+    void remove(ClientConnection& connection);
 
     const std::shared_ptr<ClientShared> shared_;
     IoLoop& loop_;
@@ -127,11 +108,12 @@ private:
     const std::size_t max_connections_;
     const std::size_t max_queued_;
 
-    std::vector<std::shared_ptr<PooledConnection>> connections_;
-    std::vector<PooledConnection*> idle_; // the one used last is used next: others may time out
+    std::vector<std::shared_ptr<ClientConnection>> connections_;
+    std::vector<ClientConnection*> idle_; // the one used last is used next: others may time out
     std::size_t connecting_ = 0;
     std::deque<Pending> queue_;
     Time queue_deadline_ = never;
+    Deadline deadline_{loop_, [this] { on_deadline(Clock::now()); }};
     bool resolving_ = false;
     std::vector<Endpoint> last_endpoints_; // dialled when a look-up fails or is late
     Time last_request_;

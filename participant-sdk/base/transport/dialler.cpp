@@ -38,7 +38,6 @@ Dialler::Dialler(IoLoop& loop, const std::vector<Endpoint>& endpoints, Callback 
 }
 
 void Dialler::start() {
-    loop_.deadlines().add(*this);
     try_next();
 }
 
@@ -63,8 +62,10 @@ void Dialler::try_next() {
         close_on_exec(socket.native_handle());
         socket.async_connect(endpoint, answer);
     }
-    const bool is_last = sockets_.size() == endpoints_.size();
-    loop_.deadlines().set(*this, is_last ? never : Clock::now() + head_start);
+    next_.cancel();
+    if (sockets_.size() < endpoints_.size()) {
+        next_.start(head_start, [this] { try_next(); });
+    }
 }
 
 void Dialler::answered(std::size_t index, const error_code& error) {
@@ -96,10 +97,6 @@ std::string Dialler::trouble() const {
     return std::move(text).str();
 }
 
-void Dialler::on_deadline(Time /*now*/) {
-    try_next();
-}
-
 void Dialler::end(Result result) {
     Callback done = std::exchange(done_, nullptr);
     cancel();
@@ -109,15 +106,11 @@ void Dialler::end(Result result) {
 void Dialler::cancel() {
     const auto self = shared_from_this();
     done_ = nullptr;
-    loop_.deadlines().remove(*this);
+    next_.cancel();
     for (Socket& socket : sockets_) {
         error_code ignored;
         socket.close(ignored);
     }
-}
-
-void Dialler::on_loop_end() {
-    done_ = nullptr;
 }
 
 } // namespace concordat::transport::detail

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "participant-sdk/base/transport/io_loop.hpp"
+#include "participant-sdk/base/transport/timer.hpp"
 
 #include <boost/system/error_code.hpp>
 
@@ -22,7 +23,7 @@
 
 namespace concordat::transport::detail {
 
-class Dialler final : public Timed, public std::enable_shared_from_this<Dialler> {
+class Dialler : public std::enable_shared_from_this<Dialler> {
 public:
     struct Connection {
         Socket socket;
@@ -40,8 +41,6 @@ public:
     void cancel();
     // For people: each address that was tried, and why it could not be reached.
     [[nodiscard]] std::string trouble() const;
-    void on_deadline(Time now) override;
-    void on_loop_end() override;
 
 private:
     void try_next();
@@ -49,6 +48,7 @@ private:
     void end(Result result);
 
     IoLoop& loop_;
+    Timer next_{loop_};
     const std::vector<Endpoint> endpoints_;
     std::vector<Socket> sockets_;       // one for each address that was tried; they do not move
     std::vector<std::string> refusals_; // of the same

@@ -40,7 +40,6 @@ public:
 
     // After `complete`: the size of the head with its empty line.
     [[nodiscard]] std::size_t head_size() const noexcept { return seen_; }
-    void reset() noexcept { seen_ = line_begin_ = 0; }
 
 private:
     std::size_t seen_ = 0;

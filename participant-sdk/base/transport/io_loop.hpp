@@ -1,22 +1,25 @@
-// One event loop: an Asio context for one thread, its inbox, its deadlines.
+// One event loop: an Asio context for one thread, and its inbox.
 //
-// Private to this library: the only headers that name Asio types are this one, pch.hpp and the
-// connections'.
+// Private to this library, as are all headers that name Asio's types.
 #pragma once
 
-#include "participant-sdk/base/transport/deadlines.hpp"
 #include "participant-sdk/base/transport/mailbox.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
+#include <chrono>
 #include <ctime>
 #include <memory>
 #include <string>
 #include <string_view>
 
 namespace concordat::transport::detail {
+
+using Clock = std::chrono::steady_clock;
+using Time = Clock::time_point;
+inline constexpr Time never = Time::max();
 
 // The concrete executor instead of any_executor: no type-erased call per operation.
 using Executor = boost::asio::io_context::executor_type;
@@ -34,7 +37,6 @@ public:
     [[nodiscard]] std::size_t index() const noexcept { return index_; }
     [[nodiscard]] boost::asio::io_context& context() noexcept { return context_; }
     [[nodiscard]] const std::shared_ptr<Mailbox>& mailbox() const noexcept { return mailbox_; }
-    [[nodiscard]] Deadlines& deadlines() noexcept { return deadlines_; }
     // The loop that runs on the calling thread, if any.
     [[nodiscard]] static IoLoop* current() noexcept;
     // The value of a Date field, rendered once per second.
@@ -42,12 +44,18 @@ public:
 
     void run(); // on its thread, until stop()
     void stop();
+    // Its thread has ended. Destroys all that waits.
+    void drop_work();
 
 private:
+    struct Context : boost::asio::io_context {
+        Context() : io_context(1) {}
+        using io_context::shutdown;
+    };
+
     std::size_t index_;
-    boost::asio::io_context context_{1};
+    Context context_;
     boost::asio::executor_work_guard<Executor> work_{context_.get_executor()};
-    Deadlines deadlines_{context_};
     std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>(context_);
     std::string date_;
     std::time_t date_second_ = 0;

@@ -20,80 +20,7 @@ namespace {
 
 thread_local IoLoop* loop_of_this_thread = nullptr;
 
-// A scan of all members at most this often, however many deadlines pass one by one.
-constexpr std::chrono::milliseconds shortest_scan_interval{1};
-
 } // namespace
-
-void Deadlines::add(Timed& timed) noexcept {
-    timed.member_ = true;
-    timed.previous_ = nullptr;
-    timed.next_ = first_;
-    if (first_ != nullptr) {
-        first_->previous_ = &timed;
-    }
-    first_ = &timed;
-}
-
-void Deadlines::remove(Timed& timed) noexcept {
-    if (!timed.member_) {
-        return;
-    }
-    timed.member_ = false;
-    if (cursor_ == &timed) {
-        cursor_ = timed.next_;
-    }
-    (timed.previous_ == nullptr ? first_ : timed.previous_->next_) = timed.next_;
-    if (timed.next_ != nullptr) {
-        timed.next_->previous_ = timed.previous_;
-    }
-}
-
-void Deadlines::set(Timed& timed, Time deadline) {
-    timed.deadline_ = deadline;
-    if (deadline < armed_for_) {
-        arm(deadline);
-    }
-}
-
-void Deadlines::arm(Time when) {
-    armed_for_ = when;
-    timer_.expires_at(when);
-    timer_.async_wait([this](const boost::system::error_code& error) {
-        if (!error) {
-            expire();
-        }
-    });
-}
-
-void Deadlines::expire() {
-    const Time now = Clock::now();
-    armed_for_ = now; // members that set a deadline meanwhile are seen by the second pass
-    for (cursor_ = first_; cursor_ != nullptr;) {
-        Timed& timed = *cursor_;
-        cursor_ = timed.next_;
-        if (timed.deadline_ <= now) {
-            timed.deadline_ = never;
-            timed.on_deadline(now);
-        }
-    }
-    Time earliest = never;
-    for (const Timed* timed = first_; timed != nullptr; timed = timed->next_) {
-        earliest = std::min(earliest, timed->deadline_);
-    }
-    armed_for_ = never;
-    if (earliest != never) {
-        arm(std::max(earliest, now + shortest_scan_interval));
-    }
-}
-
-void Deadlines::end() {
-    while (first_ != nullptr) {
-        Timed& timed = *first_;
-        remove(timed);
-        timed.on_loop_end();
-    }
-}
 
 IoLoop::IoLoop(std::size_t index) : index_(index) {}
 
@@ -134,6 +61,11 @@ void IoLoop::run() {
 void IoLoop::stop() {
     work_.reset();
     context_.stop();
+}
+
+void IoLoop::drop_work() {
+    mailbox_->close();
+    context_.shutdown();
 }
 
 } // namespace detail
@@ -178,8 +110,7 @@ void IoThreads::stop() {
         thread.join();
     }
     for (const auto& loop : state_->loops) {
-        loop->deadlines().end();
-        loop->mailbox()->close();
+        loop->drop_work();
     }
 }
 

@@ -5,14 +5,12 @@
 // header.
 #pragma once
 
+#include "participant-sdk/base/transport/beast.hpp"
 #include "participant-sdk/base/transport/message.hpp"
 
 #include <boost/asio/buffer.hpp>
-#include <boost/beast/http/basic_parser.hpp>
-#include <boost/beast/http/error.hpp>
 #include <boost/version.hpp>
 
-#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -23,9 +21,6 @@ using ParseError = boost::beast::error_code;
 // Of a connection's buffer for what arrives: room for a whole head and, with common limits, for a
 // small body behind it.
 inline constexpr std::size_t smallest_buffer_bytes = 16 * 1024;
-// A body announced as large gets its memory when that much of it has arrived, not for the
-// announcement.
-inline constexpr std::size_t largest_reserved_body_bytes = 64 * 1024;
 // Beast asserts on a chunked rest shorter than this when the last chunk arrives byte by byte. Every
 // unfinished chunked body still has at least this many bytes to come, so waiting for them is safe.
 inline constexpr std::size_t shortest_chunked_rest_bytes = 5;
@@ -35,6 +30,21 @@ class BodyParser : public boost::beast::http::basic_parser<is_request> {
 public:
     BodyParser(Headers& headers, std::string& body) : headers_(headers), body_(body) {
         this->eager(true);
+    }
+
+    // Takes exactly one complete head.
+    ParseError parse_head(std::string_view head, std::size_t body_limit_bytes) {
+        namespace http = boost::beast::http;
+        constexpr std::size_t usual_fields = 12;
+        this->header_limit(static_cast<std::uint32_t>(head.size() + 1));
+        this->body_limit(body_limit_bytes);
+        headers_.reserve(head.size(), usual_fields);
+        ParseError error;
+        const bool is_whole = feed(head, error) == head.size() && this->is_header_done();
+        if (!error || error == http::error::need_more) {
+            return is_whole ? ParseError{} : http::error::partial_message;
+        }
+        return error;
     }
 
     // Feeds `bytes` and returns how many were used; what was not used comes again with more behind
@@ -61,14 +71,13 @@ private:
 #endif
     void on_header_impl(ParseError&) final { head_done_ = true; }
     void on_body_init_impl(const boost::optional<std::uint64_t>& length, ParseError&) final {
-        if (length) {
-            announced_bytes_ = static_cast<std::size_t>(*length);
-            body_.reserve(std::min(announced_bytes_, largest_reserved_body_bytes));
-        }
+        announced_bytes_ = static_cast<std::size_t>(length.value_or(0));
     }
     std::size_t on_body_impl(View bytes, ParseError&) final {
-        if (body_.size() + bytes.size() > body_.capacity()) {
-            body_.reserve(announced_bytes_); // all at once: doubling leaves holes in the memory
+        // An announcement alone gets no memory. After a quarter of the body the rest is reserved
+        // at once, because doubling to the end leaves holes.
+        if (body_.size() + bytes.size() >= announced_bytes_ / 4) {
+            body_.reserve(announced_bytes_);
         }
         body_.append(bytes.data(), bytes.size());
         return bytes.size();

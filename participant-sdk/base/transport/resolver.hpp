@@ -1,8 +1,8 @@
 // Host names to addresses, on threads of its own.
 //
-// Why not Asio's resolver: it has one hidden thread per context, where one name server that does
-// not answer delays every other name. Here a few threads share a bounded queue, and each pool of
-// the client has at most one name under way.
+// Why not Asio's async_resolve: it has one hidden thread per context, where one name server that
+// does not answer delays every other name. Here a few threads share a bounded queue, and each pool
+// of the client has at most one name under way.
 //
 // Threading: resolve() from any thread; the callback runs on a resolver thread and hands over at
 // once. Ownership: stop() joins the threads; it waits for system look-ups under way, which cannot
@@ -11,14 +11,15 @@
 
 #include "participant-sdk/base/transport/io_loop.hpp"
 
-#include <condition_variable>
+#include <boost/asio/thread_pool.hpp>
+
+#include <atomic>
 #include <cstdint>
-#include <deque>
 #include <expected>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 namespace concordat::transport::detail {
@@ -42,19 +43,11 @@ public:
     void stop();
 
 private:
-    struct Job {
-        std::string host;
-        std::uint16_t port;
-        Callback callback;
-    };
-    void run();
-
     const std::size_t thread_count_;
     std::mutex mutex_;
-    std::condition_variable changed_;
-    std::deque<Job> jobs_;
     bool stopped_ = false;
-    std::vector<std::thread> threads_; // started by the first job
+    std::atomic<std::size_t> queued_ = 0;
+    std::unique_ptr<boost::asio::thread_pool> pool_; // started by the first name
 };
 
 } // namespace concordat::transport::detail

@@ -1,5 +1,4 @@
-#include "participant-sdk/base/transport/exchange.hpp"
-#include "participant-sdk/base/transport/server.hpp"
+#include "participant-sdk/base/transport/server_connection.hpp"
 
 #include <cstdio>
 #include <cstdlib>
@@ -18,35 +17,33 @@ void require_unused(bool unused) noexcept {
 
 } // namespace
 
-Responder::Responder(std::shared_ptr<detail::Exchange> exchange, std::uint64_t number) noexcept
-    : exchange_(std::move(exchange)), number_(number) {}
+Responder::Responder(std::shared_ptr<detail::ServerConnection> connection) noexcept
+    : connection_(std::move(connection)) {}
 
 Responder& Responder::operator=(Responder&& other) noexcept {
     Responder dropped = std::move(*this);
-    exchange_ = std::move(other.exchange_);
-    number_ = other.number_;
+    connection_ = std::move(other.connection_);
     return *this;
 }
 
 Responder::~Responder() {
-    if (exchange_ != nullptr) {
-        exchange_->abandon(number_);
+    if (connection_ != nullptr) {
+        connection_->abandon();
     }
 }
 
 void Responder::operator()(Response response) {
-    require_unused(exchange_ != nullptr);
-    std::exchange(exchange_, nullptr)->respond(number_, std::move(response));
+    require_unused(connection_ != nullptr);
+    std::exchange(connection_, nullptr)->respond(std::move(response));
 }
 
 StreamWriter Responder::stream(Response response) {
-    require_unused(exchange_ != nullptr);
-    return StreamWriter{
-        std::exchange(exchange_, nullptr)->open_stream(number_, std::move(response))};
+    require_unused(connection_ != nullptr);
+    return StreamWriter{std::exchange(connection_, nullptr)->open_stream(std::move(response))};
 }
 
 std::shared_ptr<const std::atomic<bool>> Responder::hang_up_flag() const {
-    return {exchange_, exchange_ ? &exchange_->has_hung_up : nullptr};
+    return {connection_, connection_ ? &connection_->has_hung_up : nullptr};
 }
 
 StreamWriter::StreamWriter(std::shared_ptr<detail::StreamState> state) noexcept
@@ -66,7 +63,7 @@ StreamWriter::Result StreamWriter::write(std::string_view bytes) {
     if (state_ == nullptr) {
         return Result::closed;
     }
-    std::shared_ptr<detail::Exchange> told;
+    std::shared_ptr<detail::ServerConnection> told;
     {
         const std::lock_guard lock(state_->mutex);
         if (state_->closed || state_->finished) {
@@ -77,11 +74,11 @@ StreamWriter::Result StreamWriter::write(std::string_view bytes) {
         }
         state_->pending.append(bytes);
         if (!std::exchange(state_->announced, true)) {
-            told = state_->exchange;
+            told = state_->connection;
         }
     }
     if (told != nullptr) {
-        told->stream_ready(state_->number);
+        told->stream_ready();
     }
     return Result::accepted;
 }
@@ -91,17 +88,17 @@ void StreamWriter::close() {
         return;
     }
     const std::shared_ptr<detail::StreamState> state = std::move(state_);
-    std::shared_ptr<detail::Exchange> told;
+    std::shared_ptr<detail::ServerConnection> told;
     std::move_only_function<void()> dropped;
     {
         const std::lock_guard lock(state->mutex);
         dropped = std::exchange(state->on_closed, nullptr);
         if (!state->closed && !std::exchange(state->finished, true)) {
-            told = std::exchange(state->exchange, nullptr);
+            told = std::exchange(state->connection, nullptr);
         }
     }
     if (told != nullptr) {
-        told->stream_ready(state->number);
+        told->stream_ready();
     }
 }
 

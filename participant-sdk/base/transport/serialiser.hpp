@@ -1,7 +1,7 @@
-// Renders message heads into a buffer that is reused from message to message.
+// Checks message heads, and lets Beast write them.
 //
 // Errors: false when a name or value could not stand in a message (control characters, a name that
-// is no token): the buffer's content is then void. This is what makes header injection impossible.
+// is no token): `out` is then untouched. This is what makes header injection impossible.
 // Framing fields (Content-Length, Transfer-Encoding, Connection, Host) given by the caller are
 // skipped: the connection alone decides about them.
 #pragma once
@@ -27,9 +27,9 @@ struct ResponseFraming {
 [[nodiscard]] bool render_head(std::string& out, const Response& response,
                                const ResponseFraming& framing);
 [[nodiscard]] bool render_head(std::string& out, const OutboundRequest& request,
-                               std::string_view host);
-// One chunk of a streamed body.
-void render_chunk(std::string& out, std::string_view bytes);
+                               std::string_view host, bool closes);
+// One chunk of a streamed body; the last one if it is empty.
+[[nodiscard]] std::string as_chunk(std::string_view bytes);
 
 // Whether this status never has a body (1xx, 204, 304).
 [[nodiscard]] constexpr bool is_bodiless(int status) noexcept {

@@ -45,6 +45,28 @@ std::size_t ServerShared::count_for(const std::string& caller, std::size_t befor
     return others;
 }
 
+bool HeldBytes::hold(std::size_t bytes) noexcept {
+    if (bytes == bytes_) {
+        return true;
+    }
+    std::size_t limit = shared_.limits.buffered_bytes.load(std::memory_order_relaxed);
+    if (!caller_.empty() && shared_.count_for(caller_, bytes_, bytes) < limit / 16) {
+        limit += limit / 8;
+    }
+    const std::size_t others =
+        shared_.buffered.fetch_add(bytes - bytes_, std::memory_order_relaxed) - bytes_;
+    if (bytes > bytes_ && others > 0 && others + bytes > limit) {
+        shared_.buffered.fetch_sub(bytes - bytes_, std::memory_order_relaxed);
+        shared_.over_budget.fetch_add(1, std::memory_order_relaxed);
+        if (!caller_.empty()) {
+            shared_.count_for(caller_, bytes, bytes_);
+        }
+        return false;
+    }
+    bytes_ = bytes;
+    return true;
+}
+
 void ServerShared::depart(const std::string& address) {
     // Notified under the lock: the waiter may destroy this object as soon as it gets the lock.
     const std::lock_guard lock(mutex);
@@ -101,7 +123,7 @@ constexpr std::size_t most_refusals_when_short = 32;
 
 } // namespace
 
-struct Server::State final : detail::Timed, std::enable_shared_from_this<Server::State> {
+struct Server::State : std::enable_shared_from_this<Server::State> {
     State(IoThreads& io_threads, std::shared_ptr<detail::ServerShared> of_connections)
         : threads(io_threads), shared(std::move(of_connections)) {}
 
@@ -111,7 +133,7 @@ struct Server::State final : detail::Timed, std::enable_shared_from_this<Server:
     void accepted(detail::Socket socket, std::size_t index);
     void refuse(detail::Socket socket, std::string_view why);
     void stop_accepting();
-    void on_deadline(detail::Time now) override;
+    void on_deadline(detail::Time now);
     void set_deadline();
     // Runs the function on every connection, on its loop. False when the loops have ended.
     template <class Function>
@@ -124,6 +146,7 @@ struct Server::State final : detail::Timed, std::enable_shared_from_this<Server:
     std::size_t turn = 0;
     detail::Time accept_again = detail::never;                   // after a failure
     std::deque<std::pair<detail::Time, detail::Socket>> refused; // and until when they stay
+    detail::Deadline deadline{threads.loop(0), [this] { on_deadline(detail::Clock::now()); }};
     bool listening = false;
     std::atomic<bool> stopped{false};
 };
@@ -159,10 +182,7 @@ std::expected<void, std::string> Server::State::listen() {
                                std::to_string(shared->options.port) + ": " + error.message());
     }
     listening = true;
-    threads.post(0, [self = shared_from_this()] {
-        self->threads.loop(0).deadlines().add(*self);
-        self->accept();
-    });
+    threads.post(0, [self = shared_from_this()] { self->accept(); });
     return {};
 }
 
@@ -213,7 +233,7 @@ void Server::State::on_deadline(detail::Time now) {
 
 void Server::State::set_deadline() {
     const detail::Time first = refused.empty() ? detail::never : refused.front().first;
-    threads.loop(0).deadlines().set(*this, std::min(accept_again, first));
+    deadline.set(std::min(accept_again, first));
 }
 
 void Server::State::accepted(detail::Socket socket, std::size_t index) {
@@ -233,12 +253,14 @@ void Server::State::accepted(detail::Socket socket, std::size_t index) {
         refuse(std::move(socket), "too many connections");
         return;
     }
-    auto connection = std::make_shared<detail::ServerConnection>(
-        shared, threads.loop(index), std::move(socket), std::move(address));
+    auto connection =
+        std::make_shared<detail::ServerConnection>(shared, threads.loop(index), std::move(address));
     if (index == 0) {
-        connection->start();
+        connection->start(std::move(socket));
     } else {
-        threads.post(index, [connection = std::move(connection)] { connection->start(); });
+        threads.post(index, [connection, taken = std::move(socket)]() mutable {
+            connection->start(std::move(taken));
+        });
     }
 }
 
@@ -269,7 +291,7 @@ void Server::State::refuse(detail::Socket socket, std::string_view why) {
 }
 
 void Server::State::stop_accepting() {
-    threads.loop(0).deadlines().remove(*this);
+    deadline.cancel();
     acceptor.reset();
     refused.clear();
 }
@@ -280,7 +302,7 @@ bool Server::State::on_each_connection(Function function) {
         const bool posted = threads.loop(index).mailbox()->post([self = shared, index, function] {
             // A copy: closing changes the registry.
             const auto registry = self->connections[index];
-            for (const auto& [key, connection] : registry) {
+            for (const auto& connection : registry) {
                 function(*connection);
             }
         });
@@ -336,12 +358,12 @@ void Server::stop(std::chrono::milliseconds grace) {
     }
     ended.wait();
     state_->shared->stopping = true;
-    using detail::StoppableConnection;
-    if (!state_->on_each_connection([](StoppableConnection& it) { it.begin_stop(); })) {
+    using detail::ServerConnection;
+    if (!state_->on_each_connection([](ServerConnection& it) { it.begin_stop(); })) {
         return;
     }
     if (!state_->shared->wait_until_empty(limit)) {
-        state_->on_each_connection([](StoppableConnection& it) { it.close_now(); });
+        state_->on_each_connection([](ServerConnection& it) { it.close_now(); });
         state_->shared->wait_until_empty();
     }
 }

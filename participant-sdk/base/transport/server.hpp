@@ -1,8 +1,7 @@
 // The HTTP/1.1 server.
 //
 // What: accepts connections, enforces every limit, hands complete requests to one handler and
-// writes the answers in order. Each connection is a state machine on one io thread with buffers
-// that live as long as the connection.
+// writes the answers in order. Each connection is a coroutine on one io thread.
 //
 // Threading: the handler runs on the connection's io thread and must not block; it may answer at
 // once or keep the Responder and answer later from any thread. Requests of one connection are
@@ -34,7 +33,7 @@
 namespace concordat::transport {
 
 namespace detail {
-class Exchange;
+class ServerConnection;
 struct StreamState;
 } // namespace detail
 
@@ -122,7 +121,7 @@ private:
 class Responder {
 public:
     Responder() = default;
-    Responder(std::shared_ptr<detail::Exchange> exchange, std::uint64_t number) noexcept;
+    explicit Responder(std::shared_ptr<detail::ServerConnection> connection) noexcept;
     Responder(Responder&&) noexcept = default;
     Responder& operator=(Responder&& other) noexcept;
     ~Responder();
@@ -135,11 +134,10 @@ public:
     // tell these apart. Null once answered.
     [[nodiscard]] std::shared_ptr<const std::atomic<bool>> hang_up_flag() const;
     // True until answered.
-    [[nodiscard]] explicit operator bool() const noexcept { return exchange_ != nullptr; }
+    [[nodiscard]] explicit operator bool() const noexcept { return connection_ != nullptr; }
 
 private:
-    std::shared_ptr<detail::Exchange> exchange_;
-    std::uint64_t number_ = 0;
+    std::shared_ptr<detail::ServerConnection> connection_;
 };
 
 using Handler = std::function<void(Request&&, Responder)>;

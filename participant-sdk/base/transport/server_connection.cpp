@@ -9,11 +9,14 @@ namespace concordat::transport::detail {
 
 namespace {
 
-using boost::system::error_code;
-
 constexpr ProtocolError too_many_bytes{ProtocolError::Kind::too_many_bytes, 503,
                                        "too many large requests and answers are on their way"};
-constexpr std::size_t empty_line_bytes = 2;
+
+// After the last answer: how long the peer may be silent, and how long it may go on sending, before
+// it is cut off. Closing at once would reset the connection and could destroy the answer on its
+// way, and many clients read no answer before they have sent everything.
+constexpr std::chrono::milliseconds linger_time{2000};
+constexpr std::chrono::milliseconds longest_linger{30000};
 
 std::string head_is_too_large(const ServerOptions& options) {
     return "the URL and headers of the request have more than " +
@@ -25,8 +28,6 @@ std::string body_is_too_large(const ServerShared& shared) {
     return "the request body has more than " + std::to_string(shared.limits.body_bytes.load()) +
            " bytes (" + std::string(shared.options.body_limit_name) + ")";
 }
-
-constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 // Leaves the path in the target; the URL's host counts instead of the Host field (RFC 9112 §3.2.2).
 void split_url(Request& request, std::size_t origin_bytes) {
@@ -41,222 +42,194 @@ void split_url(Request& request, std::size_t origin_bytes) {
 } // namespace
 
 ServerConnection::ServerConnection(std::shared_ptr<ServerShared> shared, IoLoop& loop,
-                                   Socket socket, std::string remote_address)
+                                   std::string remote_address)
     : shared_(std::move(shared)),
       loop_(loop),
       mailbox_(loop.mailbox()),
-      stream_(std::in_place, std::move(socket)),
       remote_address_(std::move(remote_address)),
-      in_capacity_(std::max(smallest_buffer_bytes, shared_->options.header_limit_bytes)),
-      in_(std::make_unique_for_overwrite<char[]>(in_capacity_)) {}
+      held_(*shared_) {}
 
-// A handler may have kept the request until now, also when the peer went away long ago.
-ServerConnection::~ServerConnection() {
-    let_go();
-}
-
-void ServerConnection::start() {
-    stream_->prepare();
-    shared_->connections[loop_.index()].emplace(this, shared_from_this());
-    loop_.deadlines().add(*this);
+void ServerConnection::start(Socket socket) {
+    channel_ = std::make_shared<Channel>(loop_, shared_->options.header_limit_bytes);
+    channel_->open(std::move(socket));
     if (shared_->stopping) {
-        close_now();
-    } else if (shared_->options.tls != nullptr) {
-        open_tls();
-    } else {
-        await_requests();
+        channel_->close();
     }
+    shared_->connections[loop_.index()].insert(shared_from_this());
+    spawn(loop_, serve(shared_from_this()));
 }
 
-void ServerConnection::open_tls() {
-    state_ = State::opening;
-    loop_.deadlines().set(*this, Clock::now() + shared_->limits.header_timeout.load());
-    stream_->accept_tls(*shared_->options.tls, [self = shared_from_this()](Stream::Opened opened,
-                                                                           const std::string&) {
-        if (self->state_ == State::closed) {
-            return;
+Task<> ServerConnection::serve(std::shared_ptr<ServerConnection> self) {
+    if (self->shared_->options.tls != nullptr && self->is_open()) {
+        co_await self->open_tls();
+    }
+    while (self->is_open() && !self->close_after_) {
+        if (!self->answer_) {
+            co_await self->take_request();
         }
-        if (opened == Stream::Opened::failed) {
-            self->shared_->protocol_errors.fetch_add(1, std::memory_order_relaxed);
-            self->close_now();
-        } else if (opened == Stream::Opened::plain && !self->shared_->options.accepts_plain) {
-            self->refuse(Kind::bad_framing, 400, "only TLS is spoken here: use https://");
-        } else {
-            self->peer_identity_ = self->stream_->peer_name();
-            self->peer_certificate_ = self->stream_->peer_certificate();
-            self->peer_term_ = self->stream_->peer_term();
-            self->await_requests();
+        if (auto answer = std::exchange(self->answer_, std::nullopt); answer && self->is_open()) {
+            Task<> writing = self->event_stream_ ? self->write_stream(std::move(*answer))
+                                                 : self->write_answer(std::move(*answer));
+            co_await std::move(writing);
         }
+        self->close_after_ = self->close_after_ || self->stopping_;
+    }
+    co_await self->linger();
+    self->channel_->close();
+    self->has_hung_up = true;
+    self->end_stream();
+    // After the current call stack: a handler that is running now has returned when the server
+    // believes this connection gone.
+    self->mailbox_->post([self] {
+        self->channel_ = nullptr;
+        self->shared_->connections[self->loop_.index()].erase(self);
+        self->shared_->depart(self->remote_address_);
     });
 }
 
-void ServerConnection::await_requests() {
-    await_next_request();
-    read();
+Task<> ServerConnection::open_tls() {
+    const ServerOptions& options = shared_->options;
+    is_opening_ = true;
+    channel_->set_deadline(Clock::now() + shared_->limits.header_timeout.load());
+    const char first = co_await channel_->peek();
+    Channel::Error error;
+    if (begins_tls(first)) {
+        error = co_await channel_->shake_hands(TlsSession::accept(
+            options.tls->current(), channel_->descriptor(), ClientCertificate::if_given));
+    }
+    is_opening_ = false;
+    if (channel_->is_late()) {
+        give_up();
+    } else if ((error || first == 0) && !channel_->is_closed()) {
+        ++shared_->protocol_errors;
+        channel_->close();
+    } else if (const TlsSession* const tls = channel_->tls()) {
+        peer_identity_ = tls->peer_name();
+        peer_certificate_ = tls->peer_certificate();
+        peer_term_ = tls->peer_term();
+    } else if (!options.accepts_plain && !channel_->is_closed()) {
+        refuse(Kind::bad_framing, 400, "only TLS is spoken here: use https://");
+    }
 }
 
-void ServerConnection::await_next_request() {
-    state_ = State::reading_head;
-    std::chrono::milliseconds time = shared_->limits.idle_timeout;
-    if (peer_term_.end) {
-        const auto left = *peer_term_.end - TlsContext::Clock::now();
-        time = std::min(time, std::chrono::ceil<std::chrono::milliseconds>(left));
+bool ServerConnection::is_open() {
+    const Channel::Error& end = channel_->end();
+    if (channel_->send_error() || (end && end != boost::asio::error::eof)) {
+        channel_->close();
     }
-    loop_.deadlines().set(*this, Clock::now() + time);
+    if (end) {
+        has_hung_up = true;
+    }
+    return !channel_->is_closed();
 }
 
 bool ServerConnection::is_outdated() const {
     return peer_term_.end && peer_term_.is_over(*shared_->options.tls);
 }
 
+bool ServerConnection::refuse(Kind kind, int status, std::string_view detail) {
+    request_ = {};
+    ++shared_->protocol_errors;
+    if (kind == Kind::header_timeout || kind == Kind::body_timeout) {
+        ++shared_->timeouts;
+    }
+    answer_ = shared_->render({kind, status, detail});
+    answer_->close = true;
+    return false;
+}
+
+void ServerConnection::give_up() {
+    ++shared_->timeouts;
+    channel_->close();
+}
+
 // ---- reading ----
 
-void ServerConnection::read() {
-    if (read_pending_ || peer_ended_ || state_ == State::closed) {
-        return;
+Task<> ServerConnection::take_request() {
+    omit_body_ = false;
+    std::string_view head;
+    bool is_read = co_await read_head(head);
+    RequestParser parser(request_);
+    is_read = is_read && accept_head(head, parser);
+    if (is_read && !parser.is_done()) {
+        is_read = co_await read_body(parser);
     }
-    if (in_begin_ == in_end_) {
-        in_begin_ = in_end_ = 0;
-    } else if (in_end_ == in_capacity_ && in_begin_ > 0) {
-        std::copy(in_.get() + in_begin_, in_.get() + in_end_, in_.get());
-        in_end_ -= in_begin_;
-        in_begin_ = 0;
+    if (!is_read) {
+        co_return;
     }
-    if (in_end_ == in_capacity_) {
-        return; // pipelined requests beyond the buffer wait in the socket
+    channel_->set_deadline(never);
+    shared_->requests.fetch_add(1, std::memory_order_relaxed);
+    try {
+        shared_->handler(std::exchange(request_, {}), Responder{shared_from_this()});
+    } catch (...) { // NOLINT(bugprone-empty-catch): a handler's exception is not the connection's
+        // The Responder died with the stack and has answered, or lives on with whoever took it.
     }
-    read_pending_ = true;
-    stream_->async_read_some(
-        boost::asio::buffer(in_.get() + in_end_, in_capacity_ - in_end_),
-        [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-            self->read_pending_ = false;
-            self->on_read(bytes, error == boost::asio::error::eof,
-                          error && error != boost::asio::error::eof);
-        });
+    while (is_open() && !answer_) {
+        co_await channel_->change();
+    }
 }
 
-void ServerConnection::on_read(std::size_t bytes, bool ended, bool broken) {
-    if (state_ == State::closed) {
-        return;
+Task<bool> ServerConnection::read_head(std::string_view& head) {
+    std::chrono::milliseconds idle = shared_->limits.idle_timeout;
+    if (peer_term_.end) {
+        const auto left = *peer_term_.end - TlsContext::Clock::now();
+        idle = std::min(idle, std::chrono::ceil<std::chrono::milliseconds>(left));
     }
-    if (broken) {
-        close_now();
-        return;
-    }
-    if (state_ == State::lingering) {
-        go_on_lingering(ended);
-        return;
-    }
-    if (ended) {
-        peer_ended_ = true;
-        has_hung_up = true;
-        // A peer that has ended its side may still wait for an answer, but sends no more requests
-        // and does not listen to events.
-        const bool answer_due = state_ == State::handling || state_ == State::writing;
-        if (!answer_due) {
-            close_now();
+    channel_->set_deadline(Clock::now() + idle);
+    for (bool has_begun = false; is_open();) {
+        const bool begins = !has_begun && !channel_->unread().empty();
+        if (begins && begins_tls(channel_->unread().front())) {
+            co_return refuse(Kind::bad_framing, 400, "no TLS is spoken here: use http://");
         }
-        return;
-    }
-    in_end_ += bytes;
-    advance();
-}
-
-// Takes as many steps as the bytes at hand allow. Answers given inside a handler come back here as
-// a changed state, not as a recursion.
-void ServerConnection::advance() {
-    if (advancing_) {
-        return;
-    }
-    advancing_ = true;
-    bool progress = true;
-    while (progress) {
-        switch (state_) {
-        case State::reading_head:
-            progress = step_head();
+        if (begins && is_outdated()) {
+            break; // as an idle one: the client repeats the request on a new connection
+        }
+        switch (channel_->read_head(head)) {
+        case Reading::complete:
+            if (head == "\r\n") { // before a request; RFC 9112 §2.2
+                continue;
+            }
+            co_return true;
+        case Reading::too_large:
+            co_return refuse(Kind::header_too_large, 431, head_is_too_large(shared_->options));
+        case Reading::malformed:
+            co_return refuse(Kind::bad_framing, 400, describe(FramingError::bad_line_ending));
+        case Reading::incomplete:
             break;
-        case State::reading_body:
-            progress = step_body();
-            break;
-        default:
-            progress = false;
         }
+        if (begins) {
+            has_begun = true;
+            channel_->set_deadline(Clock::now() + shared_->limits.header_timeout.load());
+        }
+        if (channel_->end() || (!has_begun && (stopping_ || channel_->is_late()))) {
+            break; // no request, so no answer
+        }
+        if (channel_->is_late()) {
+            co_return refuse(Kind::header_timeout, 408, "the request head did not arrive in time");
+        }
+        co_await channel_->change();
     }
-    advancing_ = false;
-    if (peer_ended_ && state_ == State::reading_head) {
-        close_now();
-    }
-    read();
+    channel_->close();
+    co_return false;
 }
 
-bool ServerConnection::step_head() {
-    const std::string_view bytes = unread();
-    if (bytes.empty()) {
-        return false;
-    }
-    if (!head_begun_ && begins_tls(bytes.front())) {
-        refuse(Kind::bad_framing, 400, "no TLS is spoken here: use http://");
-        return false;
-    }
-    if (!head_begun_ && is_outdated()) {
-        close_now(); // as an idle one: the client repeats the request on a new connection
-        return false;
-    }
-    switch (scanner_.scan(bytes)) {
-    case HeadScanner::Result::incomplete:
-        if (bytes.size() >= shared_->options.header_limit_bytes) {
-            refuse(Kind::header_too_large, 431, head_is_too_large(shared_->options));
-        } else if (!std::exchange(head_begun_, true)) {
-            loop_.deadlines().set(*this, Clock::now() + shared_->limits.header_timeout.load());
-        }
-        return false;
-    case HeadScanner::Result::bad_line_ending:
-        refuse(Kind::bad_framing, 400, describe(FramingError::bad_line_ending));
-        return false;
-    case HeadScanner::Result::complete:
-        break;
-    }
-    if (scanner_.head_size() == empty_line_bytes) { // before a request; RFC 9112 §2.2
-        in_begin_ += empty_line_bytes;
-        scanner_.reset();
-        return true;
-    }
-    if (scanner_.head_size() > shared_->options.header_limit_bytes) {
-        refuse(Kind::header_too_large, 431, head_is_too_large(shared_->options));
-        return false;
-    }
-    return accept_head(bytes.substr(0, scanner_.head_size()));
-}
-
-bool ServerConnection::accept_head(std::string_view head) {
+bool ServerConnection::accept_head(std::string_view head, RequestParser& parser) {
     const auto framing = check_framing(head, shared_->options.framing);
     if (!framing && framing.error() == FramingError::too_many_fields) {
-        refuse(Kind::bad_framing, 400,
-               "the request has more than " + std::to_string(shared_->options.framing.max_fields) +
-                   " header fields");
-        return false;
+        return refuse(Kind::bad_framing, 400,
+                      "the request has more than " +
+                          std::to_string(shared_->options.framing.max_fields) + " header fields");
     }
     if (!framing) {
-        refuse(Kind::bad_framing, 400, describe(framing.error()));
-        return false;
+        return refuse(Kind::bad_framing, 400, describe(framing.error()));
     }
     framing_ = *framing;
     if (framing_.content_length > shared_->limits.body_bytes) {
-        refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
-        return false;
+        return refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
     }
-    parser_.emplace(request_);
-    parser_->header_limit(static_cast<std::uint32_t>(head.size() + 1));
-    parser_->body_limit(shared_->limits.body_bytes.load());
-    request_.headers.reserve(head.size(), 12);
-    ParseError error;
-    const std::size_t used = parser_->feed(head, error);
-    const bool complete_head = parser_->is_header_done() && used == head.size();
-    if ((error && error != boost::beast::http::error::need_more) || !complete_head) {
-        refuse(Kind::bad_framing, 400, "the request head is malformed");
-        return false;
+    if (parser.parse_head(head, shared_->limits.body_bytes)) {
+        return refuse(Kind::bad_framing, 400, "the request head is malformed");
     }
-    in_begin_ += head.size();
     request_.is_head = omit_body_ = request_.method == "HEAD";
     if (omit_body_) {
         request_.method = "GET";
@@ -268,280 +241,247 @@ bool ServerConnection::accept_head(std::string_view head) {
     request_.remote_address = remote_address_;
     request_.peer_identity = peer_identity_;
     request_.peer_certificate = peer_certificate_;
-    if (parser_->is_done()) {
-        call_handler();
-    } else if (!is_refused_unread()) {
-        begin_body();
-    }
-    return true;
+    return parser.is_done() || passes_check();
 }
 
-bool ServerConnection::is_refused_unread() {
+bool ServerConnection::passes_check() {
     const bool is_here =
         !framing_.chunked &&
-        framing_.content_length <= std::min(unread().size(), largest_copied_body_bytes);
+        framing_.content_length <= std::min(channel_->unread().size(), largest_copied_body_bytes);
     if (is_here || !shared_->check) {
-        return false; // the handler sees it in a moment
+        return true; // the handler sees it in a moment
     }
-    auto refusal = shared_->check(request_);
-    held_for_ = request_.caller;
-    if (refusal) {
-        refusal->close = true;
-        begin_answer(std::move(*refusal));
+    answer_ = shared_->check(request_);
+    held_.charge_to(request_.caller);
+    if (answer_) {
+        answer_->close = true;
     }
-    return refusal.has_value();
+    return !answer_;
 }
 
-void ServerConnection::begin_body() {
-    body_begun_ = Clock::now();
-    body_bytes_ = 0;
-    state_ = State::reading_body;
-    loop_.deadlines().set(*this, body_begun_ + shared_->options.body_grace);
-    if (framing_.expects_continue && unread().empty()) {
-        state_ = State::writing_continue;
-        out_ = continue_line;
-        out_body_.clear();
-        out_sent_ = 0;
-        flush();
+Task<bool> ServerConnection::read_body(RequestParser& parser) {
+    const ServerOptions& options = shared_->options;
+    if (framing_.expects_continue && channel_->unread().empty()) {
+        co_await write("HTTP/1.1 100 Continue\r\n\r\n");
     }
-}
-
-bool ServerConnection::step_body() {
-    const std::string_view bytes = unread();
-    if (bytes.empty()) {
-        return false;
-    }
-    ParseError error;
-    const std::size_t used = parser_->feed(bytes, error);
-    in_begin_ += used;
-    body_bytes_ += used;
-    if (error == boost::beast::http::error::body_limit) {
-        refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
-        return false;
-    }
-    const bool needs_more = error == boost::beast::http::error::need_more;
-    // A chunk header or a trailer that fills the whole buffer never ends.
-    if ((error && !needs_more) || (needs_more && used == 0 && bytes.size() == in_capacity_)) {
-        refuse(Kind::bad_framing, 400, "the chunked body is malformed");
-        return false;
-    }
-    if (request_.body.size() > largest_copied_body_bytes && !hold(request_.body.size())) {
-        refuse(too_many_bytes.kind, too_many_bytes.status, too_many_bytes.detail);
-        return false;
-    }
-    if (!parser_->is_done()) {
-        return false;
-    }
-    call_handler();
-    return true;
-}
-
-bool ServerConnection::hold(std::size_t bytes) noexcept {
-    if (bytes == held_bytes_) {
-        return true;
-    }
-    std::size_t limit = shared_->limits.buffered_bytes.load(std::memory_order_relaxed);
-    if (!held_for_.empty() && shared_->count_for(held_for_, held_bytes_, bytes) < limit / 16) {
-        limit += limit / 8;
-    }
-    const std::size_t others =
-        shared_->buffered.fetch_add(bytes - held_bytes_, std::memory_order_relaxed) - held_bytes_;
-    if (bytes > held_bytes_ && others > 0 && others + bytes > limit) {
-        shared_->buffered.fetch_sub(bytes - held_bytes_, std::memory_order_relaxed);
-        shared_->over_budget.fetch_add(1, std::memory_order_relaxed);
-        if (!held_for_.empty()) {
-            shared_->count_for(held_for_, bytes, held_bytes_);
+    const Time grace_end = Clock::now() + options.body_grace;
+    while (is_open()) {
+        const Reading reading = channel_->read_body(parser);
+        if (reading == Reading::too_large) {
+            co_return refuse(Kind::body_too_large, 413, body_is_too_large(*shared_));
         }
-        return false;
+        if (reading == Reading::malformed) {
+            co_return refuse(Kind::bad_framing, 400, "the chunked body is malformed");
+        }
+        const std::size_t bytes = request_.body.size();
+        if (bytes > largest_copied_body_bytes && !held_.hold(bytes)) {
+            co_return refuse(too_many_bytes.kind, too_many_bytes.status, too_many_bytes.detail);
+        }
+        if (reading == Reading::complete) {
+            co_return true;
+        }
+        const std::size_t rate = std::max<std::size_t>(options.body_minimum_bytes_per_second, 1);
+        const Time due = grace_end + std::chrono::milliseconds(bytes * 1000 / rate);
+        if (channel_->end()) {
+            break;
+        }
+        if (channel_->is_late() && due <= Clock::now()) {
+            co_return refuse(Kind::body_timeout, 408, "the request body did not arrive in time");
+        }
+        channel_->set_deadline(due);
+        co_await channel_->change();
     }
-    held_bytes_ = bytes;
-    return true;
+    channel_->close();
+    co_return false;
 }
 
-void ServerConnection::call_handler() {
-    state_ = State::handling;
-    loop_.deadlines().clear(*this);
-    parser_.reset();
-    scanner_.reset();
-    head_begun_ = false;
-    ++number_;
-    shared_->requests.fetch_add(1, std::memory_order_relaxed);
-    Request request = std::exchange(request_, {});
-    try {
-        shared_->handler(std::move(request), Responder{shared_from_this(), number_});
-    } catch (...) {
-        // The Responder died with the stack, or lives on with whoever took it: in the first case
-        // the request is answered already. A handler's exception is not the connection's.
-        return;
+// ---- what others say ----
+
+template <class Function>
+void ServerConnection::tell(Function function) {
+    auto run = [self = shared_from_this(), function = std::move(function)]() mutable {
+        function();
+        if (self->channel_ != nullptr) {
+            self->channel_->wake();
+        }
+    };
+    if (IoLoop::current() == &loop_) {
+        run();
+    } else {
+        mailbox_->post(std::move(run));
     }
 }
 
-// ---- answering ----
+void ServerConnection::respond(Response response) {
+    tell([this, response = std::move(response)]() mutable { answer_ = std::move(response); });
+}
 
-void ServerConnection::respond(std::uint64_t number, Response response) {
-    dispatch([number, response = std::move(response)](ServerConnection& connection) mutable {
-        connection.answer(number, std::move(response));
+void ServerConnection::abandon() {
+    tell([this] {
+        if (channel_ != nullptr && !channel_->is_closed()) {
+            ++shared_->protocol_errors;
+            answer_ = shared_->render({Kind::unanswered, 500, "the request was not answered"});
+        }
     });
 }
 
-void ServerConnection::abandon(std::uint64_t number) {
-    dispatch([number](ServerConnection& connection) {
-        if (connection.state_ != State::handling || connection.number_ != number) {
-            return;
+std::shared_ptr<StreamState> ServerConnection::open_stream(Response head) {
+    auto stream = std::make_shared<StreamState>();
+    stream->limit_bytes = shared_->options.stream_buffer_bytes;
+    stream->connection = shared_from_this();
+    tell([this, stream, head = std::move(head)]() mutable {
+        event_stream_ = stream;
+        answer_ = std::move(head);
+        if (channel_ == nullptr || channel_->is_closed()) {
+            end_stream();
         }
-        connection.shared_->protocol_errors.fetch_add(1, std::memory_order_relaxed);
-        connection.answer(number, connection.shared_->render(
-                                      {Kind::unanswered, 500, "the request was not answered"}));
     });
+    return stream;
 }
 
-void ServerConnection::answer(std::uint64_t number, Response response) {
-    if (state_ == State::handling && number_ == number) {
-        begin_answer(std::move(response));
-    }
+void ServerConnection::stream_ready() {
+    tell([] {});
 }
 
-void ServerConnection::refuse(Kind kind, int status, std::string_view detail) {
-    request_ = {};
-    shared_->protocol_errors.fetch_add(1, std::memory_order_relaxed);
-    if (kind == Kind::header_timeout || kind == Kind::body_timeout) {
-        shared_->timeouts.fetch_add(1, std::memory_order_relaxed);
+void ServerConnection::begin_stop() {
+    stopping_ = true;
+    if (is_opening_) {
+        channel_->close();
     }
-    Response response = shared_->render({kind, status, detail});
-    response.close = true;
-    begin_answer(std::move(response));
+    channel_->wake();
 }
 
-// In the place of the request, which is done with. Who changed something is always told so.
-void ServerConnection::make_room_for(Response& response) {
-    let_go();
-    const std::size_t bytes = omit_body_ ? 0 : response.body.size();
-    if (bytes > largest_copied_body_bytes && only_reads_ && !hold(bytes)) {
-        response = shared_->render(too_many_bytes);
-    }
-}
-
-void ServerConnection::begin_answer(Response response) {
-    make_room_for(response);
-    state_ = State::writing;
-    close_after_ = response.close || !framing_.keep_alive || stopping_ || is_outdated() ||
-                   shared_->closes_after_answers || (peer_ended_ && unread().empty());
-    const ResponseFraming how{.http11 = framing_.http11,
-                              .close = close_after_,
-                              .stream = false,
-                              .date = loop_.http_date()};
-    if (!render_head(out_, response, how)) {
-        // The owner put a control character or a bad status into the answer: nothing of it is sent.
-        response = shared_->render({Kind::unanswered, 500, "the answer could not be rendered"});
-        response.headers.clear();
-        if (!render_head(out_, response, how)) {
-            close_now();
-            return;
-        }
-    }
-    out_body_.clear();
-    out_sent_ = 0;
-    if (!omit_body_ && !is_bodiless(response.status)) {
-        if (response.body.size() <= largest_copied_body_bytes) {
-            out_.append(response.body);
-        } else {
-            out_body_ = std::move(response.body);
-        }
-    }
-    flush();
+void ServerConnection::close_now() {
+    channel_->close();
+    channel_->wake();
 }
 
 // ---- writing ----
 
-std::array<boost::asio::const_buffer, 2> ServerConnection::unsent() const noexcept {
-    const std::size_t of_head = std::min(out_sent_, out_.size());
-    const std::size_t of_body = out_sent_ - of_head;
-    return {boost::asio::buffer(out_.data() + of_head, out_.size() - of_head),
-            boost::asio::buffer(out_body_.data() + of_body, out_body_.size() - of_body)};
+Task<> ServerConnection::write_answer(Response response) {
+    // In the place of the request, which is done with. Who changed something is always told so.
+    held_.let_go();
+    const std::size_t bytes = omit_body_ ? 0 : response.body.size();
+    if (bytes > largest_copied_body_bytes && only_reads_ && !held_.hold(bytes)) {
+        response = shared_->render(too_many_bytes);
+    }
+    close_after_ = response.close || !framing_.keep_alive || stopping_ || is_outdated() ||
+                   shared_->closes_after_answers || (channel_->end() && channel_->unread().empty());
+    const ResponseFraming how{.http11 = framing_.http11,
+                              .close = close_after_,
+                              .stream = false,
+                              .date = loop_.http_date()};
+    std::string head;
+    if (!render_head(head, response, how)) {
+        // The owner put a control character or a bad status into the answer: nothing of it is sent.
+        response = shared_->render({Kind::unanswered, 500, "the answer could not be rendered"});
+        response.headers.clear();
+        close_after_ = !render_head(head, response, how) || close_after_;
+    }
+    std::string_view body = response.body;
+    if (omit_body_ || is_bodiless(response.status) || head.empty()) {
+        body = {};
+    } else if (body.size() <= largest_copied_body_bytes) {
+        head.append(std::exchange(body, {}));
+    }
+    co_await write(head, body);
+    held_.let_go();
 }
 
-// True when everything is written or the connection is closed.
-bool ServerConnection::flush_at_once() {
-    const std::size_t total = out_.size() + out_body_.size();
-    while (out_sent_ < total) {
-        error_code error;
-        out_sent_ += stream_->write_now(unsent(), error);
-        if (error == boost::asio::error::would_block) {
-            return false;
+Task<> ServerConnection::write_stream(Response head) {
+    close_after_ = head.close || !framing_.keep_alive || !framing_.http11;
+    const ResponseFraming how{.http11 = framing_.http11,
+                              .close = close_after_,
+                              .stream = true,
+                              .date = loop_.http_date()};
+    held_.let_go();
+    std::string out;
+    if (stopping_ || !render_head(out, head, how)) {
+        channel_->close();
+    }
+    // A peer that ends its side from now on does not listen to events any more.
+    const bool had_ended = channel_->end().failed();
+    bool is_last = omit_body_;
+    while (!is_last && is_open()) {
+        if (out.empty()) {
+            co_await channel_->change();
+        } else {
+            co_await write(out);
         }
-        if (error) {
-            close_now();
-            return true;
+        is_last = take_from_stream(out);
+        if (channel_->end() && !had_ended) {
+            channel_->close();
         }
     }
-    return true;
+    end_stream();
+    co_await write(out);
 }
 
-void ServerConnection::flush() {
-    if (flush_at_once()) {
-        if (state_ != State::closed) {
-            written();
-        }
+// Puts what waits into `out` as one chunk. At the end it adds the last chunk, and returns true.
+bool ServerConnection::take_from_stream(std::string& out) {
+    out.clear();
+    if (event_stream_ == nullptr) {
+        return true;
+    }
+    bool is_last = stopping_ || is_outdated();
+    {
+        const std::lock_guard lock(event_stream_->mutex);
+        out.swap(event_stream_->pending);
+        is_last = is_last || event_stream_->finished;
+        event_stream_->announced = false;
+    }
+    if (framing_.http11) {
+        out = (out.empty() ? "" : as_chunk(out)) + (is_last ? as_chunk("") : "");
+    }
+    return is_last;
+}
+
+void ServerConnection::end_stream() noexcept {
+    const std::shared_ptr<StreamState> stream = std::exchange(event_stream_, nullptr);
+    if (stream == nullptr) {
         return;
     }
-    loop_.deadlines().set(*this, Clock::now() + shared_->options.write_timeout);
-    write_pending_ = true;
-    stream_->async_write_some(
-        unsent(), [self = shared_from_this()](const error_code& error, std::size_t bytes) {
-            self->write_pending_ = false;
-            if (self->state_ == State::closed) {
-                return;
-            }
-            if (error) {
-                self->close_now();
-                return;
-            }
-            self->on_written(bytes);
-        });
-}
-
-void ServerConnection::on_written(std::size_t bytes) {
-    out_sent_ += bytes;
-    if (out_sent_ < out_.size() + out_body_.size()) {
-        flush();
-        return;
+    std::shared_ptr<ServerConnection> released;
+    std::move_only_function<void()> told;
+    {
+        const std::lock_guard lock(stream->mutex);
+        stream->closed = true;
+        released = std::exchange(stream->connection, nullptr);
+        told = std::exchange(stream->on_closed, nullptr);
     }
-    written();
-    advance();
-}
-
-// The out buffer is empty again.
-void ServerConnection::written() {
-    out_body_ = {};
-    if (state_ == State::writing) {
-        let_go();
-    }
-    switch (state_) {
-    case State::writing_continue:
-        state_ = State::reading_body;
-        loop_.deadlines().set(*this, Clock::now() + shared_->options.body_grace);
-        advance();
-        break;
-    case State::streaming:
-        loop_.deadlines().clear(*this);
-        pump_stream();
-        break;
-    case State::writing:
-        finish_exchange();
-        break;
-    default:
-        break;
+    if (told) {
+        told();
     }
 }
 
-void ServerConnection::finish_exchange() {
-    if (close_after_ || stopping_) {
-        linger();
-        return;
+Task<> ServerConnection::write(std::string_view head, std::string_view body) {
+    channel_->send(head, body);
+    for (std::size_t sent = SIZE_MAX; is_open() && channel_->is_sending();) {
+        if (std::exchange(sent, channel_->sent()) != channel_->sent()) {
+            channel_->set_deadline(Clock::now() + shared_->options.write_timeout);
+        } else if (channel_->is_late()) {
+            give_up();
+            break;
+        }
+        co_await channel_->change();
     }
-    omit_body_ = false;
-    await_next_request();
-    advance();
+    channel_->set_deadline(never);
+}
+
+Task<> ServerConnection::linger() {
+    if (!is_open()) {
+        co_return;
+    }
+    channel_->end_sending();
+    const Time last = Clock::now() + longest_linger;
+    channel_->set_deadline(Clock::now() + linger_time);
+    while (is_open() && !channel_->end() && !channel_->is_late()) {
+        if (!channel_->unread().empty() && !stopping_) {
+            channel_->set_deadline(std::min(Clock::now() + linger_time, last));
+        }
+        channel_->discard_unread();
+        co_await channel_->change();
+    }
 }
 
 } // namespace concordat::transport::detail

@@ -1,7 +1,6 @@
 // What all connections of one server share.
 #pragma once
 
-#include "participant-sdk/base/transport/exchange.hpp"
 #include "participant-sdk/base/transport/server.hpp"
 
 #include <atomic>
@@ -11,18 +10,10 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 namespace concordat::transport::detail {
-
-// A connection, seen from the server. All calls on the connection's loop.
-class StoppableConnection : public Exchange {
-public:
-    // Closes as soon as the request in flight, if any, is answered.
-    virtual void begin_stop() = 0;
-    virtual void close_now() = 0;
-};
 
 // Options that may change while the server runs.
 struct ServerLimits {
@@ -82,13 +73,36 @@ struct ServerShared {
     std::map<std::string, std::size_t> buffered_by_caller;
 
     // One registry per loop, touched only on that loop.
-    using Registry = std::unordered_map<const Exchange*, std::shared_ptr<StoppableConnection>>;
-    std::vector<Registry> connections;
+    std::vector<std::unordered_set<std::shared_ptr<ServerConnection>>> connections;
 
     mutable std::mutex mutex;
     std::condition_variable departed;
     std::size_t open = 0;
     std::map<std::string, std::size_t> open_per_address;
+};
+
+// One connection's part of ServerOptions::buffered_bytes. A handler may keep a request as long as
+// its Responder, also when the peer went away long ago.
+class HeldBytes {
+public:
+    explicit HeldBytes(ServerShared& shared) : shared_(shared) {}
+    HeldBytes(const HeldBytes&) = delete;
+    HeldBytes& operator=(const HeldBytes&) = delete;
+    ~HeldBytes() { let_go(); }
+
+    // See Request::caller. Only while nothing is held.
+    void charge_to(const std::string& caller) { caller_ = caller; }
+    // Counts so many bytes instead of those before; false: that would be too many.
+    bool hold(std::size_t bytes) noexcept;
+    void let_go() noexcept {
+        hold(0);
+        caller_.clear();
+    }
+
+private:
+    ServerShared& shared_;
+    std::size_t bytes_ = 0;
+    std::string caller_;
 };
 
 } // namespace concordat::transport::detail

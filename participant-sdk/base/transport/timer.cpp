@@ -2,106 +2,94 @@
 
 #include "participant-sdk/base/transport/io_loop.hpp"
 
+#include <boost/asio/steady_timer.hpp>
+
 #include <mutex>
 #include <utility>
 
 namespace concordat::transport {
 
-// A member of the loop's deadlines while it is armed; it keeps itself alive for that time. The
-// generation tells a late instruction from another thread apart from the newest one.
-struct Timer::State final : detail::Timed, std::enable_shared_from_this<Timer::State> {
+// The number of a start tells a late instruction from another thread apart from the newest one.
+struct Timer::State {
+    using Function = std::move_only_function<void()>;
+
+    // One start. Only Asio's pending wait owns it, so no timer of Asio outlives its loop.
+    struct Wait {
+        Wait(std::shared_ptr<State> of, std::uint64_t number, detail::Time when)
+            : state(std::move(of)), start(number), timer(state->loop.context(), when) {}
+        Wait(const Wait&) = delete;
+        Wait& operator=(const Wait&) = delete;
+        ~Wait() { state->take(start); }
+
+        const std::shared_ptr<State> state;
+        const std::uint64_t start;
+        boost::asio::steady_timer timer;
+    };
+
     explicit State(detail::IoLoop& owner) : loop(owner), mailbox(owner.mailbox()) {}
 
-    void on_loop(std::move_only_function<void()> task) {
-        if (detail::IoLoop::current() == &loop) {
-            task();
-        } else {
-            mailbox->post(std::move(task));
-        }
+    // Nothing if that start has been replaced.
+    Function take(std::uint64_t start) {
+        const std::lock_guard lock(mutex);
+        return start == starts ? std::exchange(function, nullptr) : nullptr;
     }
 
-    void arm(detail::Time when, std::uint64_t wanted) {
-        const std::lock_guard lock(mutex);
-        if (wanted != generation) {
+    static void arm(const std::shared_ptr<State>& state, std::uint64_t start, detail::Time when) {
+        const std::lock_guard lock(state->mutex);
+        if (start != state->starts) {
             return;
         }
-        if (self == nullptr) {
-            self = shared_from_this();
-            loop.deadlines().add(*this);
+        if (const auto earlier = std::exchange(state->waiting, {}).lock()) {
+            earlier->timer.cancel();
         }
-        armed_generation = wanted;
-        loop.deadlines().set(*this, when);
-    }
-
-    void disarm(std::uint64_t wanted) {
-        std::shared_ptr<State> released;
-        const std::lock_guard lock(mutex);
-        if (wanted == generation && self != nullptr) {
-            loop.deadlines().remove(*this);
-            released = std::move(self);
+        if (state->function) {
+            const auto wait = std::make_shared<Wait>(state, start, when);
+            state->waiting = wait;
+            wait->timer.async_wait([wait](const boost::system::error_code&) {
+                if (Function due = wait->state->take(wait->start)) {
+                    due();
+                }
+            });
         }
-    }
-
-    void on_deadline(detail::Time /*now*/) override {
-        std::move_only_function<void()> due;
-        std::shared_ptr<State> released;
-        {
-            const std::lock_guard lock(mutex);
-            loop.deadlines().remove(*this);
-            released = std::move(self);
-            // Otherwise this is the deadline of a start that has been replaced meanwhile.
-            if (armed_generation == generation) {
-                due = std::exchange(function, nullptr);
-            }
-        }
-        if (due) {
-            due();
-        }
-    }
-
-    void on_loop_end() override {
-        const std::shared_ptr<State> released = std::move(self);
-        const std::lock_guard lock(mutex);
-        function = nullptr;
     }
 
     detail::IoLoop& loop;
-    std::shared_ptr<detail::Mailbox> mailbox;
+    const std::shared_ptr<detail::Mailbox> mailbox;
     std::mutex mutex;
-    std::move_only_function<void()> function;
-    std::uint64_t generation = 0;
-    std::uint64_t armed_generation = 0;
-    std::shared_ptr<State> self; // while it is a member of the deadlines
+    Function function;
+    std::uint64_t starts = 0;
+    std::weak_ptr<Wait> waiting;
 };
 
-Timer::Timer(IoThreads& threads, std::size_t index)
-    : state_(std::make_shared<State>(threads.loop(index))) {}
+Timer::Timer(IoThreads& threads, std::size_t index) : Timer(threads.loop(index)) {}
+
+Timer::Timer(detail::IoLoop& loop) : state_(std::make_shared<State>(loop)) {}
 
 Timer::~Timer() {
     cancel();
 }
 
 void Timer::start(std::chrono::nanoseconds delay, std::move_only_function<void()> function) {
+    const std::shared_ptr<State> state = state_; // the replaced function may own this timer
     const detail::Time when = detail::Clock::now() + delay;
-    std::move_only_function<void()> replaced;
-    std::uint64_t generation = 0;
+    std::uint64_t start = 0;
     {
-        const std::lock_guard lock(state_->mutex);
-        replaced = std::exchange(state_->function, std::move(function));
-        generation = ++state_->generation;
+        const std::lock_guard lock(state->mutex);
+        if (!function && !state->function) {
+            return;
+        }
+        std::swap(state->function, function);
+        start = ++state->starts;
     }
-    state_->on_loop([state = state_, when, generation] { state->arm(when, generation); });
+    if (detail::IoLoop::current() == &state->loop) {
+        State::arm(state, start, when);
+    } else {
+        state->mailbox->post([state, start, when] { State::arm(state, start, when); });
+    }
 }
 
 void Timer::cancel() {
-    std::move_only_function<void()> dropped;
-    std::uint64_t generation = 0;
-    {
-        const std::lock_guard lock(state_->mutex);
-        dropped = std::exchange(state_->function, nullptr);
-        generation = ++state_->generation;
-    }
-    state_->on_loop([state = state_, generation] { state->disarm(generation); });
+    start({}, nullptr);
 }
 
 } // namespace concordat::transport

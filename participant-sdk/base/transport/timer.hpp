@@ -18,6 +18,7 @@ namespace concordat::transport {
 class Timer {
 public:
     Timer(IoThreads& threads, std::size_t index);
+    explicit Timer(detail::IoLoop& loop);
     ~Timer();
     Timer(const Timer&) = delete;
     Timer& operator=(const Timer&) = delete;

@@ -44,6 +44,19 @@ TEST(MessageParser, takes_chunked_bodies_in_pieces_of_any_size) {
     }
 }
 
+// Thousands of clients that announce a body and send little must not use the memory up.
+TEST(MessageParser, takes_memory_as_the_body_arrives) {
+    Request request;
+    RequestParser parser(request);
+    ParseError error;
+    parser.feed("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n", error);
+    for (int piece = 0; piece < 200; ++piece) {
+        ASSERT_EQ(parser.feed(std::string(1000, 'x'), error), 1000U);
+        ASSERT_LE(request.body.capacity(), 4 * request.body.size());
+    }
+    EXPECT_TRUE(parser.is_done());
+}
+
 // Broken chunks are an error in every division, too.
 TEST(MessageParser, refuses_broken_chunks_in_pieces_of_any_size) {
     for (const std::size_t step : {1U, 2U, 3U, 4U, 5U, 6U, 7U, 100U}) {
