@@ -38,18 +38,25 @@ def test_an_abort_that_is_only_accepted_is_not_done(calm, look):
         expect(page.locator(".sentence")).to_contain_text("Committed")
 
 
-def test_spaces_are_no_reason_and_cancel_takes_no_request_back(calm, look):
+def test_spaces_are_no_reason(calm, look):
+    call("PUT", f"{calm.url}/v1/transactions/open-6", {"mode": "interactive", "timeout": "5m"})
+    page = look(f"{calm.url}/console/#/transactions/open-6")
+    confirm(page, "Abort…", "   ")
+    expect(page.locator("[name=reason]:invalid")).to_have_count(1)
+    page.keyboard.type("stuck")
+    page.keyboard.press("Enter")
+    expect(page.locator(".sentence")).to_contain_text("an operator aborted it")
+
+
+def test_cancel_takes_no_request_back(calm, look):
     call("PUT", f"{calm.url}/v1/transactions/open-7", {"mode": "interactive", "timeout": "5m"})
     held = []
     page = look(
         f"{calm.url}/console/#/transactions/open-7",
         lambda page: page.route("**/abort", lambda route: held.append(route)),
     )
-    confirm(page, "Abort…", "   ")
-    expect(page.locator("[name=reason]:invalid")).to_have_count(1)
-    page.keyboard.type("stuck")
     with page.expect_request("**/abort"):
-        page.keyboard.press("Enter")
+        confirm(page, "Abort…")
     page.get_by_role("button", name="Cancel").click()
     expect(page.get_by_role("dialog")).to_contain_text("may still take effect")
     page.get_by_role("button", name="Cancel").click()
@@ -121,13 +128,20 @@ def test_an_action_is_not_sent_again_for_the_next_person(guarded, look):
     assert guarded.ask("bo", "GET", "transactions/open-1").member("outcome") is None
 
 
-def test_a_page_that_asks_nothing_follows_the_roles_and_the_token(guarded, look):
+def test_a_page_that_asks_nothing_follows_the_roles(guarded, look):
     page = look(f"{guarded.url}/console/#/transactions")
     sign_in(page, "ada")
     retry = page.get_by_role("button", name="Retry selected")
     expect(retry).to_be_enabled()
     guarded.admit(ada="viewer", bo="operator")
     expect(retry).to_be_disabled()
+
+
+def test_a_page_says_that_its_token_is_revoked(guarded, look):
+    page = look(f"{guarded.url}/console/#/transactions")
+    sign_in(page, "ada")
+    retry = page.get_by_role("button", name="Retry selected")
+    expect(retry).to_be_enabled()
     guarded.admit(bo="operator")
     expect(page.locator("#old")).to_have_text(re.compile("Not up to date since .*: you are signed out"))
     sign_in(page, "bo")

@@ -100,6 +100,20 @@ def test_a_dead_idle_service_and_then_a_lost_majority(shop, phone, said, locale)
     expect(finished.locator("#old")).to_be_hidden()
 
 
+def test_a_lost_majority_drops_the_findings_of_the_last_check(shop, look):
+    with ReportingService() as service:
+        del service.facts["database"]
+        service.facts["problem"] = "FATAL: sorry, too many clients already"
+        register_participant(shop.cluster, "stock", service.url, database=DATABASE)
+        alone = shop.cluster.follower()
+        verdict = look(f"{alone.url}/console/#/").locator(".verdict")
+        expect(verdict).to_contain_text("No free database connections for stock")
+        for node in set(shop.cluster.nodes) - {alone}:
+            node.pause()
+        expect(verdict).to_contain_text("sees no leader")
+        expect(verdict).not_to_contain_text("stock")
+
+
 def test_a_drained_node_is_shown_as_such(shop, look):
     drained = shop.cluster.follower()
     call("POST", f"{drained.url}/v1/node/drain", {"reason": "new kernel"})

@@ -12,7 +12,18 @@ def search(page, text):
     page.locator("#wanted").press("Enter")
 
 
-def test_each_lock_is_reached_and_each_session_told_apart(calm, look):
+def test_sessions_of_one_owner_are_told_apart(calm, look):
+    sessions = {}
+    for host in "cd":
+        opened = call("POST", f"{calm.url}/v1/sessions", {"owner": "mail", "ttl": "60s", "metadata": {"host": host}})
+        sessions[host] = opened.json["session"]
+    page = look(f"{calm.url}/console/#/locks")
+    expect(page.get_by_role("row", name="mail")).to_have_count(2)
+    for host, session in sessions.items():
+        expect(page.get_by_role("row", name=f"host={host}")).to_contain_text(session[-6:])
+
+
+def test_each_lock_is_reached_and_its_session_ended(calm, look):
     sessions = [
         call("POST", f"{calm.url}/v1/sessions", {"owner": "billing", "ttl": "60s", "metadata": {"host": host}}).json[
             "session"
@@ -70,17 +81,37 @@ def test_the_same_search_is_run_again(calm, look):
     expect(page.get_by_role("link", name="cart-1")).to_be_visible()
 
 
-def test_an_export_follows_the_form_whose_last_second_counts(calm, look):
-    decided = call("GET", f"{calm.url}/v1/transactions/order-17").json["decided_at"]
+def test_the_last_second_of_a_filter_counts(calm, look):
+    second = call("GET", f"{calm.url}/v1/transactions/order-17").json["decided_at"][:19].removesuffix(":00")
     page = look(f"{calm.url}/console/#/transactions")
-    expect(page.get_by_role("option", name="in doubt")).to_have_count(0)
     page.locator("[name=outcome]").select_option("aborted")
-    page.locator("[name=until]").fill(decided[:19].removesuffix(":00"))
+    page.locator("[name=until]").fill(second)
+    page.locator("[name=until]").press("Enter")
+    expect(page).to_have_url(re.compile("aborted"))
+    expect(page.locator("tbody a")).to_have_text(["order-17"])
+    expect(page.locator("[name=until]")).to_have_value(second)
+
+
+def test_no_filter_has_another_meaning_of_in_doubt(calm, look):
+    page = look(f"{calm.url}/console/#/transactions")
+    expect(page.locator("[name=outcome]")).to_be_visible()
+    expect(page.get_by_role("option", name="in doubt")).to_have_count(0)
+
+
+def test_an_export_follows_the_form(calm, look):
+    page = look(f"{calm.url}/console/#/transactions")
+    page.locator("[name=outcome]").select_option("aborted")
     with page.expect_download() as saved:
         page.get_by_role("button", name="JSON").click()
     assert [one["xid"] for one in json.loads(saved.value.path().read_text())] == ["order-17"]
     expect(page.locator("tbody a")).to_have_text(["order-17"])
-    expect(page.locator("[name=until]")).to_have_value(decided[:19].removesuffix(":00"))
+
+
+def test_shortened_metadata_ends_with_a_whole_character(calm, look):
+    for xid, start in (("smile-1", ""), ("smile-2", "x")):  # one of them is cut inside a character
+        calm.order(xid, "orders", note=start + "😀" * 40)
+    briefs = look(f"{calm.url}/console/#/transactions?search=smile").get_by_text("note=")
+    expect(briefs).to_have_text([re.compile("😀…$")] * 2)
 
 
 def test_list_search_and_page_agree_on_an_expired_transaction(tmp_path, look):

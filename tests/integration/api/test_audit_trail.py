@@ -159,6 +159,13 @@ def test_each_route_for_operators_leaves_its_entry(tmp_path, specification):
     assert operator.operations == changing - NEEDS_AN_OLDER_CLUSTER | ALSO_FOR_OTHERS
 
 
+def test_a_drain_is_recorded(tmp_path):
+    with Cluster(3, tmp_path, QUICK) as cluster:
+        cluster.start()
+        call("POST", f"{cluster.follower().url}/v1/node/drain", {"reason": "new kernel"})
+        wait_until(lambda: ("drain", "new kernel") in trail(cluster.wait_for_leader().url), "the trail has the drain")
+
+
 def test_a_client_that_closes_its_session_is_not_recorded(api):
     before = trail(api.url)
     session = api("POST", "/v1/sessions", {"owner": "nightly", "ttl": "60s"}).json["session"]

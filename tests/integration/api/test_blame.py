@@ -63,10 +63,13 @@ def test_a_wrong_body_is_not_blamed_on_its_status(api, cluster, make_participant
     ]
 
 
-def test_a_refusal_for_size_or_nesting_names_the_limit(api, make_participant, xid):
+def test_a_refusal_for_nesting_names_the_limit(api, make_participant, xid):
     body = transaction(make_participant())
     body["branches"][0]["payload"] = json.loads("[" * 300 + "]" * 300)
     assert "nested deeper than" in api("PUT", f"/v1/transactions/{xid}", body).text
+
+
+def test_a_refusal_for_size_names_the_limit(api, xid):
     assert (
         "bytes (api.body_limit)"
         in call("PUT", f"{api.url}/v1/transactions/{xid}", headers={"Content-Length": "100000000"}).text
