@@ -5,12 +5,13 @@
 #   concordat_add_library(<target>
 #       [ALIAS concordat::name]       name for other folders and for the installed package
 #       SOURCES file...               .cpp files (headers are found through the include root)
+#       [SMALL regex]                 those of them that seldom run; releases optimise them for size
 #       [PUBLIC library...]           libraries whose types appear in the headers
 #       [PRIVATE library...]          libraries used only by the .cpp files
 #       [PUBLIC_HEADERS dir]          folder of installed headers, e.g. ../../include; used as <concordat/x.hpp>
 #       [INSTALL component])          part of the installed SDK package, in that component
 #
-#   concordat_add_executable(<target> [OUTPUT name] SOURCES file... PRIVATE library... [INSTALL component])
+#   concordat_add_executable(<target> [OUTPUT name] SOURCES file... [SMALL regex] PRIVATE library... [INSTALL component])
 #       The program lands in <build>/bin.
 #
 #   concordat_add_test(<target> SOURCES file... PRIVATE library...
@@ -112,14 +113,28 @@ function(concordat_write_together variable target)
     set(${variable} ${written} PARENT_SCOPE)
 endfunction()
 
+# Sets the variable to what is compiled for ARG_SOURCES, in which those that match ARG_SMALL stay among themselves.
+function(concordat_sources_of variable target)
+    set(small "")
+    if(ARG_SMALL AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
+        set(small ${ARG_SOURCES})
+        list(FILTER small INCLUDE REGEX "${ARG_SMALL}")
+        list(FILTER ARG_SOURCES EXCLUDE REGEX "${ARG_SMALL}")
+        concordat_unity_build(small ${target}_small ${small})
+        set_source_files_properties(${small} PROPERTIES COMPILE_OPTIONS -Os)
+    endif()
+    concordat_unity_build(others ${target} ${ARG_SOURCES})
+    set(${variable} ${others} ${small} PARENT_SCOPE)
+endfunction()
+
 function(concordat_add_library target)
-    cmake_parse_arguments(ARG "" "ALIAS;PUBLIC_HEADERS;INSTALL" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
+    cmake_parse_arguments(ARG "" "SMALL;ALIAS;PUBLIC_HEADERS;INSTALL" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
     concordat_require_arguments("concordat_add_library(${target})")
 
     # Headers alone: what links the library does not need them.
     list(TRANSFORM ARG_PRIVATE REPLACE "^concordat_dep::(boost|json)$" "$<BUILD_INTERFACE:\\0>")
 
-    concordat_unity_build(sources ${target} ${ARG_SOURCES})
+    concordat_sources_of(sources ${target})
     add_library(${target} STATIC ${sources})
     target_include_directories(${target} PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>")
     target_compile_features(${target} PUBLIC cxx_std_23)
@@ -160,10 +175,10 @@ function(concordat_add_library target)
 endfunction()
 
 function(concordat_add_executable target)
-    cmake_parse_arguments(ARG "" "OUTPUT;INSTALL" "SOURCES;PRIVATE" ${ARGN})
+    cmake_parse_arguments(ARG "" "OUTPUT;SMALL;INSTALL" "SOURCES;PRIVATE" ${ARGN})
     concordat_require_arguments("concordat_add_executable(${target})")
 
-    concordat_unity_build(sources ${target} ${ARG_SOURCES})
+    concordat_sources_of(sources ${target})
     add_executable(${target} ${sources})
     target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}")
     target_link_libraries(${target} PRIVATE ${ARG_PRIVATE} concordat::build_options)

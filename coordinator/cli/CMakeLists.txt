@@ -3,6 +3,7 @@
 concordat_add_library(
     concordat_certificates
     SOURCES certificates.cpp
+    SMALL "."
     PRIVATE concordat_dep::openssl)
 
 # The checks of `concordat participant check` are data, which libraries in other languages test themselves with.
@@ -80,16 +81,16 @@ concordat_add_library(
             outbox/outbox_commands.cpp
             outbox/outbox_documents.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/contract_vectors.cpp"
+    SMALL "."
     PUBLIC concordat_command_line
     PRIVATE concordat::client concordat_certificates concordat_transport concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::openssl
             concordat_backup_file concordat_mysql concordat_mysql_schema concordat_postgres concordat_dep::pq concordat_dep::pqxx)
-# A command waits for the network, so its size matters more than its speed.
-target_compile_options(concordat_cli PRIVATE $<$<CONFIG:RelWithDebInfo>:-Os>)
 
 concordat_add_executable(
     concordat
     OUTPUT concordat
     SOURCES main.cpp
+    SMALL "."
     PRIVATE concordat_cli concordat_dep::fmt
     INSTALL daemon)
 target_compile_definitions(concordat PRIVATE CONCORDAT_VERSION="${PROJECT_VERSION}")

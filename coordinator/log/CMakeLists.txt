@@ -2,6 +2,7 @@
 concordat_add_library(
     concordat_backup_file
     SOURCES backup_file.cpp
+    SMALL "."
     PRIVATE concordat::transport concordat_wire concordat_dep::fmt)
 
 concordat_add_library(

@@ -27,6 +27,7 @@ concordat_add_library(
         options.cpp
         status_server.cpp
         telemetry.cpp
+    SMALL "^(option|status_server|kafka/(login|properties|topic_))"
     PUBLIC concordat_dep::pq concordat_daemon concordat_kafka concordat_tracing concordat_transport
            concordat_dep::threads
     PRIVATE concordat_mysql concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::prometheus)
@@ -43,6 +44,7 @@ concordat_add_library(
         postgres/reader.cpp
         postgres/rights.cpp
         postgres/source.cpp
+    SMALL "admin|connector|leases|rights"
     PUBLIC concordat_relay_core concordat_dep::pq
     PRIVATE concordat_wire concordat_dep::fmt)
 
@@ -60,6 +62,7 @@ concordat_add_library(
         mysql/readiness.cpp
         mysql/source.cpp
         mysql/worker.cpp
+    SMALL "admin|durability|leases|readiness"
     PUBLIC concordat_relay_core concordat_mysql
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json)
 
@@ -67,6 +70,7 @@ concordat_add_executable(
     concordat_relay
     OUTPUT concordat-relay
     SOURCES main.cpp
+    SMALL "."
     PRIVATE concordat_relay_mysql concordat_relay_postgres concordat_command_line concordat_dep::fmt concordat_dep::pq
             concordat_dep::rdkafka
     INSTALL relay)

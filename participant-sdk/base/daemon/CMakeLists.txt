@@ -15,5 +15,6 @@ concordat_add_library(
             signals.cpp
             trace_choice.cpp
             trace_export.cpp
+    SMALL "."
     PUBLIC concordat_dep::threads
     PRIVATE concordat_opentelemetry concordat_tracing concordat_wire concordat_dep::otlp concordat_dep::fmt concordat_dep::spdlog concordat_dep::yaml)
