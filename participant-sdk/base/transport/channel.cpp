@@ -63,8 +63,12 @@ Task<Channel::Error> Channel::wait_for(Socket::wait_type readiness) {
 
 Task<char> Channel::peek() {
     char first = 0;
-    if (Error error = co_await wait_for(Socket::wait_read); !error) {
-        socket_.receive(asio::buffer(&first, 1), Socket::message_peek, error);
+    // The wait may end early, by an event for an earlier socket that has just closed.
+    for (Error error = asio::error::would_block; error == asio::error::would_block;) {
+        error = co_await wait_for(Socket::wait_read);
+        if (!error) {
+            socket_.receive(asio::buffer(&first, 1), Socket::message_peek, error);
+        }
     }
     co_return first;
 }

@@ -44,7 +44,7 @@ bool render_with_host(std::string& out, OutboundRequest& request, std::string_vi
 
 } // namespace
 
-void ClientShared::complete(Client::Callback callback, Client::Result result) {
+void ClientShared::complete(Client::Callback callback, Client::Result result) noexcept {
     if (!result) {
         errors.fetch_add(1, std::memory_order_relaxed);
     }

@@ -38,8 +38,8 @@ struct ClientShared {
     ClientShared(ClientOptions client_options)
         : options(std::move(client_options)), resolver(options.resolver_threads) {}
 
-    // Runs the callback. Not inside send().
-    void complete(Client::Callback callback, Client::Result result);
+    // Runs the callback. Not inside send(). An exception stops the process with its stack intact.
+    void complete(Client::Callback callback, Client::Result result) noexcept;
     void connection_gone();
     void shard_stopped();
     // Until no request is outstanding, no connection open and no shard still to be stopped.

@@ -16,7 +16,7 @@ Resolver::Result look_up(boost::asio::thread_pool& pool, const std::string& host
     boost::system::error_code error;
     const auto found =
         Names(pool).resolve(host, std::to_string(port), Names::numeric_service, error);
-    if (error) {
+    if (error || found.empty()) {
         return std::unexpected(
             Resolver::Failure{"\"" + host + "\" cannot be resolved: " + error.message(),
                               error == boost::asio::error::host_not_found});

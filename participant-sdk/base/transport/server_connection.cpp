@@ -98,16 +98,19 @@ Task<> ServerConnection::open_tls() {
             options.tls->current(), channel_->descriptor(), ClientCertificate::if_given));
     }
     is_opening_ = false;
+    if (channel_->is_closed()) {
+        co_return; // the server stops
+    }
     if (channel_->is_late()) {
         give_up();
-    } else if ((error || first == 0) && !channel_->is_closed()) {
+    } else if (error || first == 0) {
         ++shared_->protocol_errors;
         channel_->close();
     } else if (const TlsSession* const tls = channel_->tls()) {
         peer_identity_ = tls->peer_name();
         peer_certificate_ = tls->peer_certificate();
         peer_term_ = tls->peer_term();
-    } else if (!options.accepts_plain && !channel_->is_closed()) {
+    } else if (!options.accepts_plain) {
         refuse(Kind::bad_framing, 400, "only TLS is spoken here: use https://");
     }
 }
@@ -298,18 +301,18 @@ Task<bool> ServerConnection::read_body(RequestParser& parser) {
 // ---- what others say ----
 
 template <class Function>
-void ServerConnection::tell(Function function) {
+bool ServerConnection::tell(Function function) {
     auto run = [self = shared_from_this(), function = std::move(function)]() mutable {
         function();
         if (self->channel_ != nullptr) {
             self->channel_->wake();
         }
     };
-    if (IoLoop::current() == &loop_) {
-        run();
-    } else {
-        mailbox_->post(std::move(run));
+    if (IoLoop::current() != &loop_) {
+        return mailbox_->post(std::move(run));
     }
+    run();
+    return true;
 }
 
 void ServerConnection::respond(Response response) {
@@ -329,13 +332,16 @@ std::shared_ptr<StreamState> ServerConnection::open_stream(Response head) {
     auto stream = std::make_shared<StreamState>();
     stream->limit_bytes = shared_->options.stream_buffer_bytes;
     stream->connection = shared_from_this();
-    tell([this, stream, head = std::move(head)]() mutable {
+    const bool is_told = tell([this, stream, head = std::move(head)]() mutable {
         event_stream_ = stream;
         answer_ = std::move(head);
         if (channel_ == nullptr || channel_->is_closed()) {
             end_stream();
         }
     });
+    if (!is_told) {
+        stream->closed = true;
+    }
     return stream;
 }
 
@@ -420,9 +426,6 @@ Task<> ServerConnection::write_stream(Response head) {
 // Puts what waits into `out` as one chunk. At the end it adds the last chunk, and returns true.
 bool ServerConnection::take_from_stream(std::string& out) {
     out.clear();
-    if (event_stream_ == nullptr) {
-        return true;
-    }
     bool is_last = stopping_ || is_outdated();
     {
         const std::lock_guard lock(event_stream_->mutex);

@@ -48,9 +48,10 @@ public:
 private:
     using Kind = ProtocolError::Kind;
 
-    // Runs the function on the loop, and lets the coroutine look at what it has changed.
+    // Runs the function on the loop, and lets the coroutine look at what it has changed. False: the
+    // loop has ended.
     template <class Function>
-    void tell(Function function);
+    bool tell(Function function);
 
     static Task<> serve(std::shared_ptr<ServerConnection> self);
     Task<> open_tls();

@@ -180,7 +180,7 @@ TEST(Responder, does_nothing_after_everything_is_gone) {
     }
     const auto responder = waiting.take();
     ASSERT_TRUE(responder.has_value());
-    (**responder)({});
+    EXPECT_TRUE((*responder)->stream({}).closed());
 }
 
 TEST(IoThreads, runs_one_task_after_all_that_has_arrived) {

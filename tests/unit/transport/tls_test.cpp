@@ -5,6 +5,8 @@
 #include "tests/unit/transport/tls_pair.hpp"
 
 #include <atomic>
+#include <thread>
+#include <vector>
 
 namespace concordat::transport::test {
 
@@ -127,6 +129,31 @@ TEST_F(TlsTest, serves_plain_clients_beside_others_when_told) {
     ASSERT_TRUE(socket.send(request("/plain")));
     EXPECT_EQ(body_of(socket.receive_response()), "GET /plain ");
     EXPECT_EQ(ask(get("/tls")).value().body, "GET /tls ");
+}
+
+// A new socket can inherit an event of one that has just closed, before its client has said
+// anything.
+TEST_F(TlsTest, waits_for_the_first_byte_while_other_connections_close) {
+    ServerOptions options;
+    options.accepts_plain = true;
+    serve_tls(options);
+    std::atomic<int> lost = 0;
+    const auto visit = [&] {
+        for (int round = 0; round < 1000; ++round) {
+            auto socket = connect();
+            const std::uint64_t accepted = server_->statistics().connections_accepted;
+            for (int turn = 0; turn < 20 && server_->statistics().connections_accepted == accepted;
+                 ++turn) {
+                std::this_thread::yield();
+            }
+            lost += socket.send(request("/")) && !socket.receive_response().empty() ? 0 : 1;
+        }
+    };
+    {
+        std::vector<std::jthread> clients(6);
+        std::ranges::generate(clients, [&] { return std::jthread(visit); });
+    }
+    EXPECT_EQ(lost, 0);
 }
 
 TEST_F(TlsTest, tells_tls_clients_that_a_port_is_plain) {
