@@ -25,7 +25,7 @@ std::optional<core::LookupReply> read_lookup(const transport::Response& answer) 
         reply.found = *found;
         reply.xid = core::parse_xid(document.value("xid", "")).value_or(core::Xid{});
         reply.remembers_from = document.value("remembers_from", std::uint32_t{0});
-        return reply;
+        return reply.remembers_from <= core::max_groups ? std::optional(reply) : std::nullopt;
     } catch (const nlohmann::json::exception&) {
         return std::nullopt;
     }

@@ -10,9 +10,7 @@
 #include <iconv.h>
 
 #include <algorithm>
-#include <array>
 #include <bit>
-#include <cerrno>
 #include <charconv>
 #include <cstdint>
 
@@ -37,31 +35,43 @@ std::string charset_of(std::string_view content_type) {
     return name.substr(0, name.find_first_of("; /"));
 }
 
-/// Text in the charset that `content_type` declares. It is taken for UTF-8 if iconv does not know
-/// that charset. Bytes that are no character become U+FFFD.
-std::string as_utf8(std::string text, std::string_view content_type) {
-    const std::string charset = charset_of(content_type);
-    iconv_t converter = ::iconv_open("UTF-8", charset.empty() ? "UTF-8" : charset.c_str());
-    if (std::bit_cast<std::intptr_t>(converter) == -1) {
-        return charset.empty() ? text : as_utf8(std::move(text), {});
-    }
+/// Bytes that are no character become U+FFFD.
+std::string repaired(std::string_view text) {
     std::string out;
-    char* in = text.data();
-    for (std::size_t left = text.size(); left > 0;) {
-        std::array<char, 4096> block{};
-        char* end = block.data();
-        std::size_t room = block.size();
-        const bool is_stuck =
-            ::iconv(converter, &in, &left, &end, &room) == SIZE_MAX && errno != E2BIG;
-        out.append(block.data(), end);
-        if (is_stuck && left > 0) {
-            out += "\uFFFD";
-            ++in;
-            --left;
-        }
+    for (std::size_t at = 0; at < text.size();) {
+        const std::size_t length = wire::utf8_length(text, at);
+        out += length == 0 ? "\uFFFD" : text.substr(at, length);
+        at += std::max<std::size_t>(length, 1);
     }
-    ::iconv_close(converter);
     return out;
+}
+
+/// Nothing if iconv does not know the charset, or the text is not in it.
+std::optional<std::string> converted(std::string text, const std::string& charset) {
+    iconv_t converter = ::iconv_open("UTF-8", charset.c_str());
+    if (std::bit_cast<std::intptr_t>(converter) == -1) {
+        return std::nullopt;
+    }
+    std::string out(4 * text.size(), '\0');
+    char* from = text.data();
+    char* to = out.data();
+    std::size_t left = text.size();
+    std::size_t room = out.size();
+    const bool is_whole = ::iconv(converter, &from, &left, &to, &room) != SIZE_MAX &&
+                          ::iconv(converter, nullptr, nullptr, &to, &room) != SIZE_MAX;
+    ::iconv_close(converter);
+    out.resize(out.size() - room);
+    return is_whole ? std::optional(std::move(out)) : std::nullopt;
+}
+
+/// UTF-8 stays as it is, because servers often label it as Latin-1. UTF-16 has zeros.
+std::string as_utf8(const std::string& text, std::string_view content_type) {
+    const std::string charset = charset_of(content_type);
+    std::string out = repaired(text);
+    if (charset.empty() || (out == text && !text.contains('\0'))) {
+        return out;
+    }
+    return converted(text, charset).transform(repaired).value_or(out);
 }
 
 enum class Half : std::uint8_t { none, high, low };

@@ -242,6 +242,7 @@ TEST(PlainAnswers, a_bad_character_does_not_hide_the_outcome) {
         {{Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\u00EB\"", {latin1}},
          {Sent::first, 200, paid_by("Zo\u00EB"), "done \"Zo\u00EB\"", {latin1}},
          {Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\uFFFD\""},
+         {Sent::first, 200, paid_by("\xF4\x90\x80\x80"), "done \"\uFFFD\uFFFD\uFFFD\uFFFD\""},
          {Sent::first, 200, paid_by("\xF0\x9F"), "done \"\uFFFD\uFFFD\""},
          {Sent::first, 200, paid_by(R"(\ud83d\ude00\uD83D)"), R"(done "\ud83d\ude00\ufffd")"},
          {Sent::first, 200, paid_by(R"(\ude00\\ud83d)"), R"(done "\ufffd\\ud83d")"},
@@ -255,7 +256,11 @@ TEST(PlainAnswers, a_declared_charset_is_heeded) {
     };
     expect_rows(
         R"(,"reason":"/body")",
-        {{Sent::first, 402, "\xE0", "refused|402: \u0105", in("text/plain; charset=ISO-8859-13")},
+        {{Sent::first, 402, "M\u00FCller", "refused|402: M\u00FCller",
+          in("text/plain; charset=latin1")},
+         {Sent::first, 402, "\x80 declined", "refused|402: \u20AC declined",
+          in("text/plain; charset=windows-1258")},
+         {Sent::first, 402, "\xE0", "refused|402: \u0105", in("text/plain; charset=ISO-8859-13")},
          {Sent::first, 402, "5 \x80", "refused|402: 5 \u20AC",
           in(R"(text/plain;charset="windows-1252"; a=b)")},
          {Sent::first, 402, std::string("n\0o\0\n\0", 6), "refused|402: no",

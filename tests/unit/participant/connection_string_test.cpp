@@ -86,6 +86,7 @@ TEST(ConnectionString, says_why_it_cannot_be_read_without_quoting_it) {
                                        "postgresql://ada:top%secret@db/d",
                                        "postgresql://ada:topsecret%@db/d",
                                        "postgresql://ada:top@secret@db/d",
+                                       "postgresql://ada:top@@secret/x@db/d",
                                        "postgresql://ada:top/secret@db/d",
                                        "postgresql://ada:topsecret@db/d?sslmod=require",
                                        "host=db password=top secret",

@@ -25,8 +25,10 @@ using ConnectionOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfo
     for (const auto* option = options.get(); is_readable && option->keyword != nullptr; ++option) {
         const std::string_view name = option->keyword;
         const std::string_view value = option->val != nullptr ? option->val : "";
-        if (name == "host" && !value.starts_with('/')) { // an abstract socket begins with @
-            is_readable = value.find_first_of("@;", 1) == std::string_view::npos;
+        if (name == "host" && !value.starts_with('/')) {
+            // Outside a URL, the name of an abstract socket may begin with @.
+            is_readable = value.find_first_of("@;", conninfo.contains("://") ? 0 : 1) ==
+                          std::string_view::npos;
         } else if (name == "port") {
             is_readable = value.find_first_not_of("0123456789,") == std::string_view::npos;
         }
