@@ -70,7 +70,7 @@ concordat_add_library(
             transactions/transaction_requests.cpp
             transactions/transaction_routes.cpp
             transactions/wait_routes.cpp
-    SMALL "^(check|cluster|console|registry|groups/(changes|checks|cuts|group_routes|lists|rechecks))"
+    SMALL "^(audit|check|cluster|console|cuts|event|file|registry|groups/(ch|cuts|group_routes|lists|rechecks))|list_query|wait_routes"
     PUBLIC concordat_calls concordat_core concordat_transport concordat_tracing
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json)
 target_sources(concordat_api PRIVATE "${console}")

@@ -29,5 +29,6 @@ concordat_add_library(
             plain/text_templates.cpp
             plain/verdicts.cpp
             plain/warnings.cpp
+    SMALL "^plain/(defaults|function|secret_headers|secret_watch|warnings)"
     PUBLIC concordat_core concordat_transport concordat_tracing
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::zlib)

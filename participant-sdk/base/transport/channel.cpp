@@ -122,7 +122,8 @@ void Channel::receive() {
         return; // pipelined requests beyond the buffer wait in the socket
     }
     is_receiving_ = true;
-    const asio::mutable_buffer room = in_.prepare(in_.max_size() - in_.size());
+    const asio::mutable_buffer room =
+        in_.prepare(std::min(read_bytes_, in_.max_size() - in_.size()));
     auto done = [self = shared_from_this(), room](const Error& error = {}, std::size_t bytes = 0) {
         self->received(room, error, bytes);
     };
@@ -147,6 +148,9 @@ void Channel::received(asio::mutable_buffer room, Error error, std::size_t bytes
         needs_record_ = error == asio::error::would_block;
     }
     in_.commit(bytes);
+    if (bytes == room.size()) {
+        read_bytes_ = in_.max_size();
+    }
     end_ = error == asio::error::would_block ? Error{} : error;
     wake();
 }

@@ -15,6 +15,7 @@
 #include "participant-sdk/base/transport/tls_session.hpp"
 
 #include <boost/asio/awaitable.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
 
 #include <functional>
 #include <memory>
@@ -103,7 +104,8 @@ private:
 
     const std::size_t head_limit_bytes_;
     boost::beast::flat_buffer in_;
-    std::size_t used_ = 0; // of in_, which must not move under a pending read
+    std::size_t used_ = 0;          // of in_, which must not move under a pending read
+    std::size_t read_bytes_ = 2048; // the whole buffer once a read has needed more
     std::string encrypted_;
     HeadScanner scanner_;
     bool is_receiving_ = false;

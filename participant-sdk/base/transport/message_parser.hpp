@@ -5,10 +5,11 @@
 // header.
 #pragma once
 
-#include "participant-sdk/base/transport/beast.hpp"
 #include "participant-sdk/base/transport/message.hpp"
 
 #include <boost/asio/buffer.hpp>
+#include <boost/beast/http/basic_parser.hpp>
+#include <boost/beast/http/error.hpp>
 #include <boost/version.hpp>
 
 #include <string>

@@ -1,7 +1,7 @@
-// Checks message heads, and lets Beast write them.
+// Writes message heads. Why not Beast's writer: see ADR 0017.
 //
 // Errors: false when a name or value could not stand in a message (control characters, a name that
-// is no token): `out` is then untouched. This is what makes header injection impossible.
+// is no token): the content of `out` is then void. This is what makes header injection impossible.
 // Framing fields (Content-Length, Transfer-Encoding, Connection, Host) given by the caller are
 // skipped: the connection alone decides about them.
 #pragma once

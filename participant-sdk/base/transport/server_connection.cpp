@@ -67,11 +67,16 @@ Task<> ServerConnection::serve(std::shared_ptr<ServerConnection> self) {
         if (!self->answer_) {
             co_await self->take_request();
         }
-        if (auto answer = std::exchange(self->answer_, std::nullopt); answer && self->is_open()) {
-            Task<> writing = self->event_stream_ ? self->write_stream(std::move(*answer))
-                                                 : self->write_answer(std::move(*answer));
-            co_await std::move(writing);
+        if (self->answer_ && self->is_open() && self->event_stream_) {
+            co_await self->write_stream(*self->answer_);
+        } else if (self->answer_ && self->is_open()) {
+            self->send_answer(*self->answer_);
+            if (self->channel_->is_sending()) {
+                co_await self->finish_sending();
+            }
+            self->held_.let_go();
         }
+        self->answer_.reset();
         self->close_after_ = self->close_after_ || self->stopping_;
     }
     co_await self->linger();
@@ -265,7 +270,8 @@ bool ServerConnection::passes_check() {
 Task<bool> ServerConnection::read_body(RequestParser& parser) {
     const ServerOptions& options = shared_->options;
     if (framing_.expects_continue && channel_->unread().empty()) {
-        co_await write("HTTP/1.1 100 Continue\r\n\r\n");
+        channel_->send("HTTP/1.1 100 Continue\r\n\r\n", {});
+        co_await finish_sending();
     }
     const Time grace_end = Clock::now() + options.body_grace;
     while (is_open()) {
@@ -364,7 +370,7 @@ void ServerConnection::close_now() {
 
 // ---- writing ----
 
-Task<> ServerConnection::write_answer(Response response) {
+void ServerConnection::send_answer(Response& response) {
     // In the place of the request, which is done with. Who changed something is always told so.
     held_.let_go();
     const std::size_t bytes = omit_body_ ? 0 : response.body.size();
@@ -377,24 +383,24 @@ Task<> ServerConnection::write_answer(Response response) {
                               .close = close_after_,
                               .stream = false,
                               .date = loop_.http_date()};
-    std::string head;
-    if (!render_head(head, response, how)) {
+    if (!render_head(out_, response, how)) {
         // The owner put a control character or a bad status into the answer: nothing of it is sent.
         response = shared_->render({Kind::unanswered, 500, "the answer could not be rendered"});
         response.headers.clear();
-        close_after_ = !render_head(head, response, how) || close_after_;
+        if (!render_head(out_, response, how)) {
+            channel_->close();
+        }
     }
     std::string_view body = response.body;
-    if (omit_body_ || is_bodiless(response.status) || head.empty()) {
+    if (omit_body_ || is_bodiless(response.status)) {
         body = {};
     } else if (body.size() <= largest_copied_body_bytes) {
-        head.append(std::exchange(body, {}));
+        out_.append(std::exchange(body, {}));
     }
-    co_await write(head, body);
-    held_.let_go();
+    channel_->send(out_, body);
 }
 
-Task<> ServerConnection::write_stream(Response head) {
+Task<> ServerConnection::write_stream(const Response& head) {
     close_after_ = head.close || !framing_.keep_alive || !framing_.http11;
     const ResponseFraming how{.http11 = framing_.http11,
                               .close = close_after_,
@@ -412,7 +418,8 @@ Task<> ServerConnection::write_stream(Response head) {
         if (out.empty()) {
             co_await channel_->change();
         } else {
-            co_await write(out);
+            channel_->send(out, {});
+            co_await finish_sending();
         }
         is_last = take_from_stream(out);
         if (channel_->end() && !had_ended) {
@@ -420,7 +427,8 @@ Task<> ServerConnection::write_stream(Response head) {
         }
     }
     end_stream();
-    co_await write(out);
+    channel_->send(out, {});
+    co_await finish_sending();
 }
 
 // Puts what waits into `out` as one chunk. At the end it adds the last chunk, and returns true.
@@ -457,8 +465,7 @@ void ServerConnection::end_stream() noexcept {
     }
 }
 
-Task<> ServerConnection::write(std::string_view head, std::string_view body) {
-    channel_->send(head, body);
+Task<> ServerConnection::finish_sending() {
     for (std::size_t sent = SIZE_MAX; is_open() && channel_->is_sending();) {
         if (std::exchange(sent, channel_->sent()) != channel_->sent()) {
             channel_->set_deadline(Clock::now() + shared_->options.write_timeout);

@@ -62,11 +62,11 @@ private:
     Task<bool> read_body(RequestParser& parser);
 
     Task<> take_request();
-    Task<> write_answer(Response response);
-    Task<> write_stream(Response head);
+    void send_answer(Response& response);
+    Task<> write_stream(const Response& head);
     bool take_from_stream(std::string& out);
     void end_stream() noexcept;
-    Task<> write(std::string_view head, std::string_view body = {});
+    Task<> finish_sending();
     Task<> linger();
 
     bool refuse(Kind kind, int status, std::string_view detail);
@@ -96,6 +96,7 @@ private:
     bool omit_body_ = false; // it was HEAD
     bool only_reads_ = false;
     std::optional<Response> answer_;
+    std::string out_;                           // its head, and a small body
     std::shared_ptr<StreamState> event_stream_; // if the answer is its head
 };
 

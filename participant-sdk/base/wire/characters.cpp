@@ -50,9 +50,9 @@ std::size_t count_characters(std::string_view text) noexcept {
 }
 
 std::string_view trimmed(std::string_view text) noexcept {
-    constexpr std::string_view blanks = " \t\r\n";
-    text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-    return text.substr(0, text.find_last_not_of(blanks) + 1);
+    const auto is_space = [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; };
+    const auto* const end = std::find_if_not(text.rbegin(), text.rend(), is_space).base();
+    return {std::find_if_not(text.begin(), end, is_space), end};
 }
 
 std::string in_lower_case(std::string_view text) {
