@@ -6,7 +6,6 @@
 #include "participant-sdk/base/transport/client.hpp"
 
 #include <fmt/core.h>
-
 #include <nlohmann/json.hpp>
 
 #include <functional>
