@@ -114,7 +114,8 @@ bool is_own_address(const std::string& host) {
 
 bool resolves_to_own_address(const std::string& host) {
     return is_own_address(host) ||
-           std::ranges::any_of(addresses_of_host(host, {}), is_on_this_machine);
+           std::ranges::any_of(addresses_of_host(host, ip::resolver_base::numeric_service),
+                               is_on_this_machine);
 }
 
 } // namespace concordat::transport
