@@ -148,7 +148,7 @@ def test_a_second_run_adds_a_service_and_overwrites_nothing(site, repeated):
         (("--service", "order=a", "--service", "order=b"), "name a service once"),
         (("--service", "order=a", "--database", "order=postgresql://u:hidden@db/x"), "leave out user and password"),
         (("--service", "order=a", "--database", "order=host=db password=hidden"), "expected a URL"),
-        (("--service", "order=a", "--database", "order=postgresql://db/x?sslmod=disable"), "sslmod"),
+        (("--service", "order=a", "--database", "order=postgresql://db/x?sslmod=disable"), "only libpq's parameters"),
         (("--database", "ordre=postgresql://db/x"), "no --service"),
         (RELAY, "--database"),
         ((*ORDER, *RELAY[:3], "a\nb: c"), "--kafka"),
