@@ -217,7 +217,8 @@ bool names_mysql(const std::string& conninfo) {
 
 std::string why_unreadable(const std::string& conninfo) {
     if (!names_mysql(conninfo)) {
-        return postgres::why_unreadable(conninfo);
+        const std::string why = postgres::why_unreadable(conninfo);
+        return why.empty() ? why : why + ". For MySQL, write mysql://user@host:3306/database";
     }
     const auto addresses = mysql::parse_addresses(conninfo);
     return addresses ? std::string() : addresses.error();
