@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from conftest import Night, wait_for_content
+from conftest import SCRIPTS, Night, wait_for_content
 from playwright.sync_api import Page, Route, expect
 from stack import call
 
@@ -54,11 +54,12 @@ def test_the_axis_stays_in_view_above_a_long_timeline(night: Night, look: Look) 
     expect(page.locator(".ruler")).to_be_in_viewport()
 
 
-def test_the_page_comes_in_one_request(night: Night, look: Look) -> None:
+def test_the_page_loads_only_its_own_files_and_each_once(night: Night, look: Look) -> None:
     page = look(f"{night.url}/console/#/actions")
     wait_for_content(page, "actions")
     names = page.evaluate("performance.getEntriesByType('resource').map(({ name }) => name)")
-    assert {name.rpartition("/")[2] for name in names if "/v1/" not in name} <= {"icon.svg"}
+    loaded = [name.rpartition("/")[2] for name in names if "/v1/" not in name and not name.endswith("icon.svg")]
+    assert sorted(loaded) == sorted(["console.css", *(script.name for script in SCRIPTS.glob("*.js"))])
 
 
 def test_a_joined_transaction_shows_who_called_whom(night: Night, look: Look) -> None:
