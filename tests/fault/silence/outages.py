@@ -62,10 +62,18 @@ def statements_in_flight(site):
 
 
 def lose_a_replica_at_work(site):
-    """An inventory service vanishes while its open transaction locks a row. Returns the seconds until it is free."""
+    """An inventory service vanishes while its open transaction has a row locked. Returns the seconds until it is free.
+
+    The C++ SDK sends the inventory's statements together with their COMMIT, so no transaction would stay open.
+    On a table with a rule it must first read the answer of require(), as it does for any handler that reads.
+    """
     goods = {"participant": "inventory", "payload": {"sku": "rare", "quantity": 1}}
     sale = {"protocol": "saga", "steps": [{"name": "take", "pivot": True, **goods}]}
     site.sql("inventory", "INSERT INTO stock VALUES ('rare', 2)")
+    if site.languages["inventory"] == "cpp":
+        with site.servers.connect(DATABASES["inventory"]) as owner:
+            owner.execute("CREATE TABLE unused (); GRANT DELETE ON unused TO PUBLIC")
+            owner.execute("CREATE RULE harmless AS ON UPDATE TO stock DO ALSO DELETE FROM unused")
     with ThreadPoolExecutor(1) as thread, site.servers.connect(DATABASES["inventory"]) as holder:
         holder.execute("SELECT FROM stock WHERE sku = 'rare' FOR UPDATE")
         thread.submit(site.api, "PUT", "/v1/transactions/rare-1", sale)
