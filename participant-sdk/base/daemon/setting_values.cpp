@@ -1,5 +1,6 @@
 #include "participant-sdk/base/daemon/setting_values.hpp"
 
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/duration_text.hpp"
 
 #include <algorithm>
@@ -136,8 +137,8 @@ std::vector<std::string> split_list(std::string_view text) {
     std::vector<std::string> items;
     while (!text.empty()) {
         const auto comma = text.find_first_of(",;");
-        if (comma != 0) {
-            items.emplace_back(text.substr(0, comma));
+        if (const std::string_view item = wire::trimmed(text.substr(0, comma)); !item.empty()) {
+            items.emplace_back(item);
         }
         text = comma == std::string_view::npos ? std::string_view{} : text.substr(comma + 1);
     }

@@ -86,6 +86,8 @@ TEST(ConnectionString, says_why_it_cannot_be_read_without_quoting_it) {
                                        "postgresql://ada:top%secret@db/d",
                                        "postgresql://ada:topsecret%@db/d",
                                        "postgresql://ada:top@secret@db/d",
+                                       "postgresql://ada:top@secret/x@db/d",
+                                       "postgresql://ada:123/topsecret@db:5432/d",
                                        "postgresql://ada:top@@secret/x@db/d",
                                        "postgresql://ada:top/secret@db/d",
                                        "postgresql://ada:topsecret@db/d?sslmod=require",

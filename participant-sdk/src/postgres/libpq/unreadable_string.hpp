@@ -29,6 +29,9 @@ using ConnectionOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfo
             // Outside a URL, the name of an abstract socket may begin with @.
             is_readable = value.find_first_of("@;", conninfo.contains("://") ? 0 : 1) ==
                           std::string_view::npos;
+        } else if (name == "dbname" && conninfo.contains("://")) {
+            // A / in the password has ended the host, and the real one follows the @.
+            is_readable = value.find_first_of(":/", value.find('@')) == std::string_view::npos;
         } else if (name == "port") {
             is_readable = value.find_first_not_of("0123456789,") == std::string_view::npos;
         }
