@@ -7,6 +7,7 @@
 # concordat_dep::raft         libraft 0.22.1, static                    consensus; only coordinator/log
 # concordat_dep::jemalloc     jemalloc 5, optional                      the allocator of concordatd
 # concordat_dep::zlib         zlib                                      compressed answers; only coordinator/calls
+# concordat_dep::iconv        iconv                                     charsets of answers; only coordinator/calls
 # concordat_dep::isal         ISA-L                                     CRC-32C; only coordinator/log
 # concordat_dep::pqxx         libpqxx 6.4, or >= 7.7.1                  PostgreSQL, C++
 # concordat_dep::pq           libpq                                     PostgreSQL, binary results
@@ -56,6 +57,8 @@ else()
 endif()
 
 concordat_pkg_config_dependency(zlib "zlib>=1.2")
+find_package(Iconv REQUIRED) # a part of glibc, and a library of its own in conda-forge
+concordat_dependency(iconv Iconv::Iconv)
 concordat_pkg_config_dependency(isal "libisal>=2.30")
 # Its lite runtime would do, but the exporter of spans loads the whole, and two in one process disagree.
 concordat_dependency(protobuf protobuf::libprotobuf)

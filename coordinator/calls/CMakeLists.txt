@@ -31,4 +31,4 @@ concordat_add_library(
             plain/warnings.cpp
     SMALL "^plain/(defaults|function|secret_headers|secret_watch|warnings)"
     PUBLIC concordat_core concordat_transport concordat_tracing
-    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::zlib)
+    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::iconv concordat_dep::zlib)
