@@ -98,8 +98,9 @@ TEST(KafkaClient, names_the_certificate_file_and_what_is_wrong_with_it) {
     std::string text = made.authority.certificate;
     text.pop_back();
     const std::string joined = made.write("joined", text + text);
-    EXPECT_NE(complaint({{"ssl.ca.location", joined}}).find(": " + joined + " has \"-----END\""),
-              std::string::npos);
+    EXPECT_NE(
+        complaint({{"ssl.ca.location", joined}}).find(": " + joined + " is damaged: bad end line"),
+        std::string::npos);
 }
 
 } // namespace
